@@ -59,6 +59,12 @@ internal enum InputKind : byte
 
     /// <summary>The host's wall clock was set, or has drifted from the host's steady clock, which steps are told.</summary>
     WallClock,
+
+    /// <summary>The host is about to stop in good order.</summary>
+    Resign,
+
+    /// <summary>The host lost its connection to a peer, and nobody listens at that peer's address now.</summary>
+    Gone,
 }
 
 /// <summary>One input of a step. The host has authenticated it, so the sender it names is proven (rules ).</summary>
@@ -86,6 +92,12 @@ internal readonly struct Input
 
     /// <summary>Time passed.</summary>
     public static Input Tick => new(InputKind.Tick, null);
+
+    /// <summary>The host is about to stop in good order.</summary>
+    public static Input Resign => new(InputKind.Resign, null);
+
+    /// <summary>Who is gone; only of kind <see cref="InputKind.Gone"/>.</summary>
+    public ReplicaId Peer => new((int)_number);
 
     /// <summary>n; only of kind <see cref="InputKind.StateKept"/>.</summary>
     public SequenceNumber Kept => new(_number);
@@ -147,6 +159,9 @@ internal readonly struct Input
     /// <summary>The wall clock shows <paramref name="time"/> now.</summary>
     public static Input WallClock(Instant time) => new(InputKind.WallClock, null, time.Microseconds);
 
+    /// <summary>The process of <paramref name="peer"/> is gone.</summary>
+    public static Input Gone(ReplicaId peer) => new(InputKind.Gone, null, peer.Index);
+
     /// <summary>A client's request.</summary>
     /// <param name="request">The request.</param>
     /// <param name="passedOnBy">The replica that passed it on; null if its client sent it.</param>
@@ -199,6 +214,8 @@ internal readonly struct Input
     {
         InputKind.Vote => _vote.ToString(),
         InputKind.Tick => "TICK",
+        InputKind.Resign => "RESIGN",
+        InputKind.Gone => $"GONE {Peer}",
         InputKind.StateKept => $"STATE-KEPT {Kept}",
         InputKind.WallClock => $"WALL-CLOCK {_number}",
         _ => _subject?.ToString() ?? "",

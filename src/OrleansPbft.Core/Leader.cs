@@ -67,7 +67,7 @@ internal sealed class Leader
 
     private void OnOrder(Request request)
     {
-        if (!_leads || _queue.Count >= 2L * _options.PendingMax) return; // not ours to order, or more than our replica can have waiting; it hands them over again
+        if (!_leads || _queue.Count >= 2L * _options.PendingAtPrimaryMax) return; // not ours to order, or more than our replica can have waiting; it hands them over again
         if (!_known.Add(request.Id)) return; // queued or proposed already
         _queue.Add(request, _now);
     }
@@ -93,6 +93,7 @@ internal sealed class Leader
         if (update.LastExecuted > _lastExecuted) _lastExecuted = update.LastExecuted;
         if (update.StableCheckpoint > _stableCheckpoint) _stableCheckpoint = update.StableCheckpoint;
         if (update.Forgotten is { } forgotten) _queue.Drop(forgotten, _known);
+        foreach (var late in update.Hurried ?? []) _queue.Hurry(late);
         Finish();
     }
 
@@ -175,7 +176,7 @@ internal sealed class Leader
         var bytes = BatchEncoding.HeaderBytes;
         while (requests.Count < _options.BatchMax && _queue.Peek() is { } request)
         {
-            bytes += BatchEncoding.RequestHeaderBytes + request.Envelope.Length;
+            bytes += RequestQueue.BytesOf(request);
             if (bytes > _options.BatchBytesMax && requests.Count > 0) break;
             requests.Add(_queue.Take());
         }

@@ -99,6 +99,15 @@ internal enum SuspicionCause : byte
 
     /// <summary>One replica left this view for good, alone, and waits for the others in a later view.</summary>
     ReplicaLeftBehind,
+
+    /// <summary>The primary has left its own view, usually because it is shutting down.</summary>
+    PrimaryResigned,
+
+    /// <summary>The connection to the primary was lost, and a new one was refused.</summary>
+    PrimaryGone,
+
+    /// <summary>Nothing came from the primary for too long while a request waited.</summary>
+    PrimarySilent,
 }
 
 /// <summary>Why an input had no effect. Each reason is counted by its name.</summary>

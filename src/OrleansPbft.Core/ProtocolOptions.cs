@@ -82,6 +82,11 @@ public sealed record ProtocolOptions
     /// <value>1 s by default; at least <see cref="StatusInterval"/>.</value>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromSeconds(1);
 
+    /// <summary>How long a backup hears nothing at all from the primary, while a request waits, before it suspects it (VC-13). A primary speaks three
+    /// times as often. Backups allow more if a primary was lately silent for long and then spoke again.</summary>
+    /// <value>750 ms by default; 30 ms to 1 h.</value>
+    public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(750);
+
     /// <summary>T: once q replicas are in a view, how long a replica waits for its NEW-VIEW and the first progress in it (VC-7). Every view without
     /// progress doubles it, up to <see cref="ViewChangeTimeoutMax"/>. Progress resets it.</summary>
     /// <value>2 s by default.</value>
@@ -98,6 +103,9 @@ public sealed record ProtocolOptions
     /// <summary>How far a proposed timestamp may be from a backup's clock (rule N-2).</summary>
     /// <value>30 s by default.</value>
     public TimeSpan TimestampSkewMax { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>How many requests may wait at a primary. It has room for <see cref="PendingMax"/> of its own, and as many for each backup (rule C-6).</summary>
+    internal int PendingAtPrimaryMax => Cluster.Replicas * PendingMax;
 
     /// <summary>Lists every contradiction in these options, as sentences for the person who set them. Empty if there is none.</summary>
     internal IReadOnlyList<string> Problems()
@@ -139,6 +147,7 @@ public sealed record ProtocolOptions
         Require(
             ViewChangeTimeout > TimeSpan.Zero && ViewChangeTimeout <= ViewChangeTimeoutMax,
             $"ViewChangeTimeout ({ViewChangeTimeout}) must be above 0, and at most ViewChangeTimeoutMax ({ViewChangeTimeoutMax}).");
+        Require(SilenceTimeout >= TimeSpan.FromMilliseconds(30) && SilenceTimeout <= TimeSpan.FromHours(1), $"SilenceTimeout ({SilenceTimeout}) must be 30 ms to 1 h.");
         Require(ViewChangeTimeoutMax <= TimeSpan.FromHours(1), $"ViewChangeTimeoutMax ({ViewChangeTimeoutMax}) must be at most 1 h.");
         Require(
             OrderingDelayMax > BatchDelayMax && OrderingDelayMax <= RequestTimeout,

@@ -10,7 +10,9 @@ internal sealed partial class Replica
     private Instant _idleCountedAt;
     private bool _idles; // whether it was idle at that time, and so since then
     private List<RequestId>? _forgotten; // requests that we have yet to tell our leader to drop
+    private List<RequestId>? _hurried; // requests that we have yet to tell our leader to propose next
     private readonly PeerQuota _openingsTaken;
+    private readonly PeerQuota _hurries;
     private bool _areTurnsWasted; // turns went to requests that can no longer be executed; our leader may have more of them
     private Instant _sweptAt;
 
@@ -39,6 +41,7 @@ internal sealed partial class Replica
 
         if (_pending.Contains(request.Id))
         {
+            if (IsPrimary && passedOnBy is { } backup && _pending.NotePassedOn(request.Id, backup) && _hurries.TryUse(backup, _now)) (_hurried ??= []).Add(request.Id);
             Ignore(IgnoreReason.AlreadyPending, default, outbox);
             return;
         }
@@ -60,7 +63,9 @@ internal sealed partial class Replica
             return;
         }
 
-        while (!_pending.Admits(request.Id, request.Envelope.Length))
+        // A primary never refuses what a correct backup waits for: the backup would blame it for that.
+        var hasOwnRoom = IsPrimary && passedOnBy is { } waiting && _pending.HasRoomFor(waiting, request.Envelope.Length);
+        while (!hasOwnRoom && !_pending.Admits(request.Id, request.Envelope.Length))
         {
             var inTheWay = _pending.InTheWayOf(request.Id, request.Envelope.Length);
             RefuseBusy(inTheWay ?? request, outbox);
@@ -68,7 +73,7 @@ internal sealed partial class Replica
             Forget(inTheWay.Id);
         }
 
-        _pending.Add(request, _now, _idle, _log.HighestOpen);
+        _pending.Add(request, _now, _idle, _log.HighestOpen, roomOf: hasOwnRoom ? passedOnBy : null);
         PassOn(request, outbox);
     }
 
@@ -99,7 +104,9 @@ internal sealed partial class Replica
         _pending.StartAgain(overdue, _now, isBlamed: !IsForBusyness(overdue) && !IsSilent && !IsWindowFull && (!IsTransferring || overdue.WasFetchedFor));
         outbox.Add(Effect.Report(
             ProtocolEventKind.RequestOverdue, _view, default, amount: _now.Microseconds - overdue.Arrived.Microseconds));
-        PassOn(overdue.Request, outbox); // the network or the leader may have lost it, or the primary had no room for it
+
+        // The network or the leader may have lost it. If not, the primary now gives it the client's next turn.
+        if (IsPrimary || overdue.WasNext || overdue.IsBlamed) PassOn(overdue.Request, outbox);
     }
 
     /// <summary>Answers waiting requests that no future batch will execute. The primary has refused them too, and is to blame for nothing.</summary>
@@ -137,8 +144,8 @@ internal sealed partial class Replica
     private bool NamesNoSession(RequestId id) => _state.IsYetToOpen(id) && _pending.OpenBefore(id) <= LastExecuted;
 
     /// <summary>Returns true when a primary that is correct, but busy, may have let this request wait so long (ADR 0015).</summary>
-    /// <remarks>Such a primary gives every client its turns, always has something proposed, and its proposals are executed. It may have no room for
-    /// more of a client that has its share waiting. But it must not withhold a single request for ever. So after <see cref="ExpiriesMax"/> timers
+    /// <remarks>Such a primary gives every client its turns, always has something proposed, and its proposals are executed. A request may wait
+    /// behind many others of its client. But the primary must not withhold a single request for ever. So after <see cref="ExpiriesMax"/> timers
     /// this is no excuse, unless the client's earlier requests are still not executed.</remarks>
     private bool IsForBusyness(PendingRequest overdue) =>
         overdue.Client.ServedAt > overdue.Started && _orderedAt > overdue.Started && !WasIdleFor(overdue)

@@ -31,7 +31,7 @@ internal sealed partial class Replica
     private TimeSpan Lease => _options.RequestTimeout;
 
     /// <summary>When to look again at the time-outs of the view and the leases of suspicions. Whatever is over by now was handled in this step.</summary>
-    private Instant SuspicionDue => Earliest(_suspicionDue, Earliest(ToCome(_newViewDue), ToCome(OrderingDue)));
+    private Instant SuspicionDue => Earliest(Earliest(_suspicionDue, ToCome(_newViewDue)), Earliest(ToCome(OrderingDue), ToCome(SilenceDue)));
 
     private Instant ToCome(Instant due) => due > _now ? due : Instant.Never;
 
@@ -80,6 +80,7 @@ internal sealed partial class Replica
         }
 
         _suspicion = cause;
+        if (cause == SuspicionCause.PrimarySilent) _silenced = (_cluster.PrimaryOf(_view), _heardAt);
         foreach (ref var one in _leftBehind.AsSpan()) one = one with { FollowedFrom = one.FollowedFrom ?? (IsTooLong(one) ? _view : null) };
         _suspicionDue = _now.Plus(Lease / SaidPerLease);
         var own = new Suspect(_view, _self) { At = WallTime };
@@ -97,11 +98,13 @@ internal sealed partial class Replica
     {
         if (IsSilent || _cluster.Replicas == 1) return SuspicionCause.None;
         if (_isDisproved) return SuspicionCause.Equivocation;
+        if (Absence is not SuspicionCause.None and var absence) return absence;
         if (IsHeldUp) return SuspicionCause.None;
         if (_newViewDue <= _now && AwaitsProgress) return SuspicionCause.NewViewOverdue;
         if (!_isActive) return SuspicionCause.None;
         if (_pending.Blamed > 0) return SuspicionCause.RequestOverdue;
         if (OrderingDue <= _now) return SuspicionCause.OrderingTooSlow;
+        if (SilenceDue <= _now) return SuspicionCause.PrimarySilent;
         foreach (ref readonly var one in _leftBehind.AsSpan())
         {
             if (IsTooLong(one)) return SuspicionCause.ReplicaLeftBehind;
@@ -132,6 +135,7 @@ internal sealed partial class Replica
     {
         EndSuspicion();
         _isDisproved = false;
+        _heardAt = _goneUntil = _now;
         for (var i = 0; i < _leftBehind.Length; i++)
         {
             ref var one = ref _leftBehind[i];

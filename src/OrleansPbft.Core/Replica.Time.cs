@@ -15,9 +15,11 @@ internal sealed partial class Replica
     private void TellTime(Instant told)
     {
         if (told <= _told) return;
-        var inTime = (_wakeAt > _told ? _wakeAt : _told).Plus(_options.StatusInterval);
+        var expected = _wakeAt > _told ? _wakeAt : _told;
+        var inTime = expected.Plus(_options.StatusInterval);
         _now = new(_now.Microseconds + Earliest(told, inTime).Microseconds - _told.Microseconds);
         _told = told;
+        if (told > expected.Plus(Moment)) _heardAt = _now; // the primary may have spoken while this replica did not listen
     }
 
     /// <summary>Handles what has become due: request timers (C-5), those of the view, and the status of a replica without progress (VC-9).</summary>
@@ -30,11 +32,12 @@ internal sealed partial class Replica
         WatchView(outbox);
         WatchTransfer(outbox);
         WatchProgress(outbox);
+        if (HeartbeatDue <= _now) SayStatus(outbox);
     }
 
     private void AskToBeWoken(Outbox outbox)
     {
-        var due = Earliest(Earliest(_pending.NextDue, _statusDue), Earliest(SuspicionDue, TransferDue));
+        var due = Earliest(Earliest(_pending.NextDue, Earliest(_statusDue, HeartbeatDue)), Earliest(SuspicionDue, TransferDue));
         if (due == Instant.Never) return;
         var at = new Instant(due.Microseconds + _told.Microseconds - _now.Microseconds);
         if (at >= _wakeAt) return; // woken early enough already; a tick that finds nothing due asks again

@@ -42,6 +42,7 @@ internal sealed partial class Replica
         _viewsHeard = new View[_cluster.Replicas];
         _batchesServed = new(options, times: 16);
         _openingsTaken = new(options, times: 16);
+        _hurries = new(options, times: 64);
         _chunksServed = new(options, times: 2 * AskedMax);
         _asks = new Ask?[_cluster.Replicas];
         _asked = new int[_cluster.Replicas];
@@ -79,7 +80,7 @@ internal sealed partial class Replica
     public void Start(Instant now, Outbox outbox)
     {
         ArgumentNullException.ThrowIfNull(outbox);
-        _told = _now = now;
+        _told = _now = _heardAt = _spokeAt = now;
         ResumeRecovered(outbox);
         LeadFrom(LastExecuted);
         LeadFrom(StableCheckpoint);
@@ -116,6 +117,8 @@ internal sealed partial class Replica
             case InputKind.Read: OnRead(input.Read, outbox); break;
             case InputKind.Tick: _wakeAt = Instant.Never; break; // what is due is found below, after every input
             case InputKind.StateKept: OnStateKept(input.Kept, outbox); break;
+            case InputKind.Resign: Resign(outbox); break;
+            case InputKind.Gone: OnGone(input.Peer); break;
             case InputKind.WallClock: _wallAhead = input.WallTime.Microseconds - _told.Microseconds; break;
             default: Ignore(IgnoreReason.WrongRole, default, outbox); break;
         }
@@ -123,7 +126,7 @@ internal sealed partial class Replica
         AnswerWaitingReads(outbox);
         ReturnWhenBeyond(outbox);
         OnTimePassed(outbox);
-        if (_forgotten is not null) InformLeader(outbox);
+        if (_forgotten is not null || _hurried is not null) InformLeader(outbox);
         _idles = IsPrimaryIdle;
         AskToBeWoken(outbox);
     }
@@ -163,8 +166,9 @@ internal sealed partial class Replica
     {
         if (IsLearner && !_isActive) return; // it may go back to an earlier view, and its leader would not follow
         var leads = IsPrimary && _isActive && !_abdicated && !IsLearner;
-        outbox.Add(Effect.InformLeader(new(_view, leads, leads ? _leadsFrom : SequenceNumber.Zero, LastExecuted, StableCheckpoint, NewestTimestamp()) { Forgotten = _forgotten }));
-        _forgotten = null;
+        var next = leads ? _leadsFrom : SequenceNumber.Zero;
+        outbox.Add(Effect.InformLeader(new(_view, leads, next, LastExecuted, StableCheckpoint, NewestTimestamp()) { Forgotten = _forgotten, Hurried = _hurried }));
+        _forgotten = _hurried = null;
     }
 
     /// <summary>The newest time that was agreed or proposed. A new leader continues from it.</summary>

@@ -7,7 +7,7 @@ namespace OrleansPbft.Hosting;
 /// <param name="context">What the loop gets from its host.</param>
 internal sealed class LeaderLoop(Leader machine, LoopContext context)
     // The replica passes on every request that waits there, and some of them twice.
-    : MachineLoop(context, [new(2 * context.Options.PendingMax, 2L * context.Options.PendingBytesMax)])
+    : MachineLoop(context, [new(2 * context.Options.PendingAtPrimaryMax, 2L * context.Options.Cluster.Replicas * context.Options.PendingBytesMax)])
 {
     private readonly ILoopObserver _observer = context.Observer;
 

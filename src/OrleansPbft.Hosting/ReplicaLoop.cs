@@ -29,6 +29,12 @@ internal sealed class ReplicaLoop : MachineLoop
     /// <summary>Returns true when there is room for more from a peer.</summary>
     public bool HasRoom(ReplicaId from) => Inbound.HasRoom(from.Index);
 
+    /// <summary>Has the replica hand its view over, if it is the primary (VC-11).</summary>
+    public void Resign() => Post(Input.Resign);
+
+    /// <summary>Tells the replica that the process of a peer is gone (VC-12).</summary>
+    public void OnGone(ReplicaId peer) => Post(Input.Gone(peer));
+
     /// <summary>Drops everything that waits from a peer.</summary>
     public void Forget(ReplicaId from)
     {

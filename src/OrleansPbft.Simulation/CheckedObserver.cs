@@ -285,6 +285,7 @@ internal sealed class CheckedObserver : Observer
                 break;
             case ProtocolEventKind.Suspected: OnSuspected((SuspicionCause)what.Amount); break;
             case ProtocolEventKind.ViewChangeStarted when IsHonest(replica.Id):
+                if (_plan.Changes.IsCalm == true && !_plan.Faults.ContainsKey(replica.Id)) throw new SimulationFailedException($"False alarm: {replica.Id} left the view of a healthy primary.");
                 _wasLeft = true;
                 _report.Count(Occurrence.ViewsLeft);
                 break;
@@ -313,6 +314,9 @@ internal sealed class CheckedObserver : Observer
             SuspicionCause.RequestOverdue => Occurrence.SuspectedForRequest,
             SuspicionCause.OrderingTooSlow => Occurrence.SuspectedForSlowOrder,
             SuspicionCause.Equivocation => Occurrence.SuspectedForEquivocation,
+            SuspicionCause.PrimaryResigned => Occurrence.SuspectedForResignation,
+            SuspicionCause.PrimaryGone => Occurrence.SuspectedForRefusal,
+            SuspicionCause.PrimarySilent => Occurrence.SuspectedForSilence,
             _ => Occurrence.SuspectedForNewView,
         });
     }

@@ -45,7 +45,14 @@ internal sealed record Outage(TimeSpan At, TimeSpan For, ReplicaSet Replicas) : 
 /// <param name="GoesDown">True if it goes down; false if it is cut off.</param>
 internal sealed record PrimaryLost(TimeSpan At, TimeSpan For, bool GoesDown) : Incident(At, For)
 {
-    public override string ToString() => $"the primary {(GoesDown ? "down" : "cut off")} {When}";
+    /// <summary>True if the others find their connections to it refused, as when a process is killed or a firewall rejects them.</summary>
+    public bool IsNoticed { get; init; }
+
+    /// <summary>How long before that it resigns; null if it does not.</summary>
+    public TimeSpan? Notice { get; init; }
+
+    public override string ToString() =>
+        $"the primary {(Notice is { } notice ? $"resigns, and {notice.TotalMilliseconds} ms later " : "")}{(GoesDown ? "down" : "cut off")}{(IsNoticed ? ", refusing," : "")} {When}";
 }
 
 /// <summary>The processes of some replicas are suspended, as on a machine that sleeps. Messages to them wait.</summary>

@@ -102,6 +102,15 @@ internal enum Occurrence
     /// <summary>A replica suspected a view because it did not begin, or made no progress, in time.</summary>
     SuspectedForNewView,
 
+    /// <summary>A replica suspected a view because its primary had left it.</summary>
+    SuspectedForResignation,
+
+    /// <summary>A replica suspected a view because its primary refused connections.</summary>
+    SuspectedForRefusal,
+
+    /// <summary>A replica suspected a view because nothing came from its primary.</summary>
+    SuspectedForSilence,
+
     /// <summary>An honest replica left a view.</summary>
     ViewsLeft,
 

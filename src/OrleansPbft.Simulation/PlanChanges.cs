@@ -26,6 +26,7 @@ internal sealed record PlanChanges
         new("duplicate", static c => Text(c.DuplicatePerMille), static (c, text) => c with { DuplicatePerMille = Number(text, 0, 1000) }),
         new("tail", static c => Text(c.TailPerMille), static (c, text) => c with { TailPerMille = Number(text, 0, 1000) }),
         new("steady", static c => Text(c.HasSteadyLinks), static (c, text) => c with { HasSteadyLinks = Flag(text) }),
+        new("calm", static c => Text(c.IsCalm), static (c, text) => c with { IsCalm = Flag(text) }),
         new("clocks", static c => Text(c.HasEqualClocks), static (c, text) => c with { HasEqualClocks = Flag(text) }),
         new("plain", static c => Text(c.IsPlain), static (c, text) => c with { IsPlain = Flag(text) }),
         new("durable", static c => Text(c.IsDurable), static (c, text) => c with { IsDurable = Flag(text) }),
@@ -82,6 +83,9 @@ internal sealed record PlanChanges
 
     /// <summary>True if every message takes the same time.</summary>
     public bool? HasSteadyLinks { get; init; }
+
+    /// <summary>True if the primary and the network are healthy, and at most one backup or one client is faulty. Then no view may end.</summary>
+    public bool? IsCalm { get; init; }
 
     /// <summary>True if all correct clocks show the same time.</summary>
     public bool? HasEqualClocks { get; init; }

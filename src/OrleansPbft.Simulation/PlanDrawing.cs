@@ -21,7 +21,39 @@ internal static class PlanDrawing
     private static readonly TimeSpan LongPhase = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan LivenessPhase = TimeSpan.FromSeconds(90);
 
-    public static SimulationPlan Draw(ulong seed, PlanChanges changes)
+    public static SimulationPlan Draw(ulong seed, PlanChanges changes) => changes.IsCalm == true ? Calm(DrawAny(seed, changes)) : DrawAny(seed, changes);
+
+    /// <summary>Leaves of a plan what must not end a view: one faulty backup or client, full queues, slow disks, and a machine that stands still as a whole.</summary>
+    private static SimulationPlan Calm(SimulationPlan plan)
+    {
+        var usual = new ProtocolOptions { Cluster = plan.Options.Cluster };
+        var faults = plan.Faults.Where(fault => fault.Key.Index > 0 && plan.FaultyClients == 0).Take(1).ToDictionary();
+        var pauses = plan.Incidents.Where(static one => one.Incident is Pause).Select(one => (one.Number, (Incident)((Pause)one.Incident with { Replicas = usual.Cluster.All }))).ToArray();
+        var sound = plan.Loops.Where((_, i) => !plan.Faults.ContainsKey(new(i))).First();
+        return plan with
+        {
+            Options = plan.Options with
+            {
+                RequestTimeout = usual.RequestTimeout,
+                OrderingDelayMax = usual.OrderingDelayMax,
+                StatusInterval = usual.StatusInterval,
+                HeartbeatInterval = usual.HeartbeatInterval,
+                SilenceTimeout = usual.SilenceTimeout,
+            },
+            FaultyClients = Math.Min(1, plan.FaultyClients),
+            Faults = faults,
+            Incidents = pauses,
+            DiskLoss = null,
+            Conditions = plan.Conditions with { DropPerMille = 0, TailPerMille = 0, CorruptPerMille = 0 },
+            Loops = [.. plan.Loops.Select((loop, i) => (plan.Faults.ContainsKey(new(i)) && !faults.ContainsKey(new(i)) ? sound : loop) with
+            {
+                Pauses = [.. pauses.Select(static one => one.Item2)],
+                ClocksSet = [],
+            })],
+        };
+    }
+
+    private static SimulationPlan DrawAny(ulong seed, PlanChanges changes)
     {
         var random = new Prng(seed);
         var drawnReplicas = random.Pick(1, 4, 4, 4, 4, 4, 5, 5, 6, 6, 7, 7, 8, 9, 10);
@@ -52,6 +84,7 @@ internal static class PlanDrawing
         var bundle = changes.Bundle ?? drawnBundle;
         var kept = changes.Incidents is null ? null : changes.ReadIncidents();
         var incidents = DrawIncidents(random.Fork(), options, clients, safetyPhase);
+        DrawFarewells(new(seed ^ 0xFA2E_3E11), incidents);
         incidents.AddRange(DrawStandstills(new(seed ^ 0xC10C_57E9), options, safetyPhase));
         var isDurable = changes.IsDurable == true;
         var disks = new DiskDrawing(new(seed ^ 0x9E6C63D0876A9A47)); // its own generator, so that a seed draws everything else as without journals
@@ -145,6 +178,7 @@ internal static class PlanDrawing
             HeartbeatInterval = 4 * statusInterval,
             ViewChangeTimeout = random.Between(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1)),
             ViewChangeTimeoutMax = TimeSpan.FromSeconds(8),
+            SilenceTimeout = requestTimeout * random.Pick(0.375, 0.375, 10),
         };
     }
 
@@ -225,6 +259,16 @@ internal static class PlanDrawing
         }
 
         return incidents;
+    }
+
+    /// <summary>Draws whether each primary that is lost resigns first, and whether the others notice at once.</summary>
+    private static void DrawFarewells(Prng random, List<Incident> incidents)
+    {
+        for (var i = 0; i < incidents.Count; i++)
+        {
+            if (incidents[i] is not PrimaryLost lost) continue;
+            incidents[i] = lost with { IsNoticed = random.Chance(300), Notice = random.Chance(200) ? TimeSpan.FromMicroseconds(random.Pick(0, 100, 5000, 50_000)) : null };
+        }
     }
 
     /// <summary>Draws processes that are suspended, and clocks that are set. Both last longer than a request may take, so that a replica could

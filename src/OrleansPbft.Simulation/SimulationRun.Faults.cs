@@ -50,13 +50,13 @@ internal sealed partial class SimulationRun
                 if (outage.Replicas == _plan.Options.Cluster.All) _report.Count(Occurrence.AllRestarted);
                 TakeDown(outage.Replicas, outage.For);
                 break;
-            case PrimaryLost { GoesDown: true }:
-                _report.Count(Occurrence.PrimaryTakenAway);
-                TakeDown(ReplicaSet.Empty.With(Primary), incident.For);
+            case PrimaryLost { Notice: { } notice } lost:
+                var resigning = _cluster.Replicas[Primary.Index];
+                resigning.Resign();
+                _time.After(notice, () => Lose(resigning.Id, lost));
                 break;
-            case PrimaryLost:
-                _report.Count(Occurrence.PrimaryTakenAway);
-                CutOff(new Partition(incident.At, incident.For, ReplicaSet.Empty.With(Primary)));
+            case PrimaryLost lost:
+                Lose(Primary, lost);
                 break;
             case Pause:
                 _report.Count(Occurrence.ProcessesPaused); // LoopOptions.Pauses does it
@@ -140,6 +140,22 @@ internal sealed partial class SimulationRun
             foreach (var client in _clients.Take(_plan.Options.SessionsMax)) client.Submit(_workload.Draw(_plan.OperationsPerRequestMax));
             while (!IsDone && _time.Now < patience) RunUntil(_time.Now.Plus(Afterwards), orUntilDone: true);
             if (++rounds > RoundsAtFullSpeed && !HasReturned) RunUntil(_time.Now.Plus(Breather), orUntilDone: false);
+        }
+    }
+
+    private void Lose(ReplicaId primary, PrimaryLost lost)
+    {
+        if (_time.Elapsed > _plan.SafetyPhase) return;
+        _report.Count(Occurrence.PrimaryTakenAway);
+        var gone = ReplicaSet.Empty.With(primary);
+        if (lost.GoesDown) TakeDown(gone, lost.For);
+        else CutOff(new Partition(lost.At, lost.For, gone));
+        if (!lost.IsNoticed) return;
+        foreach (var replica in _cluster.Replicas) _time.After(_random.Between(TimeSpan.Zero, lost.For), () => replica.OnGone(primary));
+        foreach (var client in _clients)
+        {
+            client.OnLost(gone);
+            _time.After(lost.For, () => client.OnLost(ReplicaSet.Empty));
         }
     }
 

@@ -32,6 +32,18 @@ public sealed class SweepTests(ITestOutputHelper output)
         Assert.True(total[Occurrence.LearnersReturned] > 0);
     }
 
+    /// <summary>No false alarms: the run fails if a correct replica leaves the first view.</summary>
+    [Fact]
+    public void No_single_backup_or_client_has_a_healthy_primary_replaced()
+    {
+        var seeds = NewSeeds.Count("PBFT_SIM_SEEDS", SeedsByDefault) / 2;
+        Occurrence[] tried = [Occurrence.ClientAskedBackupsOnly, Occurrence.ProcessesPaused, Occurrence.ClientRetransmissions];
+
+        var total = NewSeeds.Run(output, seeds, new() { IsCalm = true }, report => tried.Any(one => report[one] == 0));
+
+        Assert.All(tried, one => Assert.NotEqual(0, total[one]));
+    }
+
     /// <summary>The same seed gives the same run, event for event, so a printed failure can be replayed.</summary>
     [Theory]
     [InlineData(3)]

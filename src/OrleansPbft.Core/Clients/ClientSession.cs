@@ -14,6 +14,7 @@ internal sealed class ClientSession
     private long _oldest = 1;
     private long _highest; // the highest number known to be executed
     private TimeSpan _typical; // how long answers usually take at present
+    private ReplicaSet _lost; // replicas that the host cannot reach
     private Instant _wakeAt = Instant.Never;
 
     /// <summary>Starts a session that is not open yet.</summary>
@@ -27,6 +28,7 @@ internal sealed class ClientSession
         _client = client;
         _options = options;
         _viewsSeen = new long[options.Cluster.Replicas];
+        _typical = (options.RetransmitAfter - ShortestWait) / 2; // so the first request waits for RetransmitAfter
         Nonce = nonce;
     }
 
@@ -82,7 +84,7 @@ internal sealed class ClientSession
     /// <summary>Returns true when the primary, or f + 1 replicas, last answered that they are too busy to admit the request.</summary>
     public bool IsRefusedBusy(long number) =>
         _inFlight.TryGetValue(number, out var request)
-        && (request.Busy.Contains(_options.Cluster.PrimaryOf(View)) || request.Busy.Count >= _options.Cluster.WeakQuorum);
+        && (request.Busy.Contains(Primary) || request.Busy.Count >= _options.Cluster.WeakQuorum);
 
     /// <summary>Finds the first operation whose results prove that the service is not deterministic: more replicas differ from the rest than may be faulty (S-1).</summary>
     /// <param name="number">The request.</param>
@@ -151,25 +153,41 @@ internal sealed class ClientSession
         }
     }
 
+    /// <summary>Notes which replicas the host cannot reach. While the primary is one of them, requests go to all replicas at once (C-8).</summary>
+    public void OnLost(Instant now, ReplicaSet lost, ICollection<ClientEffect> effects)
+    {
+        _lost = lost;
+        if (!lost.Contains(Primary)) return;
+        foreach (var (number, request) in _inFlight.Where(static entry => !entry.Value.WentToAll).OrderBy(static entry => entry.Key))
+        {
+            Retransmit(number, request, now, effects);
+            WakeBy(request.Due, effects);
+        }
+    }
+
+    private ReplicaId Primary => _options.Cluster.PrimaryOf(View);
+
     private void Start(long number, Instant now, ICollection<ClientEffect> effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
-        var request = new RequestInFlight(_options.Cluster.Replicas, _options.RetransmitAfter, now) { Due = now.Plus(FirstWait) };
+        var request = new RequestInFlight(_options.Cluster.Replicas, _options.RetransmitAfter, now) { Due = now.Plus(FirstWait), WentToAll = _lost.Contains(Primary) };
         _inFlight.Add(number, request);
-        effects.Add(new(ClientEffectKind.Send, number, ReplicaSet.Empty.With(_options.Cluster.PrimaryOf(View)), null, default));
+        effects.Add(new(ClientEffectKind.Send, number, request.WentToAll ? _options.Cluster.All : ReplicaSet.Empty.With(Primary), null, default));
         WakeBy(request.Due, effects);
     }
 
-    /// <summary>Twice the usual time of an answer, within limits. Asking all replicas earlier would only give a busy cluster more to do.</summary>
+    /// <summary>Twice the usual time of an answer, and <see cref="ShortestWait"/> more. So a quick cluster soon hears that
+    /// its primary does not answer, and a busy one is not given more to do.</summary>
     private TimeSpan FirstWait
     {
         get
         {
-            var wait = 2 * _typical;
-            if (wait < _options.RetransmitAfter) return _options.RetransmitAfter;
+            var wait = (2 * _typical) + ShortestWait;
             return wait < BusyPatience ? wait : BusyPatience;
         }
     }
+
+    private TimeSpan ShortestWait => _options.RetransmitAfter * 0.4;
 
     /// <summary>How long only the primary is asked, at most. It may be busy, or may say so to keep this client out.</summary>
     private TimeSpan BusyPatience
@@ -195,7 +213,7 @@ internal sealed class ClientSession
 
     private void AskPrimaryAgain(long number, RequestInFlight request, ICollection<ClientEffect> effects)
     {
-        effects.Add(new(ClientEffectKind.Send, number, ReplicaSet.Empty.With(_options.Cluster.PrimaryOf(View)), null, default));
+        effects.Add(new(ClientEffectKind.Send, number, ReplicaSet.Empty.With(Primary), null, default));
         request.AskAgainAt = Instant.Never;
     }
 
@@ -205,7 +223,7 @@ internal sealed class ClientSession
     private void OnBusy(Instant now, Reply reply, RequestInFlight request, ICollection<ClientEffect> effects)
     {
         request.Busy = request.Busy.With(reply.Sender);
-        if (reply.Sender != _options.Cluster.PrimaryOf(View) || request.AskAgainAt != Instant.Never) return;
+        if (reply.Sender != Primary || request.AskAgainAt != Instant.Never) return;
 
         var hint = RetryHint.Decode(reply.Results.Span, otherwise: _options.RetransmitAfter);
         request.AskAgainAt = now.Plus(hint > request.BusyWait ? hint : request.BusyWait); // otherwise the primary could make this client flood it
@@ -295,7 +313,8 @@ internal sealed record ClientSessionOptions
     /// <summary>W: how many requests may be in flight; the cluster's <see cref="ProtocolOptions.SessionWindow"/>.</summary>
     public int Window { get; init; } = 64;
 
-    /// <summary>How long a request waits for f + 1 equal replies before it goes to all replicas for the first time.</summary>
+    /// <summary>How long a request waits for f + 1 equal replies before it goes to all replicas for the first time. Later requests of the session
+    /// wait between 40 % of this and four times as long, depending on how quick the answers are.</summary>
     /// <value>1 s by default. Keep it below the replicas' request time-out, so that a lost message does not make them suspect the primary.</value>
     public TimeSpan RetransmitAfter { get; init; } = TimeSpan.FromSeconds(1);
 

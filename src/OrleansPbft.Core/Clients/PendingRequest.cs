@@ -35,20 +35,20 @@ internal sealed class PendingRequest(Request request, PendingClient client, Inst
     /// <summary>The primary's idle time so far, in microseconds, when this request began to wait in the current view.</summary>
     public long IdleBefore { get; set; }
 
-    /// <summary>How many requests of its client were already waiting when it arrived.</summary>
-    public required int Ahead { get; init; }
+    /// <summary>At the primary: the backup in whose room it waits. Null if it waits in the replica's own.</summary>
+    public ReplicaId? RoomOf { get; init; }
+
+    /// <summary>At the primary: the backups that have passed it on.</summary>
+    public ReplicaSet PassedOnBy { get; set; }
 
     /// <summary>The highest sequence number with a proposal when it arrived.</summary>
     public SequenceNumber OpenBefore { get; init; }
 
-    /// <summary><see cref="PendingClient.Done"/> when it arrived.</summary>
-    public required long DoneBefore { get; init; }
+    /// <summary>True when no earlier request of its client waited as its timer was started.</summary>
+    public bool WasNext { get; set; }
 
-    /// <summary><see cref="PendingClient.Done"/> when its timer was started.</summary>
-    public required long DoneAtStart { get; set; }
-
-    /// <summary>True when its turn had come as its timer was started: as many requests of its client were done by then as had waited before it.</summary>
-    public bool WasNext => DoneAtStart - DoneBefore >= Ahead;
+    /// <summary>Its place in <see cref="PendingClient.Waiting"/>.</summary>
+    public LinkedListNode<PendingRequest>? Place { get; set; }
 
     public PendingRequest? Earlier { get; set; }
 
@@ -60,7 +60,10 @@ internal sealed class PendingClient
 {
     public PendingClient() => Place = new(this);
 
-    public int Count { get; set; }
+    /// <summary>Its requests, in the order in which they arrived.</summary>
+    public LinkedList<PendingRequest> Waiting { get; } = [];
+
+    public int Count => Waiting.Count;
 
     public long Bytes { get; set; }
 
@@ -78,9 +81,6 @@ internal sealed class PendingClient
 
     /// <summary>True when the client was given the time of a pause since then. It gets that only once.</summary>
     public bool WasHeld { get; set; }
-
-    /// <summary>How many of its requests stopped waiting here since it has something waiting.</summary>
-    public long Done { get; set; }
 
     /// <summary>Its place among the clients, in the order of <see cref="WaitsSince"/>.</summary>
     public LinkedListNode<PendingClient> Place { get; }

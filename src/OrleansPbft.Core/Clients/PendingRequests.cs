@@ -12,7 +12,8 @@ internal sealed class PendingRequests(ProtocolOptions options)
     private long _proposals;
     private bool _isPaused;
     private Instant _heldAt = Instant.Never; // when the timers were paused because nothing can be proposed
-    private long _bytes;
+    private readonly Room[] _ofBackups = new Room[options.Cluster.Replicas]; // what a primary has accepted because backups wait for it
+    private Room _own;
     private PendingRequest? _first;
     private PendingRequest? _last;
 
@@ -46,14 +47,27 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// add. So one client that floods gets half of the room, and two get a third each.</remarks>
     public bool Admits(RequestId id, int bytes)
     {
-        var places = options.PendingMax - _byId.Count;
-        var room = options.PendingBytesMax - _bytes;
+        var places = options.PendingMax - _own.Count;
+        var room = options.PendingBytesMax - _own.Bytes;
         if (places < 1 || room < bytes) return false;
         if (!_byClient.TryGetValue(id.Client, out var client)) return true;
         if (client.Count >= places || client.Bytes + bytes > room) return false;
 
         var ofSession = client.Sessions.GetValueOrDefault(id.Session);
         return ofSession == 0 || ofSession < places - client.Count;
+    }
+
+    /// <summary>Returns true when a primary has room for one more request that a backup passes on. That is as much room as the backup has itself.</summary>
+    public bool HasRoomFor(ReplicaId backup, int bytes) =>
+        _ofBackups[backup.Index].Count < options.PendingMax && _ofBackups[backup.Index].Bytes + bytes <= options.PendingBytesMax;
+
+    /// <summary>Notes that a backup passed on a request that waits here. Returns true if it has done so before.</summary>
+    public bool NotePassedOn(RequestId id, ReplicaId backup)
+    {
+        var pending = _byId[id];
+        var isRepeated = pending.PassedOnBy.Contains(backup);
+        pending.PassedOnBy = pending.PassedOnBy.With(backup);
+        return isRepeated;
     }
 
     /// <summary>Finds the request that makes room for the first one of a client, which is always admitted: the last request of the client with the
@@ -64,18 +78,21 @@ internal sealed class PendingRequests(ProtocolOptions options)
     public Request? InTheWayOf(RequestId id, int bytes)
     {
         if (_byClient.TryGetValue(id.Client, out var own)) return id.Session == SessionId.None || !OnlyOpens(id.Client) ? null : LastOf(own);
-        var isFull = _byId.Count >= options.PendingMax;
+        var isFull = _own.Count >= options.PendingMax;
         var first = _unserved.First?.Value;
         var most = _unserved.Reverse().Where(client => isFull ? client.Count > 1 : client.Bytes > bytes && (client.Count > 1 || client != first))
             .MaxBy(client => isFull ? client.Count : client.Bytes);
         return most is null ? null : LastOf(most);
     }
 
-    private Request LastOf(PendingClient client, bool opens = false)
+    /// <summary>The client's last request in this replica's own room. What a backup waits for does not make way.</summary>
+    private static Request? LastOf(PendingClient client) => LastOf(client, static pending => pending.RoomOf is null && pending.PassedOnBy.Count == 0);
+
+    private static Request? LastOf(PendingClient client, Func<PendingRequest, bool> matches)
     {
-        var last = _last!;
-        while (last.Client != client || (opens && !last.Request.OpensSession)) last = last.Earlier!;
-        return last.Request;
+        var last = client.Waiting.Last;
+        while (last is not null && !matches(last.Value)) last = last.Previous;
+        return last?.Value.Request;
     }
 
     /// <summary>Adds a request that has room, and starts its timer.</summary>
@@ -83,7 +100,8 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// <param name="now">The time.</param>
     /// <param name="idle">The primary's idle time so far, in microseconds.</param>
     /// <param name="open">The highest sequence number with a proposal.</param>
-    public void Add(Request request, Instant now, long idle, SequenceNumber open = default)
+    /// <param name="roomOf">The backup whose room it takes; null for this replica's own.</param>
+    public void Add(Request request, Instant now, long idle, SequenceNumber open = default, ReplicaId? roomOf = null)
     {
         if (!_byClient.TryGetValue(request.Id.Client, out var client))
         {
@@ -91,19 +109,18 @@ internal sealed class PendingRequests(ProtocolOptions options)
             _unserved.AddLast(client.Place);
         }
 
-        var ahead = client.Count++;
-        client.Bytes += request.Envelope.Length;
         client.Sessions[request.Id.Session] = client.Sessions.GetValueOrDefault(request.Id.Session) + 1;
         var pending = new PendingRequest(request, client, now, now.Plus(_timeout))
         {
             IdleBefore = idle,
-            Ahead = ahead,
-            DoneBefore = client.Done,
-            DoneAtStart = client.Done,
+            WasNext = client.Count == 0,
+            RoomOf = roomOf,
+            PassedOnBy = roomOf is { } backup ? ReplicaSet.Empty.With(backup) : ReplicaSet.Empty,
             OpenBefore = open,
         };
         _byId.Add(request.Id, pending);
-        _bytes += request.Envelope.Length;
+        pending.Place = client.Waiting.AddLast(pending);
+        Use(pending, 1, request.Envelope.Length);
         Append(pending);
     }
 
@@ -115,13 +132,12 @@ internal sealed class PendingRequests(ProtocolOptions options)
         Unlink(pending);
         Blame(pending, isBlamed: false);
         var client = pending.Client;
-        client.Done++;
-        _bytes -= pending.Request.Envelope.Length;
-        client.Bytes -= pending.Request.Envelope.Length;
+        client.Waiting.Remove(pending.Place!);
+        Use(pending, -1, -pending.Request.Envelope.Length);
         var ofSession = client.Sessions[id.Session] - 1;
         if (ofSession == 0) client.Sessions.Remove(id.Session);
         else client.Sessions[id.Session] = ofSession;
-        if (--client.Count > 0) return true;
+        if (client.Count > 0) return true;
         _byClient.Remove(id.Client);
         _unserved.Remove(client.Place);
         return true;
@@ -132,15 +148,15 @@ internal sealed class PendingRequests(ProtocolOptions options)
 
     /// <summary>The last request with which a client waits for a session; null if there is none.</summary>
     public Request? OpeningOf(ClientId id) =>
-        _byClient.TryGetValue(id, out var client) && client.Sessions.GetValueOrDefault(SessionId.None) > 0 ? LastOf(client, opens: true) : null;
+        _byClient.TryGetValue(id, out var client) && client.Sessions.GetValueOrDefault(SessionId.None) > 0
+            ? LastOf(client, static pending => pending.Request.OpensSession)
+            : null;
 
     /// <summary>Puts another opening of the same client in the place of one. Its timer goes on: otherwise a faulty primary could replace each one before it expires.</summary>
     public void Replace(RequestId held, Request opening)
     {
         _byId.Remove(held, out var pending);
-        var longer = opening.Envelope.Length - pending!.Request.Envelope.Length;
-        _bytes += longer;
-        pending.Client.Bytes += longer;
+        Use(pending!, 0, opening.Envelope.Length - pending!.Request.Envelope.Length);
         pending.Request = opening;
         _byId.Add(opening.Id, pending);
     }
@@ -170,7 +186,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
         pending.Expiries++;
         pending.Started = now;
         pending.WasHeld = false;
-        pending.DoneAtStart = pending.Client.Done;
+        pending.WasNext = pending.Place!.Previous is null;
         pending.Due = now.Plus(_timeout);
         Append(pending);
     }
@@ -230,7 +246,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
             pending.WasHeld = false;
             Blame(pending, isBlamed: false);
             pending.IdleBefore = idle;
-            pending.DoneAtStart = pending.Client.Done;
+            pending.WasNext = pending.Place!.Previous is null;
         }
 
         foreach (var client in _unserved) (client.WaitsSince, client.ProposalsBefore, client.WasHeld) = (now, _proposals, false);
@@ -252,6 +268,13 @@ internal sealed class PendingRequests(ProtocolOptions options)
     public void CopyTo(List<Request> requests, int most)
     {
         for (var pending = _first; pending is not null && requests.Count < most; pending = pending.Later) requests.Add(pending.Request);
+    }
+
+    private void Use(PendingRequest pending, int count, int bytes)
+    {
+        ref var room = ref pending.RoomOf is { } backup ? ref _ofBackups[backup.Index] : ref _own;
+        room = new(room.Count + count, room.Bytes + bytes);
+        pending.Client.Bytes += bytes;
     }
 
     private void Blame(PendingRequest pending, bool isBlamed)
@@ -278,4 +301,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
         else pending.Later.Earlier = pending.Earlier;
         pending.Earlier = pending.Later = null;
     }
+
+    /// <summary>How much of a room is taken.</summary>
+    private readonly record struct Room(int Count, long Bytes);
 }

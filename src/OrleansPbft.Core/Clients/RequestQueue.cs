@@ -3,7 +3,8 @@ namespace OrleansPbft.Core;
 /// <summary>Requests that wait to be ordered. Clients take turns, and so do the sessions of each client, so nobody starves because another
 /// asks for much (rule C-6).</summary>
 /// <remarks>
-/// A turn is one request. A request larger than <see cref="TurnBytes"/> puts its client in debt, and a client in debt skips turns until it has paid.
+/// A turn is one request. Each further operation in it counts as <see cref="OperationBytes"/> more bytes, because it takes time however short it is.
+/// A request larger than <see cref="TurnBytes"/> puts its client in debt, and a client in debt skips turns until it has paid.
 /// So clients share bytes evenly too (deficit round robin). A debt that is not paid in time is forgiven, because backups know nothing of debts and
 /// would blame the primary for the wait (VC-10).
 /// A client also has no more requests in flight than its <see cref="Share"/>. So one that floods does not fill every batch beside clients that ask
@@ -14,6 +15,9 @@ internal sealed class RequestQueue(TimeSpan debtMax)
 {
     /// <summary>How many bytes a turn is worth. Requests up to this size all count the same.</summary>
     public const int TurnBytes = 4096;
+
+    /// <summary>What an operation counts for, beside its own bytes. So a turn is worth about 30 short operations, and a batch holds about 6,000.</summary>
+    public const int OperationBytes = 128;
 
     /// <summary>What a batch costs by itself, whatever is in it: as much work as this many requests (ADR 0017 has the measurement).</summary>
     public const int BatchWorth = 8;
@@ -164,6 +168,9 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         }
     }
 
+    /// <summary>Gives a waiting request its client's next turn.</summary>
+    public void Hurry(RequestId id) => _byClient.GetValueOrDefault(id.Client)?.Hurry(id);
+
     public void Clear()
     {
         _byClient.Clear();
@@ -208,13 +215,15 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         return Math.Max(1, share);
     }
 
-    private static int BytesOf(Request request) => BatchEncoding.RequestHeaderBytes + request.Envelope.Length;
+    /// <summary>How much of a batch a request takes: its bytes, and something for each operation after the first.</summary>
+    public static int BytesOf(Request request) => BatchEncoding.RequestHeaderBytes + request.Envelope.Length + (Math.Max(0, request.Operations.Length - 1) * OperationBytes);
 
     /// <summary>What waits of one client: a queue for each session. The sessions take turns.</summary>
     private sealed class Lane(ClientId client)
     {
-        private readonly Dictionary<SessionId, Queue<Queued>> _bySession = [];
-        private readonly Queue<SessionId> _turns = [];
+        private readonly Dictionary<SessionId, LinkedListNode<LinkedList<Queued>>> _bySession = [];
+        private readonly LinkedList<LinkedList<Queued>> _turns = [];
+        private readonly LinkedList<Queued> _hurried = []; // these go first
         private readonly LinkedList<Queued> _byArrival = new();
 
         public ClientId Client => client;
@@ -255,59 +264,60 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         public void Add(Queued queued)
         {
             var session = queued.Request.Id.Session;
-            if (!_bySession.TryGetValue(session, out var queue))
-            {
-                _bySession.Add(session, queue = new());
-                _turns.Enqueue(session);
-            }
-
-            queue.Enqueue(queued);
+            if (!_bySession.TryGetValue(session, out var turn)) _bySession.Add(session, turn = _turns.AddLast(new LinkedList<Queued>()));
+            turn.Value.AddLast(queued.InLine);
             _byArrival.AddLast(queued.Place);
             Bytes += BytesOf(queued.Request);
         }
 
-        public Queued Peek() => _bySession[_turns.Peek()].Peek();
+        public Queued Peek() => (_hurried.First ?? _turns.First!.Value.First!).Value;
 
         public Queued Take()
         {
-            var session = _turns.Dequeue();
-            var queue = _bySession[session];
-            var queued = queue.Dequeue();
-            if (queue.Count > 0) _turns.Enqueue(session);
-            else _bySession.Remove(session);
-            _byArrival.Remove(queued.Place);
-            Bytes -= BytesOf(queued.Request);
+            var queued = Peek();
+            if (_hurried.Count == 0 && _turns.First is { } turn)
+            {
+                _turns.Remove(turn);
+                _turns.AddLast(turn);
+            }
+
+            Remove(queued);
             InFlight++;
             return queued;
+        }
+
+        public void Hurry(RequestId id)
+        {
+            if (_byArrival.FirstOrDefault(queued => queued.Request.Id == id) is not { } late || late.InLine.List == _hurried) return;
+            LeaveLine(late);
+            _hurried.AddLast(late.InLine);
         }
 
         /// <summary>Drops requests, and returns how many of them waited.</summary>
         public int Drop(HashSet<RequestId> ids, HashSet<RequestId> known)
         {
-            var before = Count;
-            for (var turns = _turns.Count; turns > 0; turns--)
+            var dropped = _byArrival.Where(queued => ids.Contains(queued.Request.Id)).ToArray();
+            foreach (var queued in dropped)
             {
-                var session = _turns.Dequeue();
-                var queue = _bySession[session];
-                for (var i = queue.Count; i > 0; i--)
-                {
-                    var queued = queue.Dequeue();
-                    if (!ids.Contains(queued.Request.Id))
-                    {
-                        queue.Enqueue(queued);
-                        continue;
-                    }
-
-                    known.Remove(queued.Request.Id);
-                    _byArrival.Remove(queued.Place);
-                    Bytes -= BytesOf(queued.Request);
-                }
-
-                if (queue.Count > 0) _turns.Enqueue(session);
-                else _bySession.Remove(session);
+                known.Remove(queued.Request.Id);
+                Remove(queued);
             }
 
-            return before - Count;
+            return dropped.Length;
+        }
+
+        private void Remove(Queued queued)
+        {
+            LeaveLine(queued);
+            _byArrival.Remove(queued.Place);
+            Bytes -= BytesOf(queued.Request);
+        }
+
+        private void LeaveLine(Queued queued)
+        {
+            var line = queued.InLine.List!;
+            line.Remove(queued.InLine);
+            if (line != _hurried && line.Count == 0 && _bySession.Remove(queued.Request.Id.Session, out var turn)) _turns.Remove(turn);
         }
     }
 
@@ -318,12 +328,17 @@ internal sealed class RequestQueue(TimeSpan debtMax)
             Request = request;
             Arrived = arrived;
             Place = new(this);
+            InLine = new(this);
         }
 
         public Request Request { get; }
 
         public Instant Arrived { get; }
 
+        /// <summary>Its place among all that waits of its client.</summary>
         public LinkedListNode<Queued> Place { get; }
+
+        /// <summary>Its place in its session's queue, or among the hurried ones.</summary>
+        public LinkedListNode<Queued> InLine { get; }
     }
 }

@@ -22,7 +22,8 @@ public interface IStateMachine
     /// <para>If this throws, the state must not have changed. Every replica then returns the same error (S-3). Only running out of memory or stack
     /// stops the replica, because that may not happen to the others. So limit what an operation can make the service allocate.</para>
     /// <para>A result may take the bytes that earlier results left of <see cref="ProtocolOptions.ResultBytesMax"/>. The service may ask for a buffer
-    /// of up to four times that option. Anything larger is answered as too large.</para>
+    /// of up to four times that option. Anything larger is answered as too large. Writing the result then throws, so change the state after that, or undo
+    /// the change: clients send such an operation again if it shared its request with other calls.</para>
     /// </remarks>
     void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result);
 

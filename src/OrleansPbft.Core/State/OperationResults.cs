@@ -80,6 +80,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     private int _limit;
     private int _room; // room that the service was given and has not used
     private int _roomMax;
+    private bool _isShared; // by several operations
 
     /// <summary>How many results did not fit.</summary>
     public int Misfits { get; private set; }
@@ -96,6 +97,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         _limit = bytesMax - ((operations - 1) * OperationResults.ResultHeaderBytes);
         _roomMax = Math.Max(64 << 10, 4 * bytesMax); // text writers ask for three times what they write
         _length = 0;
+        _isShared = operations > 1;
         Misfits = 0;
         Reserve(OperationResults.HeaderBytes);
         BinaryPrimitives.WriteUInt32LittleEndian(_buffer, (uint)operations);
@@ -120,11 +122,16 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         _limit += OperationResults.ResultHeaderBytes;
     }
 
-    /// <summary>Ends the result with <paramref name="reason"/> in place of what was written. A reason that does not fit is left out.</summary>
+    /// <summary>Ends the result with <paramref name="reason"/> in place of what was written. A reason that is too long for any request is left out.</summary>
     public void EndResult(OperationStatus status, ReadOnlySpan<byte> reason)
     {
         _length = _resultStart + OperationResults.ResultHeaderBytes;
-        if (reason.Length > _limit - _length) reason = default;
+        if (reason.Length > _limit - _length)
+        {
+            if (_isShared) status = OperationStatus.ResultTooLarge; // by itself it may have room for its reason
+            reason = default;
+        }
+
         Reserve(reason.Length);
         reason.CopyTo(_buffer.AsSpan(_length));
         _length += reason.Length;

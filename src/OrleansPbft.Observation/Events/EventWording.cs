@@ -35,6 +35,9 @@ internal static class EventWording
         SuspicionCause.Equivocation => "its primary was caught equivocating",
         SuspicionCause.NewViewOverdue => "it did not begin or make progress in time",
         SuspicionCause.ReplicaLeftBehind => "a replica has left it for good and waits for the others",
+        SuspicionCause.PrimaryResigned => "its primary has resigned",
+        SuspicionCause.PrimaryGone => "its primary's process is gone",
+        SuspicionCause.PrimarySilent => "nothing comes from its primary",
         _ => "for no known reason",
     };
 

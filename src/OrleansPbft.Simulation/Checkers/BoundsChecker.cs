@@ -16,7 +16,7 @@ internal sealed class BoundsChecker(ProtocolOptions options)
     /// <summary>Checks what a replica keeps.</summary>
     public void Check(ReplicaId replica, int pending, int inFlight, long executedAbove, int sessions)
     {
-        Require(replica, "pending requests", pending, options.PendingMax);
+        Require(replica, "pending requests", pending, options.PendingAtPrimaryMax);
         Require(replica, "sequence numbers in flight", inFlight, 2L * options.LogWindow);
         Require(replica, "sequence numbers executed above the stable checkpoint", executedAbove, 2L * options.LogWindow);
         Require(replica, "sessions", sessions, options.SessionsMax);
@@ -26,7 +26,7 @@ internal sealed class BoundsChecker(ProtocolOptions options)
     /// requests again before it forgets the old ones.</summary>
     public void Check(ReplicaId replica, int queued, int outstanding)
     {
-        Require(replica, "requests queued at the leader", queued, 2L * options.PendingMax);
+        Require(replica, "requests queued at the leader", queued, 2L * options.PendingAtPrimaryMax);
         Require(replica, "proposals outstanding", outstanding, options.Pipeline);
     }
 

@@ -75,6 +75,14 @@ internal sealed partial class SimulatedClient
         _reads.Clear();
     }
 
+    /// <summary>Tells the client which replicas refuse its connections.</summary>
+    public void OnLost(ReplicaSet lost)
+    {
+        if (_isRetired) return;
+        _session.OnLost(_cluster.Time.Now, lost, _effects);
+        Perform();
+    }
+
     private void Pump()
     {
         while (_waiting.Count > 0 && _session.CanBegin && _session.InFlight < _inFlightMax)

@@ -126,6 +126,12 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         Disk.Crash();
     }
 
+    /// <summary>Tells it that its process is about to stop.</summary>
+    public void Resign() => _replicaLoop.Resign();
+
+    /// <summary>Tells it that a peer refuses connections.</summary>
+    public void OnGone(ReplicaId peer) => _replicaLoop.OnGone(peer);
+
     /// <summary>Receives an envelope from the network.</summary>
     public void Receive(int from, ReadOnlyMemory<byte> envelope)
     {

@@ -41,6 +41,16 @@ public sealed class FairQueueTests
         Assert.InRange(bytes[1] / (double)bytes[2], 0.9, 1.1);
     }
 
+    /// <summary>C-10: an operation takes time however short it is. So a request that a thousand calls share is not one turn.</summary>
+    [Fact]
+    public void A_request_with_many_operations_costs_several_turns()
+    {
+        for (var i = 1; i <= 2; i++) _queue.Add(new(Make.Id(i), [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(new byte[1], 1024)], new byte[100]), Make.Noon);
+        for (var i = 1; i <= 100; i++) Add(client: 2, session: 2, number: i);
+
+        Assert.InRange(Take(102).FindLastIndex(static request => request.Operations.Length > 1), 30, 34);
+    }
+
     /// <summary>C-6: small requests cost one turn each, whatever their size.</summary>
     [Fact]
     public void Small_requests_cost_a_turn_each()

@@ -134,18 +134,18 @@ public sealed class ClientSessionTests
         Assert.Equal([], Wakes()); // an earlier wake-up is due
         At(1);
         _session.Tick(_now, _effects);
-        Assert.Equal([1.5], Wakes());
+        Assert.Equal([1.425], Wakes()); // the opening was answered at once, so the wait has become shorter
         At(1.5);
         _session.Tick(_now, _effects); // the first request goes to all, then waits two more seconds
         Assert.Equal([3.5], Wakes());
         At(2);
         _session.Begin(_now, _effects);
-        Assert.Equal([3.0], Wakes());
+        Assert.Equal([2.925], Wakes());
         _session.Begin(_now, _effects);
         Assert.Equal([], Wakes()); // a wake-up at that time is due already
         At(2.2);
         _session.Tick(_now, _effects);
-        Assert.Equal([3.5, 3.0], Wakes());
+        Assert.Equal([3.5, 2.925], Wakes());
     }
 
     /// <summary>C-6: the session wakes up at the time that a busy primary's hint names, but not before the shortest wait, which doubles each time.</summary>

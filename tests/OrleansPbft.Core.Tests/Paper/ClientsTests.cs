@@ -380,4 +380,16 @@ public sealed class ClientsTests
         backup.Step(new Request(Make.Id(1), [], Make.Bytes("none")));
         Assert.Equal([IgnoreReason.OutOfLimits], backup.Ignored);
     }
+
+    /// <summary>C-10: the caller would lose the reason because of its neighbours. So the operation counts as too large, and is sent again.</summary>
+    [Fact]
+    public void A_refusal_whose_reason_finds_no_room_beside_other_results_is_too_large()
+    {
+        var backup = new ReplicaUnderTest(configure: static o => o with { OperationsMax = 2, ResultBytesMax = 1024 }).WithSession();
+
+        backup.Execute(Make.PrePrepare(2, Make.Request(1, operations: ["say 1000", "reject"])));
+
+        Assert.True(OperationResults.TryRead(Assert.Single(backup.Replies).Results, out var results));
+        Assert.Equal([OperationStatus.Done, OperationStatus.ResultTooLarge], results.Select(static result => result.Status));
+    }
 }

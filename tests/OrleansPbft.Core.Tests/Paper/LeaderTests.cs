@@ -53,13 +53,13 @@ public sealed partial class LeaderTests
     {
         var leader = new Leader(new(0), _options with { PendingMax = 5, BatchMax = 1, Pipeline = 1 });
         leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), SequenceNumber.Zero, SequenceNumber.Zero, default)), _outbox);
-        for (var i = 1; i <= 20; i++) leader.Step(_now, LeaderInput.Of(Make.Request(i)), _outbox);
-        Assert.Equal((1, 10), (leader.Outstanding, leader.Queued));
+        for (var i = 1; i <= 50; i++) leader.Step(_now, LeaderInput.Of(Make.Request(i)), _outbox);
+        Assert.Equal((1, 40), (leader.Outstanding, leader.Queued));
 
         leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), SequenceNumber.Zero, default)), _outbox);
-        Assert.Equal((1, 9), (leader.Outstanding, leader.Queued));
-        leader.Step(_now, LeaderInput.Of(Make.Request(20)), _outbox);
-        Assert.Equal(10, leader.Queued);
+        Assert.Equal((1, 39), (leader.Outstanding, leader.Queued));
+        leader.Step(_now, LeaderInput.Of(Make.Request(50)), _outbox);
+        Assert.Equal(40, leader.Queued);
     }
 
     /// <summary>N-7: while proposals are in flight, requests wait until a batch is full.</summary>

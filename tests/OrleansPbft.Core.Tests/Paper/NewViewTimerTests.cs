@@ -130,7 +130,7 @@ public sealed class NewViewTimerTests
         Assert.Equal((new View(view), false), (backup.Replica.View, backup.Replica.IsActive));
         for (var waited = 0.0; waited < 100; waited += 0.25)
         {
-            if (backup.Broadcast<Suspect>().Any()) return waited;
+            if (backup.Broadcast<Suspect>().Any(suspect => suspect.View.Number == view)) return waited;
             backup.Tick(TimeSpan.FromSeconds(0.25));
         }
 

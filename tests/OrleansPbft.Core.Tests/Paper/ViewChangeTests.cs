@@ -250,7 +250,7 @@ public sealed class ViewChangeTests
     public void A_replica_joins_the_lowest_later_view_when_f_plus_1_others_are_ahead()
     {
         var backup = new ReplicaUnderTest(3, 7);
-        backup.Step(Of(0, view: 7));
+        backup.Step(Of(5, view: 7));
         backup.Step(Of(1, view: 5));
         Assert.True(backup.Replica.IsActive);
         backup.Step(Of(2, view: 9));

@@ -21,7 +21,7 @@ public sealed class FollowedTooOftenTests
             cluster.Forget();
         }
 
-        Assert.InRange(cluster[0].Replica.View.Number, 1, 7 * (1 + 2));
+        Assert.InRange(cluster[0].Replica.View.Number, 1, 7 * (1 + 2 + 1)); // the liar has also resigned from each view of its own
     }
 
     /// <summary>n = 7; 5 and 6 lie. 5 waits in a far view, and tells only replica 1, which suspects the view for that. Then 5 is silent until 1 has no cause any more. Only

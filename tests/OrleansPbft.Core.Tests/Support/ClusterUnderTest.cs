@@ -203,7 +203,9 @@ internal sealed class ClusterUnderTest
 
     private void Start(int index, JournalRecord[]? journal)
     {
-        var options = new Func<ProtocolOptions, ProtocolOptions>(o => (_configure ?? (static x => x))(o with { HeartbeatInterval = TimeSpan.FromSeconds(1) }));
+        var usual = new ProtocolOptions { Cluster = new(_replicas) };
+        var options = new Func<ProtocolOptions, ProtocolOptions>(
+            o => (_configure ?? (static x => x))(o with { HeartbeatInterval = usual.HeartbeatInterval, SilenceTimeout = usual.SilenceTimeout }));
         long? incarnation = _hasIncarnations && journal is null or [] ? ++_incarnations : null;
         Members[index] = new(index, _replicas, options, journal, incarnation, _createSecond?.Invoke(index)) { Now = Now };
         _leaders[index] = new(new(index), Members[index].Options);

@@ -15,6 +15,7 @@ internal sealed class ReplicaUnderTest
         IStateMachine? secondService = null)
     {
         Options = new() { Cluster = new(replicas), CheckpointInterval = 4, LogWindow = 8, HeartbeatInterval = TimeSpan.FromHours(1) };
+        Options = Options with { SilenceTimeout = TimeSpan.FromHours(1) }; // nobody sends heartbeats to a replica that is stepped by hand
         if (configure is not null) Options = configure(Options);
         State = secondService is null ? new(Options, new(42), Service) : new(Options, new(42), Service, secondService);
         Replica = new(new(self), Options, State);

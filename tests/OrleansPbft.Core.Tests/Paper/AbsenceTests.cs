@@ -1,0 +1,211 @@
+namespace OrleansPbft.Core.Tests;
+
+/// <summary>Rules VC-11 to VC-13: a primary that resigns, is gone or is silent is replaced quickly, and no other is.</summary>
+public sealed class AbsenceTests
+{
+    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
+
+    [Theory]
+    [InlineData(4)]
+    [InlineData(7)]
+    public void A_primary_that_resigns_is_replaced_without_any_wait(int replicas)
+    {
+        var cluster = Working(replicas);
+
+        cluster.Give(0, Input.Resign);
+        cluster.Cut.Add(replicas - 1);
+        cluster.Submit(Make.Request(1), to: 0);
+        cluster.Settle();
+
+        cluster.AssertAllAt(2, [.. Enumerable.Range(0, replicas - 1)]);
+        Assert.Equal(new View(1), cluster[2].Replica.View);
+    }
+
+    [Fact]
+    public void A_resignation_that_was_lost_is_said_again()
+    {
+        var cluster = Working();
+        cluster.Cut.Add(0);
+        cluster.Give(0, Input.Resign);
+        cluster.Settle();
+
+        cluster.Restart(0);
+        cluster.Cut.Clear();
+
+        Assert.True(cluster.Pass(TimeSpan.FromMilliseconds(300), () => cluster.Members.All(static one => one.Replica is { View.Number: 1, IsActive: true }), Step));
+    }
+
+    [Fact]
+    public void A_backup_has_nothing_to_resign_from()
+    {
+        var backup = new ReplicaUnderTest();
+
+        backup.Step(Input.Resign);
+
+        Assert.Equal(ReplicaCondition.Normal, backup.Replica.Condition);
+    }
+
+    /// <summary>D-5 relies on a limit to how far a correct replica can go ahead by itself.</summary>
+    [Fact]
+    public void Nobody_leaves_a_view_that_has_not_begun_because_its_primary_is_absent()
+    {
+        var (backup, primary) = (new ReplicaUnderTest(self: 3), new ReplicaUnderTest(self: 1));
+        foreach (var one in new[] { backup, primary }) one.StepAll(new Suspect(View.Initial, new(0)), new Suspect(View.Initial, new(2)));
+
+        primary.Step(Input.Resign);
+        backup.Step(Input.Gone(new(1)));
+        backup.Step(Claims.Of(1, view: 9));
+
+        Assert.Equal((new View(1), new View(1)), (backup.Replica.View, primary.Replica.View));
+    }
+
+    [Fact]
+    public void A_primary_that_f_plus_1_backups_find_gone_is_replaced_without_any_wait()
+    {
+        var cluster = Working();
+        cluster.Cut.Add(0);
+
+        cluster.Give(1, Input.Gone(new(0)));
+        cluster.Give(2, Input.Gone(new(0)));
+        cluster.Settle();
+
+        Assert.Equal((new View(1), true), (cluster[3].Replica.View, cluster[3].Replica.IsActive));
+    }
+
+    [Fact]
+    public void One_backup_that_cannot_reach_the_primary_deposes_nobody_and_calms_down()
+    {
+        var cluster = Working();
+        cluster.Give(1, Input.Gone(new(0)));
+        cluster.Give(2, Input.Gone(new(3)));
+        cluster.Pass(TimeSpan.FromSeconds(5));
+
+        cluster.Give(2, Input.Gone(new(0)));
+        cluster.Settle();
+
+        Assert.Equal(View.Initial, cluster[3].Replica.View);
+    }
+
+    [Fact]
+    public void A_silent_primary_is_replaced_after_the_silence_time_out()
+    {
+        var cluster = Working();
+
+        Assert.InRange(TimeToReplace(cluster), TimeSpan.FromMilliseconds(745), TimeSpan.FromMilliseconds(760));
+    }
+
+    /// <summary>The primary never gets the request, so it has nothing to say but that it is there.</summary>
+    [Fact]
+    public void An_idle_primary_is_not_taken_for_a_silent_one()
+    {
+        var cluster = Working();
+        cluster.Loses = static (_, _, input) => input.Kind == InputKind.Request;
+        for (var to = 1; to < 4; to++) cluster.Give(to, Input.Of(Make.Request(1)));
+
+        cluster.Pass(TimeSpan.FromSeconds(1.9), step: Step);
+
+        Assert.Empty(cluster.BroadcastBy<Suspect>(1));
+    }
+
+    [Fact]
+    public void Backups_allow_twice_the_longest_silence_that_a_primary_ended_lately()
+    {
+        var cluster = Working();
+        Interrupt(cluster, TimeSpan.FromMilliseconds(500));
+        Assert.InRange(TimeToReplace(cluster), TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1.6));
+
+        cluster = Working();
+        Interrupt(cluster, TimeSpan.FromMilliseconds(500));
+        cluster.Pass(TimeSpan.FromSeconds(31), step: Step);
+        Assert.InRange(TimeToReplace(cluster), TimeSpan.Zero, TimeSpan.FromMilliseconds(760));
+
+        cluster = Working();
+        Interrupt(cluster, TimeSpan.FromSeconds(3)); // an outage says nothing about a running primary
+        Assert.InRange(TimeToReplace(cluster), TimeSpan.Zero, TimeSpan.FromMilliseconds(760));
+    }
+
+    [Fact]
+    public void After_a_false_alarm_the_next_primary_has_more_time()
+    {
+        var cluster = Working();
+        TimeToReplace(cluster);
+        cluster.Cut.Clear();
+        cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
+
+        Assert.InRange(TimeToReplace(cluster, number: 2), TimeSpan.FromSeconds(1.2), TimeSpan.FromSeconds(2.1));
+    }
+
+    [Fact]
+    public void A_backup_that_was_woken_late_listens_again_before_it_suspects()
+    {
+        var backup = Listening();
+        backup.Step(Make.Request(1));
+        backup.Tick(TimeSpan.FromMilliseconds(700));
+
+        backup.Now = backup.Now.Plus(TimeSpan.FromMilliseconds(200));
+        backup.Tick(TimeSpan.Zero);
+        Assert.Empty(backup.Broadcast<Suspect>());
+
+        backup.Tick(TimeSpan.FromMilliseconds(750));
+        Assert.Equal((long)SuspicionCause.PrimarySilent, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
+    }
+
+    /// <summary>An idle backup does not notice that its machine stood still. The primary's words may be just behind the request.</summary>
+    [Fact]
+    public void A_request_that_ends_a_long_silence_waits_for_a_moment()
+    {
+        var backup = Listening();
+        backup.Tick(TimeSpan.FromSeconds(5));
+
+        backup.Step(Make.Request(1));
+        Assert.Empty(backup.Broadcast<Suspect>());
+        backup.Tick(TimeSpan.FromMilliseconds(125));
+
+        Assert.Single(backup.Broadcast<Suspect>());
+    }
+
+    /// <summary>VC-7: on any network, however slow, some view has time enough.</summary>
+    [Fact]
+    public void After_two_views_without_progress_silence_is_no_cause()
+    {
+        var backup = Listening();
+        backup.Step(Make.Request(1));
+        for (var view = 1; view <= 2; view++)
+        {
+            backup.Step(Claims.NewView(backup.Options.Cluster, backup.Options.LogWindow, Claims.Of(0, view: view), Claims.Of(1, view: view), Claims.Of(2, view: view)));
+        }
+
+        Assert.Equal((new View(2), true), (backup.Replica.View, backup.Replica.IsActive));
+
+        backup.Tick(TimeSpan.FromSeconds(3.9));
+
+        Assert.Empty(backup.Broadcast<Suspect>());
+    }
+
+    private static ReplicaUnderTest Listening() => new ReplicaUnderTest(self: 3, configure: static o => o with { SilenceTimeout = TimeSpan.FromMilliseconds(750) }).WithSession();
+
+    private static ClusterUnderTest Working(int replicas = 4)
+    {
+        var cluster = new ClusterUnderTest(replicas);
+        cluster.Submit(Make.Open());
+        return cluster;
+    }
+
+    /// <summary>Nobody hears the primary for a while, and then all do again.</summary>
+    private static void Interrupt(ClusterUnderTest cluster, TimeSpan length)
+    {
+        cluster.Cut.Add(0);
+        cluster.Pass(length, step: Step);
+        cluster.Cut.Clear();
+        cluster.Pass(TimeSpan.FromMilliseconds(250), step: Step);
+    }
+
+    private static TimeSpan TimeToReplace(ClusterUnderTest cluster, int number = 1)
+    {
+        var (view, began) = (cluster[3].Replica.View, cluster.Now);
+        cluster.Cut.Add((int)view.Number);
+        cluster.Submit(Make.Request(number));
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[3].Replica.View > view, Step));
+        return cluster.Now.Since(began);
+    }
+}
