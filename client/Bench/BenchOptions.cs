@@ -10,6 +10,9 @@ internal sealed record BenchOptions
     /// <summary>How many clients there are, each with a key and a session of its own and one request under way.</summary>
     public int Clients { get; init; } = 64;
 
+    /// <summary>How many callers each client has, each with one call under way. Their calls share requests if each has one operation.</summary>
+    public int Concurrency { get; init; } = 1;
+
     /// <summary>How many operations one request has.</summary>
     public int Bundle { get; init; } = 64;
 
@@ -53,6 +56,8 @@ internal sealed record BenchOptions
     {
         var problems = new List<string>();
         Require(Clients is >= 1 and <= 10_000, "--clients must be 1 to 10000.");
+        Require(Concurrency >= 1 && (long)Concurrency * Clients <= 16_384, "--concurrency must be 1 or more, and all clients together can have 16384 callers.");
+        Require(OpenLoop is null || Concurrency == 1, "An open loop has no callers that wait. Leave out --concurrency.");
         Require(Bundle is >= 1 and <= 65_535, "--bundle must be 1 to 65535.");
         Require(Payload is >= 0 and <= KeyValueStore.ValueBytesMax, $"--payload must be 0 to {KeyValueStore.ValueBytesMax}.");
         Require(Reads is >= 0 and <= 100, "--reads must be 0 to 100.");

@@ -9,6 +9,9 @@ internal sealed record BenchReport
 {
     public required int Clients { get; init; }
 
+    /// <summary>How many callers each client had.</summary>
+    public int Concurrency { get; init; } = 1;
+
     public required int Bundle { get; init; }
 
     public required int Payload { get; init; }
@@ -84,9 +87,11 @@ internal sealed record BenchReport
 
     private IEnumerable<string> Lines()
     {
-        yield return $"{Clients} clients, bundles of {Bundle}, values of {Payload} bytes, {ReadPercent} % reads{(Ordered ? ", ordered" : "")}, {Connections} connections";
+        var who = Concurrency == 1 ? $"{Clients} clients" : Clients == 1 ? $"{Concurrency} callers of one client" : $"{Clients} clients with {Concurrency} callers each";
+        var unit = Concurrency == 1 ? "request" : "call";
+        yield return $"{who}, bundles of {Bundle}, values of {Payload} bytes, {ReadPercent} % reads{(Ordered ? ", ordered" : "")}, {Connections} connections";
         yield return $"  operations  {Operations:N0} in {Seconds:F1} s = {OperationsPerSecond:N0} op/s ({Reads:N0} reads, {Writes:N0} writes)";
-        yield return $"  requests    {Requests:N0} = {RequestsPerSecond:N0} requests/s";
+        if (Concurrency == 1) yield return $"  requests    {Requests:N0} = {RequestsPerSecond:N0} requests/s";
         foreach (var line in Overload?.Lines() ?? []) yield return line;
         if (ReadRequests is { Quorum: > 0 } or { Ordered: > 0 })
         {
@@ -94,7 +99,7 @@ internal sealed record BenchReport
         }
 
         yield return $"  latency     p50 {LatencyMs.P50:F2} ms, p90 {LatencyMs.P90:F2} ms, p99 {LatencyMs.P99:F2} ms, "
-            + $"p99.9 {LatencyMs.P999:F2} ms, max {LatencyMs.Max:F2} ms per request";
+            + $"p99.9 {LatencyMs.P999:F2} ms, max {LatencyMs.Max:F2} ms per {unit}";
         var errors = Errors.Count == 0 ? "none" : string.Join(", ", Errors.Select(static error => $"{error.Value} {error.Key}"));
         yield return $"  errors      {errors}; busy {Busy:N0} times{(Overload is null ? "" : ", each a final answer to a request")}";
         if (EndedEarly is not null) yield return $"  ended early {EndedEarly}";

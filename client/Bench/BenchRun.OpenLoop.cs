@@ -12,7 +12,7 @@ internal sealed partial class BenchRun
     private static readonly TimeSpan Reference = TimeSpan.FromSeconds(10);
 
     private PbftClientOptions BehaviourOf(TimeSpan timeout) =>
-        _options.OpenLoop is null ? new() { RequestTimeout = timeout } : new() { RequestTimeout = timeout, WaitingMax = WaitingMax };
+        _options.OpenLoop is null ? new() { RequestTimeout = timeout } : new() { RequestTimeout = timeout, WaitingMax = WaitingMax, SharesRequests = false };
 
     private async Task<BenchReport> MeasureOpenLoopAsync(OpenLoopRate rate, BenchClient[] loops, BenchTally[] warmup, CancellationToken cancellationToken)
     {

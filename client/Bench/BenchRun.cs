@@ -78,7 +78,8 @@ internal sealed partial class BenchRun : IAsyncDisposable
 
     private async Task<BenchReport> MeasureAsync(CancellationToken cancellationToken)
     {
-        var loops = _clients.Select((client, index) => new BenchClient(client, new(_options, index), _time)).ToArray();
+        var loops = _clients.SelectMany(client => Enumerable.Repeat(client, _options.Concurrency))
+            .Select((client, index) => new BenchClient(client, new(_options, index), _time)).ToArray();
         await Parallel.ForEachAsync(
             loops,
             new ParallelOptions { MaxDegreeOfParallelism = OpenedAtOnce, CancellationToken = cancellationToken },
@@ -107,6 +108,7 @@ internal sealed partial class BenchRun : IAsyncDisposable
         return new()
         {
             Clients = _options.Clients,
+            Concurrency = _options.Concurrency,
             Bundle = _options.Bundle,
             Payload = _options.Payload,
             ReadPercent = _options.Reads,

@@ -11,6 +11,11 @@ internal static class BenchVerb
     public static Command Create(VerbContext context)
     {
         var clients = Number("--clients", "How many clients, each with a session of its own and one request under way.", Defaults.Clients);
+        var concurrency = new Option<int?>("--concurrency")
+        {
+            Description = "Measure this many callers of one client, whose calls share requests. It makes 1 the default of --clients and --bundle.",
+            HelpName = "number",
+        };
         var bundle = Number("--bundle", "How many operations one request has.", Defaults.Bundle);
         var payload = Number("--payload", "How many bytes a written value has.", Defaults.Payload);
         var reads = Number("--reads", "The percentage of operations that are reads.", Defaults.Reads);
@@ -30,14 +35,16 @@ internal static class BenchVerb
         var seed = new Option<ulong>("--seed") { Description = "The seed for the random operations.", DefaultValueFactory = static _ => Defaults.Seed };
         var verb = new Command("bench", "Measure throughput and latency under load.")
         {
-            clients, bundle, payload, reads, ordered, keys, connections, duration, warmup, operations, openLoop, rate, seed,
+            clients, concurrency, bundle, payload, reads, ordered, keys, connections, duration, warmup, operations, openLoop, rate, seed,
         };
         context.SetAction(verb, async (parse, cancelled) =>
         {
+            int OrOne(Option<int> option) => parse.GetValue(concurrency) is not null && parse.GetResult(option) is { Implicit: true } ? 1 : parse.GetValue(option);
             var options = new BenchOptions
             {
-                Clients = parse.GetValue(clients),
-                Bundle = parse.GetValue(bundle),
+                Clients = OrOne(clients),
+                Concurrency = parse.GetValue(concurrency) ?? 1,
+                Bundle = OrOne(bundle),
                 Payload = parse.GetValue(payload),
                 Reads = parse.GetValue(reads),
                 Ordered = parse.GetValue(ordered),

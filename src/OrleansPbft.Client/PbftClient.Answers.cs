@@ -41,7 +41,7 @@ public sealed partial class PbftClient
     /// <summary>Sends unanswered requests again over a new connection, because earlier messages may be lost.</summary>
     internal void OnConnected(ReplicaSet replicas)
     {
-        List<PendingBundle> inFlight = [];
+        List<OpenRequest> inFlight = [];
         PendingRead[] reads;
         SessionInUse? opening;
         lock (_gate)
@@ -59,6 +59,9 @@ public sealed partial class PbftClient
 
         ReplicaSet Reached(bool wasSent, ReplicaSet to) => wasSent ? replicas : new(replicas.Bits & to.Bits);
     }
+
+    /// <summary>Sends unanswered requests to all replicas if the primary is among those that cannot be reached (C-8).</summary>
+    internal void OnLost() => Drive((machine, now) => machine.OnLost(now, _mailbox.Lost, _effects));
 
     /// <summary>Remembers an exception in handling a message, so that a time-out can name it as the cause.</summary>
     internal void OnFailed(Exception failure)
@@ -89,33 +92,42 @@ public sealed partial class PbftClient
     /// <summary>Sends overdue requests again, and gives up those whose time is over.</summary>
     private void OnTimer()
     {
+        lock (_gate) _armedAt = Instant.Never;
+        Drive((machine, now) => machine.Tick(now, _effects), isTick: true);
+    }
+
+    /// <summary>Tells all sessions something, and sends again what they say.</summary>
+    private void Drive(Action<ClientSession, Instant> tell, bool isTick = false)
+    {
         var now = _clock.Now;
-        List<(PendingBundle Pending, ReplicaSet To)>? again = null;
-        List<PendingRead>? askAgain;
+        List<(OpenRequest Request, ReplicaSet To)>? again = null;
+        List<PendingRead>? askAgain = null;
         (SessionInUse Session, ReplicaSet To)? openAgain = null;
         lock (_gate)
         {
             if (_isDisposed) return;
-            _armedAt = Instant.Never;
             ForEachSession(session =>
             {
-                session.Machine.Tick(now, _effects);
+                tell(session.Machine, now);
                 foreach (var effect in _effects)
                 {
                     if (effect.Kind == ClientEffectKind.WakeAt) ArmBy(effect.At, now);
                     else if (effect.Kind != ClientEffectKind.Send) continue;
-                    else if (session.IsOpening) openAgain = (session, effect.To);
-                    else if (session.InFlight.TryGetValue(effect.Number, out var pending)) (again ??= []).Add((pending, effect.To));
+                    else if (session.IsOpening) openAgain = (session, session.To = effect.To);
+                    else if (session.InFlight.TryGetValue(effect.Number, out var request)) (again ??= []).Add((request, request.To = effect.To));
                 }
 
                 _effects.Clear();
             });
-            GiveUpOverdue(now);
-            askAgain = TickReads(now);
+            if (isTick)
+            {
+                GiveUpOverdue(now);
+                askAgain = TickReads(now);
+            }
         }
 
         if (openAgain is { } opening) Send(opening.Session, opening.To);
-        foreach (var (pending, to) in again ?? []) Send(pending, to);
+        foreach (var (request, to) in again ?? []) Send(request, to);
         foreach (var pending in askAgain ?? []) Send(pending, Cluster.Cluster.All);
     }
 
@@ -135,7 +147,12 @@ public sealed partial class PbftClient
         if (completed.Accepted is not { } accepted)
         {
             if (session.Machine.FindDisagreement(reply.Request.Number, out var isFinal) is { } operation && isFinal
-                && session.InFlight.TryGetValue(reply.Request.Number, out var hopeless)) Fail(hopeless, new PbftFaultyClusterException(Say(operation)));
+                && session.InFlight.TryGetValue(reply.Request.Number, out var hopeless))
+            {
+                Fail(hopeless, () => new PbftFaultyClusterException(Say(operation)));
+                StartWaiting(now);
+            }
+
             return;
         }
 
@@ -143,14 +160,15 @@ public sealed partial class PbftClient
         if (wasOpening) EndOpening(session, session.Machine.View, accepted.Reply.Sequence);
         if (wasOpening && !session.IsOpening) _mailbox.Open(session.Machine.Id, this);
 
-        if (!wasOpening && session.InFlight.Remove(completed.Number, out var pending))
+        if (!wasOpening && session.InFlight.TryGetValue(completed.Number, out var request))
         {
             session.LastUsed = now;
-            Finish(pending, accepted, session.Machine.View, now);
+            session.Remove(request);
+            Finish(request, accepted, session.Machine.View, now);
         }
 
         Settle(session);
-        StartWaiting(now);
+        if (!_isGathering) StartWaiting(now);
     }
 
     private void NoteBusy(SessionInUse session, Reply reply)
@@ -161,29 +179,43 @@ public sealed partial class PbftClient
         else if (session.InFlight.TryGetValue(reply.Request.Number, out var pending)) pending.RetryAfter = after;
     }
 
-    private void Finish(PendingBundle pending, AcceptedReply accepted, View view, Instant now)
+    private void Finish(OpenRequest request, AcceptedReply accepted, View view, Instant now)
     {
         var reply = accepted.Reply;
         switch (reply.Status)
         {
-            case ReplyStatus.Executed when OperationResults.TryRead(reply.Results, out var results) && results.Length == pending.Operations.Length:
-                EndAccepted(pending.Activity, view, reply.Sequence);
-                pending.Cancellation.Unregister();
-                ClientMetrics.OnAccepted(now.Since(pending.Submitted));
-                pending.TrySetResult(new(results, view, reply.Sequence, accepted.Agreed));
+            case ReplyStatus.Executed when OperationResults.TryRead(reply.Results, out var results) && results.Length == request.Operations.Length:
+                var outcome = new BundleOutcome(results, view, reply.Sequence, accepted.Agreed);
+                if (request.Calls is [var only])
+                {
+                    Accept(only, outcome, now);
+                    break;
+                }
+
+                Distribute(request, outcome, now);
+                Gather();
                 break;
             case ReplyStatus.ResultDropped:
-                Fail(pending, new PbftResultDroppedException(reply.Sequence));
+                Fail(request, () => new PbftResultDroppedException(reply.Sequence));
                 break;
             case ReplyStatus.SessionUnknown or ReplyStatus.BelowWindow or ReplyStatus.AboveWindow:
-                Fail(pending, new PbftSessionLostException(
+                Fail(request, () => new PbftSessionLostException(
                     $"The cluster answered {reply.Status}: whether the operations were executed is unknown. Read what they would have changed."));
                 break;
             default:
-                Fail(pending, new PbftFaultyClusterException(
+                Fail(request, () => new PbftFaultyClusterException(
                     $"Replicas {accepted.Agreed} agreed on an answer that no correct replica gives ({reply.Status})."));
                 break;
         }
+    }
+
+    private static void Accept(PendingCall call, BundleOutcome outcome, Instant now)
+    {
+        if (call.Task.IsCompleted) return;
+        EndAccepted(call.Activity, outcome.View, outcome.Sequence);
+        call.Cancellation.Unregister();
+        ClientMetrics.OnAccepted(now.Since(call.Submitted));
+        call.TrySetResult(outcome);
     }
 
     /// <summary>Drops a session that the cluster has forgotten. It is kept without new requests as long as those in flight may still be answered.</summary>
@@ -204,7 +236,7 @@ public sealed partial class PbftClient
         }
     }
 
-    private void Cancel(PendingBundle pending, CancellationToken token)
+    private void Cancel(PendingCall pending, CancellationToken token)
     {
         lock (_gate)
         {
@@ -216,7 +248,7 @@ public sealed partial class PbftClient
         }
     }
 
-    private void Fail(PendingBundle pending, Exception cause)
+    private void Fail(PendingCall pending, Exception cause)
     {
         if (pending.Task.IsCompleted) return;
         Withdraw(pending);
@@ -226,43 +258,46 @@ public sealed partial class PbftClient
         pending.TrySetException(cause);
     }
 
-    /// <summary>Removes a request from the queue or its session. If it has a number, that number is never used again.</summary>
-    private void Withdraw(PendingBundle pending)
+    /// <summary>Fails all calls of a request, each with an exception of its own.</summary>
+    private void Fail(OpenRequest request, Func<Exception> cause)
     {
-        if (pending.Place is { } place)
+        foreach (var call in request.Calls) Fail(call, cause());
+    }
+
+    /// <summary>Removes a call from the queue or from its request. If that request is given up, its number is never used again.</summary>
+    /// <remarks>A request that was not sent yet must never be, because this caller is told that nothing was executed. Its other calls wait for the next one.</remarks>
+    private void Withdraw(PendingCall pending)
+    {
+        if (pending.Request is { } request && (--request.Waiting == 0 || !request.WasSent))
         {
-            _waiting.Remove(place);
-            pending.Place = null;
-            if (_session is { IsOpening: true }) Settle(_session);
+            request.Session.Remove(request);
+            request.Session.Machine.Abandon(request.Number);
+            WaitAgain(request.Calls);
+            Settle(request.Session);
         }
-        else if (pending.Session is { } session && session.InFlight.Remove(pending.Number))
-        {
-            session.Machine.Abandon(pending.Number);
-            Settle(session);
-        }
+
+        if (pending.Place is not { } place) return;
+        _waiting.Remove(place);
+        pending.Place = null;
+        if (_session is { IsOpening: true }) Settle(_session);
     }
 
     private void GiveUpOverdue(Instant now)
     {
-        List<PendingBundle> overdue = [];
+        List<PendingCall> overdue = [];
         var next = Instant.Never;
-        foreach (var pending in _waiting) Look(pending);
-        ForEachSession(session =>
-        {
-            foreach (var pending in session.InFlight.Values) Look(pending);
-        });
-        foreach (var pending in overdue) Fail(pending, ReasonToGiveUp(pending));
-        if (overdue.Count > 0) StartWaiting(now);
-        ArmBy(next, now);
-
-        void Look(PendingBundle pending)
+        foreach (var pending in AllCalls())
         {
             if (pending.Deadline <= now) overdue.Add(pending);
             else if (pending.Deadline < next) next = pending.Deadline;
         }
+
+        foreach (var pending in overdue) Fail(pending, ReasonToGiveUp(pending));
+        if (overdue.Count > 0) StartWaiting(now);
+        ArmBy(next, now);
     }
 
-    private PbftException ReasonToGiveUp(PendingBundle pending)
+    private PbftException ReasonToGiveUp(PendingCall pending)
     {
         var seconds = $"{pending.Timeout.TotalSeconds:0.###} s";
         if (_transport.State != TransportState.Connected)
@@ -270,13 +305,13 @@ public sealed partial class PbftClient
             return new PbftConnectionException(_transport.Problem ?? $"There was no connection to the cluster within {seconds}.", pending.WasSent);
         }
 
-        var retryAfter = pending.Session is not null ? pending.RetryAfter : _session is { IsOpening: true } opening ? opening.RetryAfter : default;
+        var retryAfter = (pending.Request ?? _session?.InFlight.Values.FirstOrDefault())?.RetryAfter ?? (_session is { IsOpening: true } opening ? opening.RetryAfter : default);
         if (retryAfter > TimeSpan.Zero)
         {
             return new PbftBusyException($"The cluster was too busy for {seconds}. {FateOf(pending)}", retryAfter, pending.WasSent);
         }
 
-        if (pending.Session?.Machine.FindDisagreement(pending.Number, out _) is { } operation) return new PbftFaultyClusterException(Say(operation));
+        if (pending.Request?.Session.Machine.FindDisagreement(pending.Request.Number, out _) is { } operation) return new PbftFaultyClusterException(Say(operation));
 
         return new PbftTimeoutException(
             pending.WasSent
@@ -290,14 +325,19 @@ public sealed partial class PbftClient
         $"The replicas give different answers to operation {operation + 1} of this request, and more of them differ than the {Cluster.Cluster.MaxFaulty} that may be faulty. "
         + "Probably the service is not deterministic: it may use only the command, its state and the context.";
 
-    private static string FateOf(PendingBundle pending) =>
+    private static string FateOf(PendingCall pending) =>
         pending.WasSent ? "The outcome is unknown: the operations may have been executed, or may be yet." : "Nothing was executed.";
 
-    private void FailAll(Func<PendingBundle, Exception> causeOf)
+    private void FailAll(Func<PendingCall, Exception> causeOf)
     {
-        List<PendingBundle> all = [.. _waiting];
-        ForEachSession(session => all.AddRange(session.InFlight.Values));
-        foreach (var pending in all) Fail(pending, causeOf(pending));
+        foreach (var pending in AllCalls()) Fail(pending, causeOf(pending));
+    }
+
+    private List<PendingCall> AllCalls()
+    {
+        List<PendingCall> all = [.. _waiting];
+        ForEachSession(session => all.AddRange(session.InFlight.Values.SelectMany(static request => request.Calls).Where(static call => !call.Task.IsCompleted)));
+        return all;
     }
 
     private SessionInUse? FindSession(RequestId request)

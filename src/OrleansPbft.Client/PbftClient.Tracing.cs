@@ -27,11 +27,14 @@ public sealed partial class PbftClient
         return span;
     }
 
-    private static void NoteRetransmission(PendingBundle pending, ReplicaSet to)
+    private static void NoteRetransmission(OpenRequest request, ReplicaSet to)
     {
         ClientMetrics.OnRetransmitted();
-        if (pending.Activity is not { } span || ++pending.Retransmissions > RetransmissionsMax) return;
-        span.AddEvent(new("retransmission", tags: new() { [PbftTelemetry.Peer] = string.Join(',', to.ToIndexes()) }));
+        foreach (var call in request.Calls)
+        {
+            if (call.Activity is not { IsStopped: false } span || ++call.Retransmissions > RetransmissionsMax) continue;
+            span.AddEvent(new("retransmission", tags: new() { [PbftTelemetry.Peer] = string.Join(',', to.ToIndexes()) }));
+        }
     }
 
     private static void EndAccepted(Activity? span, View view, SequenceNumber sequence)
@@ -48,7 +51,7 @@ public sealed partial class PbftClient
     }
 
     /// <summary>Ends the span of a request that failed. If it has none, it gets one now, so that traces show all errors. The caller holds _gate.</summary>
-    private void EndFailed(PendingBundle pending, Exception cause)
+    private void EndFailed(PendingCall pending, Exception cause)
     {
         var now = _clock.Now;
         var span = pending.Activity;

@@ -7,8 +7,8 @@ namespace OrleansPbft.Client;
 
 /// <summary>A client of a cluster. It has its own key, talks to all replicas, and accepts an answer when f + 1 of them give the same one (rule C-4).</summary>
 /// <remarks>
-/// <see cref="ClientSession"/> makes all decisions of the protocol. The session's window limits how many requests are in flight, and further ones wait
-/// in order. A request is sent again until it is answered or its time is over, if necessary over new connections. It is executed only once, because its
+/// <see cref="ClientSession"/> makes all decisions of the protocol. Concurrent calls share requests by themselves
+/// (<see cref="PbftClientOptions.SharesRequests"/>). A request is sent again until it is answered or its time is over, if necessary over new connections. It is executed only once, because its
 /// session and number stay the same. That holds even if the cluster restarts, provided that it keeps its state. If a session is lost, new requests get
 /// a new one. Thread-safe.
 /// </remarks>
@@ -26,7 +26,7 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
     private ClusterConnection? _ownConnection; // disposed with this client, as is its key; null if both belong to the caller
 
     private readonly Lock _gate = new();
-    private readonly LinkedList<PendingBundle> _waiting = new(); // guarded by _gate, as are all fields below
+    private readonly LinkedList<PendingCall> _waiting = new(); // guarded by _gate, as are all fields below
     private TimeSpan _ahead; // how much this client's clock is ahead of the agreed time, as far as it was told
     private readonly List<SessionInUse> _draining = [];
     private readonly List<ClientEffect> _effects = [];
@@ -81,6 +81,7 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
             RetransmitAfter = _options.RetransmitAfter,
             RetransmitAfterMax = _options.RetransmitAfterMax,
         };
+        _shareMax = _mailbox.Limits.OperationsMax;
         _clock = new(time);
         _timer = time.CreateTimer(static client => ((PbftClient)client!).OnTimer(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _mailbox.Add(this);
@@ -186,8 +187,8 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
         if (cancellationToken.IsCancellationRequested) return Task.FromCanceled<BundleOutcome>(cancellationToken);
 
         var now = _clock.Now;
-        var pending = new PendingBundle(this, bundle, submitted, timeout, StartSpan(SpanNames.Client, bundle.Length, parent));
-        bool sealHere;
+        var pending = new PendingCall(this, bundle, submitted, timeout, StartSpan(SpanNames.Client, bundle.Length, parent));
+        OpenRequest? sealHere;
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
@@ -204,7 +205,8 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
                 return pending.Task;
             }
 
-            StartWaiting(now, sealedByCaller: pending);
+            if (!_isGathering) StartWaiting(now, sealedByCaller: pending);
+            sealHere = pending.Request;
             if (_waiting.Count > _options.WaitingMax)
             {
                 Fail(pending, new PbftBusyException(
@@ -216,13 +218,11 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
             if (cancellationToken.CanBeCanceled)
             {
                 pending.Cancellation = cancellationToken.UnsafeRegister(
-                    static (pending, token) => ((PendingBundle)pending!).Client.Cancel((PendingBundle)pending, token), pending);
+                    static (pending, token) => ((PendingCall)pending!).Client.Cancel((PendingCall)pending, token), pending);
             }
-
-            sealHere = pending.Session is not null;
         }
 
-        if (sealHere) SealAndSend(pending);
+        if (sealHere is not null) SealAndSend(sealHere);
         return pending.Task;
     }
 
@@ -258,26 +258,26 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
     }
 
     /// <summary>Seals a request that has a number, and sends it.</summary>
-    internal void SealAndSend(PendingBundle pending)
+    internal void SealAndSend(OpenRequest request)
     {
         SessionId session;
         lock (_gate)
         {
-            if (pending.Task.IsCompleted) return; // it was given up meanwhile
-            session = pending.Session!.Machine.Id;
+            if (request.Waiting == 0) return; // it was given up meanwhile
+            session = request.Session.Machine.Id;
         }
 
         try
         {
-            pending.Signed = _sealer.SealRequest(session, pending.Number, pending.Operations);
+            request.Signed = _sealer.SealRequest(session, request.Number, request.Operations);
         }
         catch (CryptographicException failure)
         {
-            lock (_gate) Fail(pending, failure); // the caller's key cannot sign
+            lock (_gate) FailAll(_ => failure); // the caller's key cannot sign
             return;
         }
 
-        Send(pending, pending.To);
+        Send(request, to: null);
     }
 
     /// <summary>Seals the request that opens a session, and sends it.</summary>
@@ -298,21 +298,25 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
 
     /// <summary>Sends a request. No other method does. It counts as sent just before it leaves, so a caller is never told wrongly that nothing was
     /// executed.</summary>
-    private void Send(PendingBundle pending, ReplicaSet to)
+    /// <param name="request">The request.</param>
+    /// <param name="to">The replicas that get it; null for those that its session chose last.</param>
+    private void Send(OpenRequest request, ReplicaSet? to)
     {
-        if (to == ReplicaSet.Empty) return;
+        ReplicaSet replicas;
         lock (_gate)
         {
+            replicas = to ?? request.To;
+
             // If it is not signed yet, another thread is signing it now and will send it.
-            if (pending.Signed is null || pending.Task.IsCompleted) return;
-            if (pending.WasSent) NoteRetransmission(pending, to);
-            pending.TimesSent++;
+            if (replicas == ReplicaSet.Empty || request.Waiting == 0 || request.Signed is null) return;
+            if (request.WasSent) NoteRetransmission(request, replicas);
+            request.TimesSent++;
         }
 
-        var request = pending.Signed = _sealer.Renew(pending.Signed);
-        _options.Observer?.OnSent(request.Id, to); // before sending, because replies may come at once
-        if (_transport.Send(to, request.Envelope, pending.TraceParent)) return;
-        lock (_gate) pending.TimesSent--;
+        var signed = request.Signed = _sealer.Renew(request.Signed);
+        _options.Observer?.OnSent(signed.Id, replicas); // before sending, because replies may come at once
+        if (_transport.Send(replicas, signed.Envelope, request.TraceParent)) return;
+        lock (_gate) request.TimesSent--;
     }
 
     private void Send(SessionInUse opening, ReplicaSet to)
@@ -322,6 +326,8 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
         _options.Observer?.OnSent(request.Id, to);
         if (_transport.Send(to, request.Envelope, Spans.TraceParentOf(opening.Activity))) opening.WasSent = true;
     }
+
+    private long BytesOf(int operations, long operationBytes) => MessageEncoding.RequestEnvelopeBytes(operations, operationBytes) + _sealer.AuthenticatorBytes;
 
     private void RequireAcceptable(ReadOnlyMemory<byte>[] operations)
     {
@@ -333,29 +339,9 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
 
         var operationBytes = 0L;
         foreach (var operation in operations) operationBytes += operation.Length;
-        var bytes = MessageEncoding.RequestEnvelopeBytes(operations.Length, operationBytes) + _sealer.AuthenticatorBytes;
+        var bytes = BytesOf(operations.Length, operationBytes);
         if (bytes <= limits.RequestBytesMax) return;
         throw new ArgumentException($"The request takes {bytes} bytes; this cluster allows {limits.RequestBytesMax}.", nameof(operations));
-    }
-
-    /// <summary>Gives numbers to waiting requests as far as the window has room, and opens a session if necessary. The caller holds _gate.</summary>
-    private void StartWaiting(Instant now, PendingBundle? sealedByCaller = null)
-    {
-        if (_waiting.Count == 0) return;
-        if (_session is null || (!_session.IsOpening && _session.InFlight.Count == 0 && IsWornOut(_session, now))) OpenSession(now);
-
-        while (_waiting.First is { } first && _session!.Machine.CanBegin)
-        {
-            var pending = first.Value;
-            _waiting.Remove(first);
-            pending.Place = null;
-            pending.Session = _session;
-            pending.Number = _session.Machine.Begin(now, _effects);
-            pending.To = TakeSendEffect(now);
-            _session.InFlight.Add(pending.Number, pending);
-            _session.LastUsed = now;
-            if (pending != sealedByCaller) ThreadPool.UnsafeQueueUserWorkItem(pending, preferLocal: false);
-        }
     }
 
     /// <summary>True if the cluster may have forgotten the session, or if the session has no numbers left.</summary>
@@ -366,6 +352,7 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
         if (_session is { } wornOut) _mailbox.Close(wornOut.Machine.Id);
         var nonce = SessionNonce.Draw(now.Plus(-_ahead), BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))));
         _session = new(this, new(Id, _sessionOptions, nonce), now);
+        _session.Machine.OnLost(now, _mailbox.Lost, _effects);
         if (_waiting.First?.Value.Activity is { } needing) _session.Activity = StartSpan(SpanNames.OpenSession, operations: 0, needing);
         _session.Machine.Open(now, _effects);
         _session.To = TakeSendEffect(now);

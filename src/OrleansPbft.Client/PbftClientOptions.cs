@@ -7,7 +7,8 @@ public sealed record PbftClientOptions
     /// <value>10 s by default; above 0 and at most 1 h, or <see cref="Timeout.InfiniteTimeSpan"/> for ever. A call can have its own time-out.</value>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long to wait for f + 1 equal replies at first, before the request goes to all replicas (rule C-4).</summary>
+    /// <summary>How long to wait for f + 1 equal replies at first, before the request goes to all replicas (rule C-4). Once the client knows how quick
+    /// the answers are, it waits for 40 % of this and twice their usual time.</summary>
     /// <value>500 ms by default; above 0. It should be far below the replicas' own request time-out. Then a lost message makes nobody suspect the primary, and
     /// the backups soon notice if the primary is silent.</value>
     public TimeSpan RetransmitAfter { get; init; } = TimeSpan.FromMilliseconds(500);
@@ -16,7 +17,12 @@ public sealed record PbftClientOptions
     /// <value>8 s by default; at least <see cref="RetransmitAfter"/>.</value>
     public TimeSpan RetransmitAfterMax { get; init; } = TimeSpan.FromSeconds(8);
 
-    /// <summary>How many requests can wait for room in the session's window. One more is refused at once.</summary>
+    /// <summary>Whether concurrent calls share requests. While two requests are unanswered, further calls of one operation gather into the next one. Each
+    /// keeps its own result, error, time-out and cancellation.</summary>
+    /// <value>True by default. Without it, as many requests are under way as a session's window holds, which is quicker for large operations over a long distance.</value>
+    public bool SharesRequests { get; init; } = true;
+
+    /// <summary>How many calls can wait for room in the session's window. One more is refused at once.</summary>
     /// <value>16,384 by default; 1 or more.</value>
     public int WaitingMax { get; init; } = 16_384;
 

@@ -138,6 +138,8 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
 
             public void OnConnected(ReplicaSet replicas) => receiver.OnConnected(replicas);
 
+            public void OnLost(ReplicaSet replicas) => receiver.OnLost(replicas);
+
             public void OnNotListed() => all.OnNotListed(replica);
 
             public void OnClosed() => all.OnClosed();

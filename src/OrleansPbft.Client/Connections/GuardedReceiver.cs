@@ -23,6 +23,9 @@ internal sealed class GuardedReceiver(IEnvelopeReceiver receiver) : IEnvelopeRec
     public void OnConnected(ReplicaSet replicas) => Guard(receiver => receiver.OnConnected(replicas));
 
     /// <inheritdoc/>
+    public void OnLost(ReplicaSet replicas) => Guard(receiver => receiver.OnLost(replicas));
+
+    /// <inheritdoc/>
     public void OnNotListed() => Guard(static receiver => receiver.OnNotListed());
 
     /// <inheritdoc/>

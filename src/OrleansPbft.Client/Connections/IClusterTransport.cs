@@ -50,6 +50,13 @@ internal interface IEnvelopeReceiver
     /// <param name="replicas">The replicas that it reaches.</param>
     void OnConnected(ReplicaSet replicas);
 
+    /// <summary>The connection to some replicas is lost, or cannot be made. Other replicas have connections of their own.</summary>
+    /// <param name="replicas">The replicas that cannot be reached until <see cref="OnConnected"/> names them.</param>
+    void OnLost(ReplicaSet replicas)
+    {
+        // By default requests are sent again when their time has come.
+    }
+
     /// <summary>The cluster does not serve this client, because it is not on the list (rule C-1).</summary>
     void OnNotListed();
 

@@ -142,20 +142,22 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
 
     private async Task RunAsync()
     {
-        var wait = _options.ReconnectAfter;
+        var (wait, untried) = (_options.ReconnectAfter, _silos.Length - 1);
         while (true)
         {
             using (var socket = new ClientWebSocket())
             {
-                if (await TryConnectAsync(socket) && await ServeAsync(socket)) wait = _options.ReconnectAfter;
+                if (await TryConnectAsync(socket) && await ServeAsync(socket)) (wait, untried) = (_options.ReconnectAfter, _silos.Length - 1);
             }
 
+            _turn = (_turn + 1) % _silos.Length;
             if (_state == TransportState.Closed)
             {
                 TellAll(static receiver => receiver.OnClosed());
                 return;
             }
 
+            if (_tls is not null) TellAll(receiver => receiver.OnLost(_reached));
             var anybodyWaits = _receivers.Values.Any(static receivers => receivers.Any(static receiver => receiver.IsWaiting));
             lock (_gate)
             {
@@ -164,7 +166,11 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 if (!_isRunning) return;
             }
 
-            _turn = (_turn + 1) % _silos.Length;
+            if (untried > 0)
+            {
+                untried--;
+                continue; // another silo is tried at once
+            }
 
             // The wait is varied by up to 50 %, so that the clients of a restarted silo do not all come at once.
             if (!await DelayAsync(wait * (0.5 + Random.Shared.NextDouble()))) return;
@@ -190,8 +196,8 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         socket.Options.AddSubProtocol(LinkFrame.SubprotocolWithTraces);
         socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
         socket.Options.CollectHttpResponseDetails = true;
-        socket.Options.KeepAliveInterval = _options.SilenceMax;
-        socket.Options.KeepAliveTimeout = _options.SilenceMax;
+        socket.Options.KeepAliveInterval = _silos.Length > 1 ? _options.NextSiloAfter / 3 : _options.SilenceMax;
+        socket.Options.KeepAliveTimeout = _silos.Length > 1 ? _options.NextSiloAfter * 2 / 3 : _options.SilenceMax;
         if (Address.IsLoopback) socket.Options.Proxy = null;
         using var late = new CancellationTokenSource(_options.ConnectTimeout, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(late.Token, _stop.Token);

@@ -8,6 +8,10 @@ public sealed record WebSocketTransportOptions
     /// <value>None by default. Not for a federation, whose replicas a client reaches all at the same time.</value>
     public IReadOnlyList<Uri> OtherSilos { get; init; } = [];
 
+    /// <summary>With <see cref="OtherSilos"/>: how long a silo may send nothing, not even the answer to a ping, before the next one is tried.</summary>
+    /// <value>600 ms by default. Two thirds of it must be more than a round trip.</value>
+    public TimeSpan NextSiloAfter { get; init; } = TimeSpan.FromMilliseconds(600);
+
     /// <summary>How long one attempt to connect may take.</summary>
     /// <value>5 s by default.</value>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);

@@ -15,6 +15,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     private readonly IDisposable _attachment;
     private readonly ConcurrentDictionary<SessionId, PbftClient> _bySession = new(); // the client that opened each session
     private volatile PbftClient[] _clients = []; // replaced under _gate, never changed
+    private ulong _lost;
 
     /// <summary>Makes a mailbox and begins to receive.</summary>
     /// <param name="cluster">The cluster that replies.</param>
@@ -34,6 +35,9 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
 
     /// <summary>The session keys; null if everything is signed.</summary>
     public SessionKeys? Sessions { get; }
+
+    /// <summary>The replicas that the transport cannot reach, although it may reach others.</summary>
+    public ReplicaSet Lost => new(Volatile.Read(ref _lost));
 
     /// <summary>The limits for messages.</summary>
     public WireLimits Limits => _opener.Limits;
@@ -100,8 +104,20 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     /// <inheritdoc/>
     public void OnConnected(ReplicaSet replicas)
     {
+        Interlocked.And(ref _lost, ~replicas.Bits);
         Sessions?.Announce(replicas); // first, because requests can have MACs only after the replicas have answered this
-        foreach (var client in _clients) client.OnConnected(replicas);
+        foreach (var client in _clients)
+        {
+            client.OnConnected(replicas);
+            client.OnLost();
+        }
+    }
+
+    /// <inheritdoc/>
+    public void OnLost(ReplicaSet replicas)
+    {
+        Interlocked.Or(ref _lost, replicas.Bits);
+        foreach (var client in _clients) client.OnLost();
     }
 
     /// <inheritdoc/>

@@ -9,7 +9,10 @@ internal sealed class SessionInUse(PbftClient client, ClientSession machine, Ins
 {
     public ClientSession Machine => machine;
 
-    public Dictionary<long, PendingBundle> InFlight { get; } = [];
+    public Dictionary<long, OpenRequest> InFlight { get; } = [];
+
+    /// <summary>The numbers of the requests in flight that calls could share, in their order.</summary>
+    public List<long> Shared { get; } = [];
 
     /// <summary>True until the cluster has given the session its number.</summary>
     public bool IsOpening => machine.Id == SessionId.None;
@@ -31,6 +34,15 @@ internal sealed class SessionInUse(PbftClient client, ClientSession machine, Ins
 
     /// <summary>How long to wait, as advised by f + 1 replicas that were too busy to open it; zero if they were not.</summary>
     public TimeSpan RetryAfter { get; set; }
+
+    /// <summary>Takes a request out of those in flight.</summary>
+    public void Remove(OpenRequest request)
+    {
+        InFlight.Remove(request.Number);
+        Shared.Remove(request.Number);
+        request.Waiting = 0;
+        foreach (var call in request.Calls) call.Request = null;
+    }
 
     void IThreadPoolWorkItem.Execute() => client.SealAndSend(this);
 }

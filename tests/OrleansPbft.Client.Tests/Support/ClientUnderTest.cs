@@ -10,11 +10,12 @@ internal sealed class ClientUnderTest : IAsyncDisposable
 {
     private readonly KeyPair _key = SealedReplicas.KeyOf(101);
 
-    public ClientUnderTest(PbftClientOptions? options = null, int window = 4)
+    public ClientUnderTest(PbftClientOptions? options = null, int window = 4, bool sharesRequests = false)
     {
+        options = (options ?? new()) with { SharesRequests = sharesRequests }; // most tests are about the window, and need a request for each call
         Replicas = new(window: window);
         Transport = new(new WireLimits(Replicas.Options));
-        Client = new(Replicas.Cluster, _key, Transport, Verifier, options ?? new() { RequestTimeout = TimeSpan.FromSeconds(10) }, Time);
+        Client = new(Replicas.Cluster, _key, Transport, Verifier, options, Time);
     }
 
     public ManualTime Time { get; } = new();

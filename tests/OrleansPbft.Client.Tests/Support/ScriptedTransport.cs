@@ -1,3 +1,4 @@
+using System.Text;
 using System.Threading.Channels;
 using OrleansPbft.Core;
 using OrleansPbft.Tests;
@@ -5,7 +6,11 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Client.Tests;
 
 /// <summary>An envelope that a client sent.</summary>
-internal sealed record Sent(RequestId Request, ReplicaSet To, ReadOnlyMemory<byte> Envelope, bool IsRead = false, string? TraceParent = null);
+internal sealed record Sent(RequestId Request, ReplicaSet To, ReadOnlyMemory<byte> Envelope, bool IsRead = false, string? TraceParent = null)
+{
+    /// <summary>The operations of a request, as texts.</summary>
+    public string[] Operations { get; init; } = [];
+}
 
 /// <summary>A network in memory. The test sees what is sent, and decides what arrives and when there is a connection.</summary>
 internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
@@ -33,7 +38,7 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
     private Sent RequestOf(in EnvelopeFrame frame, ReplicaSet to)
     {
         Assert.Equal(RejectReason.None, MessageEncoding.TryReadRequest(frame, limits, ClientId.Of(frame.ClientKey.Span), out var request));
-        return new(request!.Id, to, frame.Envelope);
+        return new(request!.Id, to, frame.Envelope) { Operations = [.. request.Operations.Select(static one => Encoding.UTF8.GetString(one.Span))] };
     }
 
     private Sent ReadOf(in EnvelopeFrame frame, ReplicaSet to)
@@ -61,6 +66,11 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
     {
         State = TransportState.Connected;
         foreach (var receiver in _receivers.ToArray()) receiver.OnConnected(replicas ?? ReplicaSet.FirstN(limits.Replicas));
+    }
+
+    public void Lose(int replica)
+    {
+        foreach (var receiver in _receivers.ToArray()) receiver.OnLost(ReplicaSet.Empty.With(new(replica)));
     }
 
     public void SayNotListed()

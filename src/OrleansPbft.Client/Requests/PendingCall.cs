@@ -1,0 +1,95 @@
+using System.Diagnostics;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Client;
+
+/// <summary>One call of a caller, until it has its answer. The lock of its client guards its fields.</summary>
+internal sealed class PendingCall(PbftClient client, ReadOnlyMemory<byte>[] operations, Instant submitted, TimeSpan timeout, Activity? activity)
+    : TaskCompletionSource<BundleOutcome>(TaskCreationOptions.RunContinuationsAsynchronously)
+{
+    public PbftClient Client => client;
+
+    public ReadOnlyMemory<byte>[] Operations => operations;
+
+    public Instant Submitted => submitted;
+
+    /// <summary>How long the call may take; infinite for ever.</summary>
+    public TimeSpan Timeout => timeout;
+
+    /// <summary>When the client gives the call up.</summary>
+    public Instant Deadline { get; } = timeout == System.Threading.Timeout.InfiniteTimeSpan ? Instant.Never : submitted.Plus(timeout);
+
+    /// <summary>The span of the call; null if it is not traced.</summary>
+    public Activity? Activity => activity;
+
+    /// <summary>How many retransmissions the span lists.</summary>
+    public int Retransmissions { get; set; }
+
+    /// <summary>Its place among the calls that wait; null while it is in a request.</summary>
+    public LinkedListNode<PendingCall>? Place { get; set; }
+
+    /// <summary>The request that carries it; null while it waits.</summary>
+    public OpenRequest? Request { get; set; }
+
+    /// <summary>True if its result needs a whole request.</summary>
+    public bool GoesAlone { get; set; }
+
+    /// <summary>True if the call may have left this client, and so may be executed.</summary>
+    public bool WasSent => Request?.WasSent == true;
+
+    public CancellationTokenRegistration Cancellation { get; set; }
+}
+
+/// <summary>One request that has a number and no answer yet: a bundle, or calls of one operation each. The lock of its client guards its fields.</summary>
+/// <remarks>It is also the work item that seals the request. Signing takes longer than everything else here, so it has its own turn on the thread pool.</remarks>
+internal sealed class OpenRequest(SessionInUse session, long number, ReplicaSet to, PendingCall[] calls) : IThreadPoolWorkItem
+{
+    public SessionInUse Session => session;
+
+    public long Number => number;
+
+    /// <summary>The replicas that its session last chose for it.</summary>
+    public ReplicaSet To { get; set; } = to;
+
+    /// <summary>Its calls, in the order of its operations. Some may have ended.</summary>
+    public PendingCall[] Calls => calls;
+
+    /// <summary>How many of its calls wait for the answer. At 0 it is never sent again.</summary>
+    public int Waiting { get; set; } = calls.Length;
+
+    public ReadOnlyMemory<byte>[] Operations { get; } = calls is [var only] ? only.Operations : Array.ConvertAll(calls, static call => call.Operations[0]);
+
+    /// <summary>The trace context to send along: that of its first call that is recorded. Null if none is.</summary>
+    public string? TraceParent { get; } = Spans.TraceParentOf(Array.Find(calls, static call => call.Activity?.Recorded == true)?.Activity);
+
+    /// <summary>The signed request; null until it is sealed. This is the only field that is also used without the lock. That is safe because it is a
+    /// reference.</summary>
+    public Request? Signed { get; set; }
+
+    /// <summary>How often the transport accepted it, including an attempt that is under way.</summary>
+    public int TimesSent { get; set; }
+
+    /// <summary>True if the request may have left this client, and so may be executed.</summary>
+    public bool WasSent => TimesSent > 0;
+
+    /// <summary>How long to wait, as advised by f + 1 replicas that were too busy; zero if they were not.</summary>
+    public TimeSpan RetryAfter { get; set; }
+
+    void IThreadPoolWorkItem.Execute() => calls[0].Client.SealAndSend(this);
+}
+
+/// <summary>One read under way, guarded by the lock of its client. The task's result is null if the operations must be ordered instead.</summary>
+internal sealed class PendingRead(PbftClient client, Read read, QuorumRead machine, int operations)
+    : TaskCompletionSource<BundleOutcome?>(TaskCreationOptions.RunContinuationsAsynchronously)
+{
+    public PbftClient Client => client;
+
+    /// <summary>The signed read. It does not change when it is sent again.</summary>
+    public Read Read => read;
+
+    public QuorumRead Machine => machine;
+
+    public int Operations => operations;
+
+    public CancellationTokenRegistration Cancellation { get; set; }
+}

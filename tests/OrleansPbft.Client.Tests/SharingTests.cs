@@ -1,0 +1,187 @@
+using System.Globalization;
+using OrleansPbft.Core;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Client.Tests;
+
+/// <summary>Rule C-10: concurrent calls share requests, and each keeps its own result, error, time-out and cancellation.</summary>
+public sealed class SharingTests : IAsyncDisposable
+{
+    private readonly ClientUnderTest _test = new(window: 64, sharesRequests: true);
+
+    public ValueTask DisposeAsync() => _test.DisposeAsync();
+
+    [Fact]
+    public async Task Two_calls_leave_at_once_and_further_ones_share_the_next_request()
+    {
+        var first = await TwoUnansweredAsync();
+        Task<OperationOutcome>[] calls = [Submit("a"), Submit("!b"), Submit("c")];
+        Assert.False(_test.Transport.TryNext(out _));
+
+        Answer(first);
+        var shared = await _test.Transport.NextAsync();
+        Answer(shared);
+
+        Assert.Equal(["a", "!b", "c"], shared.Operations);
+        Assert.Equal(["a", "Rejected: !b", "c"], (await Task.WhenAll(calls).InTime()).Select(static outcome => outcome.Result.ToString()));
+    }
+
+    /// <summary>Replicas keep the largest results of two requests. A third could push out one whose reply was lost.</summary>
+    [Fact]
+    public async Task No_request_runs_two_ahead_of_an_unanswered_one()
+    {
+        var (_, first) = await _test.SubmitFirstAsync();
+        var (second, sent) = await _test.SubmitNextAsync();
+        Answer(sent);
+        await second.InTime();
+
+        _ = _test.Client.SubmitAsync([ClientUnderTest.Bytes("x"), ClientUnderTest.Bytes("y")], TestContext.Current.CancellationToken);
+        Assert.False(_test.Transport.TryNext(out _));
+        Answer(first);
+
+        Assert.Equal(["x", "y"], (await _test.Transport.NextAsync()).Operations);
+        Assert.True(_test.Replicas.Options.SessionReplyBytesMax >= 2 * _test.Replicas.Options.ResultBytesMax);
+    }
+
+    [Fact]
+    public async Task A_bundle_shares_with_nobody()
+    {
+        var first = await TwoUnansweredAsync();
+        _ = Submit("a");
+        _ = _test.Client.SubmitAsync([ClientUnderTest.Bytes("x"), ClientUnderTest.Bytes("y")], TestContext.Current.CancellationToken);
+        _ = Submit("b");
+
+        Answer(first);
+
+        Assert.Equal(["a", "b"], (await _test.Transport.NextAsync()).Operations);
+    }
+
+    [Fact]
+    public async Task A_call_that_is_cancelled_or_times_out_leaves_the_others_alone()
+    {
+        var first = await TwoUnansweredAsync();
+        using var cancel = new CancellationTokenSource();
+        var cancelled = _test.Submit(cancel.Token, "a");
+        var hasty = _test.Client.SubmitAsync(ClientUnderTest.Bytes("b"), TimeSpan.FromMilliseconds(50), TestContext.Current.CancellationToken);
+        var patient = Submit("c");
+        Answer(first);
+        var shared = await _test.Transport.NextAsync();
+
+        await cancel.CancelAsync();
+        _test.Time.Advance(TimeSpan.FromMilliseconds(60));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled.InTime());
+        Assert.True((await Assert.ThrowsAsync<PbftTimeoutException>(() => hasty.InTime())).MayHaveExecuted);
+        Answer(shared);
+
+        Assert.Equal("c", ClientUnderTest.Text(await patient.InTime()));
+    }
+
+    [Fact]
+    public async Task A_call_that_was_told_that_nothing_was_executed_never_leaves_with_the_others()
+    {
+        var first = await TwoUnansweredAsync();
+        var hasty = _test.Client.SubmitAsync(ClientUnderTest.Bytes("a"), TimeSpan.FromMilliseconds(50), TestContext.Current.CancellationToken);
+        _ = Submit("b");
+        _test.Transport.State = TransportState.Disconnected;
+        Answer(first);
+
+        _test.Time.Advance(TimeSpan.FromMilliseconds(60));
+        var failure = await Assert.ThrowsAsync<PbftConnectionException>(() => hasty.InTime());
+        _test.Transport.Connect();
+
+        var sent = await _test.Transport.NextAsync();
+        for (; !sent.Operations.Contains("b"); sent = await _test.Transport.NextAsync()) Answer(sent);
+        Assert.True(failure.MayHaveExecuted || sent.Operations is ["b"]); // it may have ended during an attempt to send
+    }
+
+    /// <summary>Each of the large results needs most of a request. One is too large for any.</summary>
+    [Fact]
+    public async Task Every_call_has_the_whole_room_for_its_result_and_is_done_once()
+    {
+        var done = new System.Collections.Concurrent.ConcurrentQueue<string>();
+        var most = _test.Replicas.Options.ResultBytesMax;
+        string[] operations = [.. Enumerable.Range(0, 300).Select(i => i == 7 ? $"#{most}" : i % 10 == 3 ? $"#{most - 100 - i}" : $"op {i}")];
+        var calls = operations.Select(Submit).ToArray();
+        var opening = await _test.Transport.NextAsync();
+        var largest = 0;
+        _test.Transport.Answer = sent =>
+        {
+            largest = Math.Max(largest, sent.Operations.Length);
+            var results = Execute(sent, done.Enqueue);
+            return Enumerable.Range(0, 2).Select(i => _test.Replicas.Seal(i, sent.Request, ReplyStatus.Executed, results));
+        };
+
+        _test.Reply(opening, ReplyStatus.SessionOpened, [0, 1]);
+        var outcomes = await Task.WhenAll(calls).InTime();
+
+        Assert.Equal(300, largest);
+        Assert.Equal([7], Enumerable.Range(0, 300).Where(i => outcomes[i].Result.Status != OperationStatus.Done));
+        Assert.Equal(operations.Where(static (_, i) => i != 7).Order(StringComparer.Ordinal), done.Order(StringComparer.Ordinal));
+        Assert.Equal(("op 299", most - 103), (ClientUnderTest.Text(outcomes[299]), outcomes[3].Result.Data.Length));
+    }
+
+    [Fact]
+    public async Task Calls_share_a_request_only_as_far_as_they_fit()
+    {
+        var first = await TwoUnansweredAsync();
+        for (var i = 0; i < 3; i++) _ = Submit(new string('x', _test.Replicas.Options.RequestBytesMax / 3));
+
+        Answer(first);
+
+        Assert.Equal(2, (await _test.Transport.NextAsync()).Operations.Length);
+    }
+
+    /// <summary>C-8.</summary>
+    [Fact]
+    public async Task Requests_go_to_all_replicas_while_the_connection_to_the_primary_is_lost()
+    {
+        var (_, first) = await _test.SubmitFirstAsync();
+
+        _test.Transport.Lose(0);
+        var again = await _test.Transport.NextAsync();
+        Answer(again);
+        var (_, next) = await _test.SubmitNextAsync();
+        Answer(next);
+        _test.Transport.Connect(ReplicaSet.Empty.With(new(0)));
+        var (_, last) = await _test.SubmitNextAsync();
+
+        Assert.Equal((first.Request, 4, 4, 1), (again.Request, again.To.Count, next.To.Count, last.To.Count));
+    }
+
+    private Task<OperationOutcome> Submit(string operation) => _test.Submit(operation);
+
+    /// <summary>Returns the first of the two requests.</summary>
+    private async Task<Sent> TwoUnansweredAsync()
+    {
+        var (_, first) = await _test.SubmitFirstAsync();
+        await _test.SubmitNextAsync();
+        return first;
+    }
+
+    private void Answer(Sent sent) => _test.Reply(sent, ReplyStatus.Executed, [0, 1], Execute(sent, static _ => { }));
+
+    /// <summary>Makes results within the replicas' limits. An operation is its own result, but "#5" has five bytes, and one with "!" is refused.</summary>
+    private byte[] Execute(Sent sent, Action<string> onDone)
+    {
+        var results = new OperationResultsBuilder();
+        results.Start(sent.Operations.Length, _test.Replicas.Options.ResultBytesMax);
+        foreach (var operation in sent.Operations)
+        {
+            results.StartResult();
+            try
+            {
+                if (results.IsFull) throw new ResultTooLargeException();
+                var result = operation[0] == '#' ? new byte[int.Parse(operation[1..], CultureInfo.InvariantCulture)] : ClientUnderTest.Bytes(operation);
+                System.Buffers.BuffersExtensions.Write(results, result);
+                results.EndResult(operation[0] == '!' ? OperationStatus.Rejected : OperationStatus.Done);
+                onDone(operation);
+            }
+            catch (ResultTooLargeException)
+            {
+                results.EndMisfit();
+            }
+        }
+
+        return results.ToArray();
+    }
+}
