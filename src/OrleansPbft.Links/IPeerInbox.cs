@@ -15,6 +15,9 @@ internal interface IPeerInbox
     /// <param name="traceParent">The W3C trace context that came with it, or null. It is only a hint: never trust it.</param>
     void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent);
 
+    /// <summary>Notes that the link to this peer was lost, and that nobody listens at its address now.</summary>
+    void OnGone(ReplicaId peer);
+
     /// <summary>Drops everything from this peer that still waits. The peer was disconnected because too much of what it sent was invalid.</summary>
     void Forget(ReplicaId from);
 }

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using System.Net.WebSockets;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
@@ -10,6 +11,9 @@ internal sealed class ReplicaLink
 {
     private const string Direction = "to-peer";
 
+    // When a link that worked is lost, the waits begin this much shorter. A refusal then tells soon that the peer is gone (VC-12).
+    private const int FirstDialsSooner = 16;
+
     private readonly LinkIdentity _self;
     private readonly ReplicaId _peer;
     private readonly ReplicaLinkOptions _options;
@@ -20,14 +24,17 @@ internal sealed class ReplicaLink
     private readonly Uri _address;
     private readonly PinnedTls _tls;
     private readonly FramePump _pump;
+    private readonly Action<ReplicaId> _onGone;
     private readonly Lock _gate = new();
     private TaskCompletionSource _isWanted = new(TaskCreationOptions.RunContinuationsAsynchronously); // gate
     private volatile bool _isOpen;
     private volatile string? _problem;
+    private bool _wasOpen; // only for the loop that dials
     private long _dropped;
 
-    public ReplicaLink(LinkIdentity self, ReplicaId peer, ReplicaLinkOptions options, ReplicaLinkMetrics metrics, TimeProvider time, ILogger log)
+    public ReplicaLink(LinkIdentity self, ReplicaId peer, ReplicaLinkOptions options, ReplicaLinkMetrics metrics, TimeProvider time, ILogger log, Action<ReplicaId> onGone)
     {
+        _onGone = onGone;
         _self = self;
         _peer = peer;
         _options = options;
@@ -89,7 +96,7 @@ internal sealed class ReplicaLink
                     await ServeAsync(socket, stop);
 
                     // A link that closed soon after it opened counts as a failure, so that the waits still grow.
-                    if (_time.GetElapsedTime(began) > _options.ReconnectAfterMax) wait = _options.ReconnectAfter;
+                    if (_time.GetElapsedTime(began) > 5 * _options.ReconnectAfter) wait = _options.ReconnectAfter / FirstDialsSooner;
                 }
             }
 
@@ -131,6 +138,7 @@ internal sealed class ReplicaLink
         }
         catch (WebSocketException failure)
         {
+            if (_wasOpen && failure.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused }) _onGone(_peer);
             Note(_tls.Problem ?? DescribeRefusal(socket) ?? $"{_peerName} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.");
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
@@ -163,7 +171,7 @@ internal sealed class ReplicaLink
 
     private async Task ServeAsync(ClientWebSocket socket, CancellationToken stop)
     {
-        _isOpen = true;
+        _isOpen = _wasOpen = true;
         _problem = null;
         _metrics.OnOpened(Direction);
         _log.LinkOpened(_peerName);

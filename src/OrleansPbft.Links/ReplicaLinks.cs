@@ -9,7 +9,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Links;
 
 /// <summary>All links of one replica: one to each peer and one from each, over mutually authenticated TLS.</summary>
-internal sealed class ReplicaLinks : IHostedService, IDisposable
+internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
 
@@ -17,7 +17,6 @@ internal sealed class ReplicaLinks : IHostedService, IDisposable
     private readonly ReplicaPort _port;
     private readonly CancellationTokenSource _stop = new();
     private readonly CancellationTokenRegistration _started;
-    private readonly CancellationTokenRegistration _stopping;
     private volatile Task _running = Task.CompletedTask;
 
     /// <summary>Makes the links. They connect once the host has started.</summary>
@@ -25,7 +24,7 @@ internal sealed class ReplicaLinks : IHostedService, IDisposable
     /// <param name="inbox">Takes the peers' envelopes.</param>
     /// <param name="options">The options of the links.</param>
     /// <param name="meters">Makes the meter <c>OrleansPbft</c>.</param>
-    /// <param name="lifetime">When the host stops, all links are closed.</param>
+    /// <param name="lifetime">Says when the host has started.</param>
     /// <param name="time">The clock, also for the dates of certificates.</param>
     /// <param name="log">The log.</param>
     /// <exception cref="OptionsValidationException">The queues are too small for the cluster's envelopes, or another option is invalid.</exception>
@@ -48,13 +47,12 @@ internal sealed class ReplicaLinks : IHostedService, IDisposable
 
         var metrics = new ReplicaLinkMetrics(meters);
         _links = [.. Enumerable.Range(0, self.Membership.Cluster.Replicas).Select(
-            i => i == self.Replica.Index ? null : new ReplicaLink(self, new(i), options.Value, metrics, time, log))];
+            i => i == self.Replica.Index ? null : new ReplicaLink(self, new(i), options.Value, metrics, time, log, inbox.OnGone))];
         metrics.Observe(() => _links.OfType<ReplicaLink>().Select(static link => link.Queue));
         _port = new(self, inbox, options.Value, metrics, time, log, onOpened: peer => _links[peer.Index]!.DialNow());
 
         // Not earlier: a peer that sees a link connects back at once, so the server must be listening by then.
         _started = lifetime.ApplicationStarted.Register(Dial);
-        _stopping = lifetime.ApplicationStopping.Register(Stop);
     }
 
     /// <summary>How many peers this replica can send to now.</summary>
@@ -96,6 +94,22 @@ internal sealed class ReplicaLinks : IHostedService, IDisposable
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <inheritdoc/>
+    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <inheritdoc/>
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>Closes all links: before the web server waits for its connections to end, and after a primary has used them to resign.</summary>
+    public Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        Stop();
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <inheritdoc/>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
         Stop();
@@ -106,7 +120,6 @@ internal sealed class ReplicaLinks : IHostedService, IDisposable
     public void Dispose()
     {
         _started.Dispose();
-        _stopping.Dispose();
         _stop.Dispose();
     }
 

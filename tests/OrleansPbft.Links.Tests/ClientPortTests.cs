@@ -29,7 +29,7 @@ public sealed class ClientPortTests
         await using var port = await PortUnderTest.StartAsync();
         await using var connection = await ClusterConnection.ConnectAsync(port.Endpoint, cancellationToken: TestContext.Current.CancellationToken);
         var keys = Enumerable.Range(0, 16).Select(static _ => KeyPair.Create()).ToArray();
-        var clients = keys.Select(key => connection.CreateClient(key)).ToArray();
+        var clients = keys.Select(key => connection.CreateClient(key, new() { SharesRequests = false })).ToArray();
 
         var outcomes = await Task.WhenAll(clients.SelectMany(client => Enumerable.Range(0, 8).Select(
             _ => client.SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken)))).InTime();
@@ -47,8 +47,8 @@ public sealed class ClientPortTests
         await using var port = await PortUnderTest.StartAsync();
         await using var connection = await ClusterConnection.ConnectAsync(port.Endpoint, cancellationToken: TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();
-        await using var one = connection.CreateClient(key);
-        await using var other = connection.CreateClient(key);
+        await using var one = connection.CreateClient(key, new() { SharesRequests = false });
+        await using var other = connection.CreateClient(key, new() { SharesRequests = false });
 
         var outcomes = await Task.WhenAll(Enumerable.Range(0, 10).Select(
             i => (i % 2 == 0 ? one : other).SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken))).InTime();

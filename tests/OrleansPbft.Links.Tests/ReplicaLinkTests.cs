@@ -57,6 +57,21 @@ public sealed class ReplicaLinkTests : IDisposable
         Assert.Equal([3], (await zero.NextAsync()).Envelope);
     }
 
+    /// <summary>VC-12. Replicas 2 and 3 refuse too, but they never ran.</summary>
+    [Fact]
+    public async Task A_peer_is_gone_when_its_link_is_lost_and_a_new_one_is_refused()
+    {
+        await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
+        await zero.Log.LineAsync("replica 2 at");
+        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
+        await zero.Log.LineAsync("The link to replica 1 at");
+        Assert.False(zero.IsAnyGone);
+
+        await one.StopAsync();
+
+        Assert.Equal(R1, await zero.GoneAsync());
+    }
+
     /// <summary>The documented policy: if there is no room, the oldest envelopes are dropped and counted. No envelope is too large for an empty queue.</summary>
     [Fact]
     public async Task The_oldest_envelopes_are_dropped_when_the_queue_is_full()

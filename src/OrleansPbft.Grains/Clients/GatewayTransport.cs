@@ -8,8 +8,9 @@ namespace OrleansPbft.Grains.Clients;
 /// whatever waits is sent again.</summary>
 internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, TimeProvider time) : IClusterTransport
 {
-    // A silo answers within a quarter of a second, also if there is nothing to tell.
-    private static readonly TimeSpan Patience = 3 * GatewayMailboxes.Mailbox.WaitMax;
+    // A silo answers within a tenth of a second, also if there is nothing to tell. One that is far away or busy is given more time.
+    private static readonly TimeSpan PatienceMin = 2.2 * GatewayMailboxes.Mailbox.WaitMax;
+    private static readonly TimeSpan PatienceMax = TimeSpan.FromSeconds(8);
 
     private int _gateway;
 
@@ -42,12 +43,16 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
     private async Task PollAsync(ClientId client, GuardedReceiver receiver, CancellationToken ended)
     {
         var listener = Guid.NewGuid();
+        var patience = PatienceMin;
         while (!ended.IsCancellationRequested)
         {
             var gateway = Volatile.Read(ref _gateway);
             try
             {
-                foreach (var reply in await Gateway.Receive(client.Value, listener).WaitAsync(Patience, time, ended)) receiver.OnEnvelope(reply);
+                var began = time.GetTimestamp();
+                var replies = await Gateway.Receive(client.Value, listener).WaitAsync(patience, time, ended);
+                patience = Limited(Math.Max(2 * time.GetElapsedTime(began).Ticks, patience.Ticks * 7 / 8));
+                foreach (var reply in replies) receiver.OnEnvelope(reply);
             }
             catch (OperationCanceledException) when (ended.IsCancellationRequested)
             {
@@ -56,11 +61,14 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
             catch (Exception failure) // whatever it is, another silo may answer
             {
                 Interlocked.CompareExchange(ref _gateway, gateway + 1, gateway);
-                if (failure is not TimeoutException) await Task.Delay(Patience / 10, time, CancellationToken.None);
+                if (failure is TimeoutException) patience = Limited(2 * patience.Ticks);
+                else await Task.Delay(PatienceMin / 10, time, CancellationToken.None);
                 receiver.OnConnected(all);
             }
         }
     }
+
+    private static TimeSpan Limited(long ticks) => new(Math.Clamp(ticks, PatienceMin.Ticks, PatienceMax.Ticks));
 
     private sealed class Attachment(CancellationTokenSource ended) : IDisposable
     {

@@ -178,6 +178,12 @@ public static class PbftSiloBuilderExtensions
         {
             if (options.JournalDirectory.Trim().Length > 0) options.JournalDirectory = folder.PathOf(options.JournalDirectory);
         });
+        builder.Services.AddSingleton<PrimaryWatch>();
+        builder.Configure<SiloConnectionOptions>(static connections =>
+        {
+            connections.ConfigureSiloInboundConnection(PrimaryWatch.Watch);
+            connections.ConfigureSiloOutboundConnection(PrimaryWatch.Watch);
+        });
         return builder.AddPbft();
     }
 

@@ -9,8 +9,25 @@ namespace OrleansPbft.Grains;
 /// first request.</summary>
 /// <remarks>It depends on the machines, which open their journals. So a problem with a journal stops the start, and does not appear later in a grain.</remarks>
 internal sealed class PbftStarter(
-    PbftCluster cluster, MachineHosts machines, IGrainFactory grains, IOptions<PbftOptions> options, IHostEnvironment environment, ILogger<PbftStarter> log) : IHostedService
+    PbftCluster cluster, MachineHosts machines, IGrainFactory grains, IOptions<PbftOptions> options, IHostEnvironment environment, ILogger<PbftStarter> log) : IHostedLifecycleService
 {
+    /// <summary>How long a primary goes on after it has resigned. It helps to begin the next view, and passes on the requests of clients that have yet to hear of it.</summary>
+    private static readonly TimeSpan HandOver = TimeSpan.FromMilliseconds(500);
+
+    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>Has a primary resign if the other replicas are in other processes, so that they need not find out that it is gone (VC-11).</summary>
+    public async Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        if (cluster.Hosted is not [var own] || cluster.Options.Cluster.Replicas == 1 || machines.Replica(own.Index).Primary != own) return;
+        machines.Replica(own.Index).Resign();
+        await Task.Delay(HandOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         var started = new List<Task>(2 * cluster.Hosted.Length);

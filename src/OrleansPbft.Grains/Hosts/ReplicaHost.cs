@@ -117,6 +117,15 @@ internal sealed class ReplicaHost : MachineHost
     /// <summary>Drops the waiting messages of a peer.</summary>
     public void Forget(ReplicaId from) => _loop.Forget(from);
 
+    /// <summary>The primary of the replica's view, as of the last turn of the loop.</summary>
+    public ReplicaId Primary => _options.Cluster.PrimaryOf(new(Volatile.Read(ref _view)));
+
+    /// <inheritdoc cref="ReplicaLoop.Resign"/>
+    public void Resign() => _loop.Resign();
+
+    /// <inheritdoc cref="ReplicaLoop.OnGone"/>
+    public void OnGone(ReplicaId peer) => _loop.OnGone(peer);
+
     /// <summary>Gets the fault that the replica has on purpose.</summary>
     public FaultDocument GetFault()
     {

@@ -25,6 +25,9 @@ internal sealed class ReplicaInbox
     /// <param name="from">The peer.</param>
     public void Forget(ReplicaId to, ReplicaId from) => _machines.Replica(to.Index).Forget(from);
 
+    /// <summary>Tells a replica of this process that the process of a peer is gone.</summary>
+    public void OnGone(ReplicaId to, ReplicaId peer) => _machines.Replica(to.Index).OnGone(peer);
+
     /// <summary>Delivers an envelope. Never waits and never throws.</summary>
     /// <param name="to">A replica of this process.</param>
     /// <param name="envelope">Its origin must be the peer that the transport has authenticated.</param>

@@ -70,7 +70,7 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
     internal sealed class Mailbox(ClientId client, Guid listener, TimeProvider time) : IReplySink
     {
         /// <summary>How long to wait for a reply before the answer is that there is none.</summary>
-        public static readonly TimeSpan WaitMax = TimeSpan.FromMilliseconds(250);
+        public static readonly TimeSpan WaitMax = TimeSpan.FromMilliseconds(100);
 
         // If more wait, the oldest are dropped, and the client asks again.
         private const int RepliesMax = 1024;

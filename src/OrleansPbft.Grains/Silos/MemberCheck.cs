@@ -1,4 +1,3 @@
-using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Hosting;
 
@@ -8,8 +7,6 @@ namespace OrleansPbft.Grains.Silos;
 /// each other, and Orleans would take the first one for dead.</summary>
 internal sealed class MemberCheck(PbftCluster cluster, TimeProvider time, IServiceProvider services) : IHostedLifecycleService
 {
-    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(1);
-
     // How long after its last sign of life a dead silo may still be one that was paused, and will continue.
     private static readonly TimeSpan PausedMax = TimeSpan.FromMinutes(1);
 
@@ -27,7 +24,7 @@ internal sealed class MemberCheck(PbftCluster cluster, TimeProvider time, IServi
             var isOfReplica = silo.SiloName.StartsWith(ReplicaPlacement.NameStart, StringComparison.Ordinal);
             var isOther = isOfReplica && silo.Status == SiloStatus.Active && !silo.SiloName.EndsWith(name[^9..], StringComparison.Ordinal);
             var isGone = silo.Status == SiloStatus.Dead && time.GetUtcNow().UtcDateTime - silo.IAmAliveTime > PausedMax;
-            if (isGone || (!isOther && silo.SiloName != name) || !await AnswersAsync(silo.SiloAddress.Endpoint, cancellationToken)) continue;
+            if (isGone || (!isOther && silo.SiloName != name) || await PrimaryWatch.DialAsync(silo.SiloAddress.Endpoint, cancellationToken) != SocketError.Success) continue;
             throw new CannotJoinException(isOther
                 ? $"The silo at {silo.SiloAddress.Endpoint} has another cluster file than this one. Start all silos from folders that were made together."
                 : $"Replica {replica.Index} seems to run already: something answers at {silo.SiloAddress.Endpoint}, where it ran last. Two processes with one key could "
@@ -55,22 +52,6 @@ internal sealed class MemberCheck(PbftCluster cluster, TimeProvider time, IServi
         catch (Exception failure) // the store of whichever clustering the application uses
         {
             throw new CannotJoinException($"The list of this cluster's silos cannot be read: {failure.Message}", failure);
-        }
-    }
-
-    private static async Task<bool> AnswersAsync(IPEndPoint address, CancellationToken cancellationToken)
-    {
-        using var late = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        late.CancelAfter(ConnectTimeout);
-        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        try
-        {
-            await socket.ConnectAsync(address, late.Token);
-            return true;
-        }
-        catch (Exception e) when (e is SocketException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
-        {
-            return false;
         }
     }
 }

@@ -25,13 +25,17 @@ internal sealed class ReplicaPlacement(PbftCluster cluster, IClusterMembershipSe
 
     /// <summary>Finds the silo of a replica.</summary>
     /// <exception cref="SiloUnavailableException">It is not running.</exception>
-    public static SiloAddress Find(ReplicaId replica, ClusterId cluster, IClusterMembershipService members)
+    public static SiloAddress Find(ReplicaId replica, ClusterId cluster, IClusterMembershipService members) =>
+        TryFind(replica, cluster, members) ?? throw new SiloUnavailableException($"The silo of {replica} is not running. No active silo has the name {NameOf(replica, cluster)}.");
+
+    /// <summary>Finds the silo of a replica; null if it is not running.</summary>
+    public static SiloAddress? TryFind(ReplicaId replica, ClusterId cluster, IClusterMembershipService members)
     {
         // A silo that has just started again is listed twice for a while. The newer one is right.
         var name = NameOf(replica, cluster);
         var silo = members.CurrentSnapshot.Members.Values.Where(member => member.Status == SiloStatus.Active && member.Name == name)
             .MaxBy(static member => member.SiloAddress.Generation);
-        return silo?.SiloAddress ?? throw new SiloUnavailableException($"The silo of {replica} is not running. No active silo has the name {name}.");
+        return silo?.SiloAddress;
     }
 
     public Task<SiloAddress> OnAddActivation(PlacementStrategy strategy, PlacementTarget target, IPlacementContext context)

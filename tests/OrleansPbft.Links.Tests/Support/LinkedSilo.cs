@@ -19,6 +19,7 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
 {
     private readonly Channel<(ReplicaId From, byte[] Envelope, string? Trace)> _received = Channel.CreateUnbounded<(ReplicaId, byte[], string?)>();
     private readonly WebApplication _app;
+    private readonly TaskCompletionSource<ReplicaId> _gone = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isFull;
 
     private LinkedSilo(LinkIdentity self, Action<ReplicaLinkOptions>? configure, int strangersMax)
@@ -41,6 +42,10 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
     public CountedMeasurements Counted { get; }
 
     public ReplicaLinks Links => _app.Services.GetRequiredService<ReplicaLinks>();
+
+    public bool IsAnyGone => _gone.Task.IsCompleted;
+
+    public Task<ReplicaId> GoneAsync() => _gone.Task.InTime();
 
     /// <summary>The peers whose waiting envelopes were to be dropped.</summary>
     public System.Collections.Concurrent.ConcurrentQueue<ReplicaId> Forgotten { get; } = [];
@@ -89,6 +94,8 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
     }
 
     public bool HasRoom(ReplicaId from) => !_isFull;
+
+    public void OnGone(ReplicaId peer) => _gone.TrySetResult(peer);
 
     public void Forget(ReplicaId from) => Forgotten.Enqueue(from);
 

@@ -1,0 +1,71 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Grains.Hosts;
+
+namespace OrleansPbft.Grains.Silos;
+
+/// <summary>In an Orleans cluster of several silos, tells this silo's replica when the primary's process is gone (VC-12). Orleans itself needs many seconds to say so.</summary>
+/// <remarks>A connection does not say which silo is at its other end. So whenever one ends, the primary's silo is dialled.</remarks>
+internal sealed class PrimaryWatch(PbftCluster cluster, IServiceProvider services)
+{
+    /// <summary>A process that is being killed may still accept a connection, so there is a second attempt after this time.</summary>
+    private static readonly TimeSpan AgainAfter = TimeSpan.FromMilliseconds(20);
+
+    private static readonly TimeSpan DialTimeout = TimeSpan.FromSeconds(1);
+
+    private int _isDialling;
+
+    /// <summary>Watches the connections between silos, in one direction.</summary>
+    public static void Watch(IConnectionBuilder connections) => connections.Use(next => async connection =>
+    {
+        await next(connection);
+        connections.ApplicationServices.GetRequiredService<PrimaryWatch>().OnEndedAsync().Ignore();
+    });
+
+    /// <summary>Dials a silo and hangs up. Returns <see cref="SocketError.Success"/> if something listens there.</summary>
+    public static async Task<SocketError> DialAsync(IPEndPoint address, CancellationToken cancellationToken)
+    {
+        using var late = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        late.CancelAfter(DialTimeout);
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            await socket.ConnectAsync(address, late.Token);
+            return SocketError.Success;
+        }
+        catch (SocketException failure)
+        {
+            return failure.SocketErrorCode;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return SocketError.TimedOut;
+        }
+    }
+
+    private async Task OnEndedAsync()
+    {
+        if (cluster.Elsewhere.IsEmpty) return;
+        var replica = services.GetRequiredService<MachineHosts>().Replica(cluster.Hosted[0].Index);
+        var primary = replica.Primary;
+        if (primary == replica.Id || ReplicaPlacement.TryFind(primary, cluster.Id, services.GetRequiredService<IClusterMembershipService>()) is not { } silo) return;
+        if (Interlocked.Exchange(ref _isDialling, 1) == 1) return;
+        try
+        {
+            var answer = await DialAsync(silo.Endpoint, CancellationToken.None);
+            if (answer != SocketError.ConnectionRefused)
+            {
+                await Task.Delay(AgainAfter);
+                answer = await DialAsync(silo.Endpoint, CancellationToken.None);
+            }
+
+            if (answer == SocketError.ConnectionRefused) replica.OnGone(primary);
+        }
+        finally
+        {
+            Volatile.Write(ref _isDialling, 0);
+        }
+    }
+}
