@@ -39,7 +39,7 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     internal static JsonSerializerOptions Json { get; } = new(JsonSerializerDefaults.Web)
     {
         AllowDuplicateProperties = false,
-        Converters = { new JsonStringEnumConverter() },
+        Converters = { new JsonStringEnumConverter(), new OffsetRequired() },
         MaxDepth = 32,
         NumberHandling = JsonNumberHandling.Strict,
         PropertyNameCaseInsensitive = false,
