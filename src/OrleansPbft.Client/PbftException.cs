@@ -78,7 +78,7 @@ public sealed class PbftOperationException(OperationStatus status, string messag
     {
         OperationStatus.Done => result.Data,
         OperationStatus.Rejected => throw new PbftOperationException(result.Status, System.Text.Encoding.UTF8.GetString(result.Data.Span)),
-        OperationStatus.ResultTooLarge => throw new PbftOperationException(result.Status, "The result is larger than this cluster allows; nothing changed. Ask for less."),
+        OperationStatus.ResultTooLarge => throw new PbftOperationException(result.Status, "The request had no room left for this operation; nothing changed. Ask for less."),
         _ => throw new PbftOperationException(result.Status, "The service failed on this operation; nothing changed."),
     };
 }

@@ -235,17 +235,16 @@ internal sealed class GrainCount(int stepsOfRequest = int.MaxValue)
     public Exception? Thrown { get; set; }
 
     /// <summary>Why the call was stopped. The code cannot catch it for long, because it cannot take another step.</summary>
-    public OperationRejectedException? Problem { get; private set; }
+    public Exception? Problem { get; private set; }
 
     public void Take(int steps)
     {
         Steps += steps;
         if (Steps <= _stepsMax && Problem is null) return;
         Steps = Math.Min(Steps, _stepsMax);
-        throw End(_stepsMax == GrainMeter.StepsMax
-            ? $"The call took more than {_stepsMax} steps, so it was stopped."
-            : $"The calls of one request took more than {GrainMeter.StepsOfRequestMax} steps, so this one was stopped. Make fewer in one request.");
+        if (_stepsMax < GrainMeter.StepsMax) Problem ??= new ResultTooLargeException(); // the call is not to blame, and may succeed in another request
+        throw End($"The call took more than {_stepsMax} steps, so it was stopped.");
     }
 
-    public OperationRejectedException End(string problem) => Problem ??= new(problem);
+    public Exception End(string problem) => Problem ??= new OperationRejectedException(problem);
 }

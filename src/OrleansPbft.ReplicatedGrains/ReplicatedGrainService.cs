@@ -10,9 +10,14 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="clock">Is told when reminders are due; null if nobody waits for them.</param>
 internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null) : StateMachine<GrainCall, JsonElement>, ICountedService
 {
-    private int _stepsLeft = int.MaxValue; // of the current request; the same at every replica, because each begins anew
+    private const int ProblemCharsMax = 1000; // a reminder whose result never fits would block all others
+
+    private Action? _tellClock; // when the current call is committed
 
     public override string Name => "ReplicatedGrains/1";
+
+    /// <summary>How many steps the calls of the current request took. The same at every replica, because each request begins anew.</summary>
+    public int Steps { get; private set; }
 
     public override bool Restore(StateTree state)
     {
@@ -21,11 +26,14 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         return true;
     }
 
-    public void BeginRequest() => _stepsLeft = GrainMeter.StepsOfRequestMax;
+    public void BeginRequest() => Steps = 0;
+
+    internal override void OnCommitted() => _tellClock?.Invoke();
 
     protected override JsonElement Apply(GrainCall command, ServiceState state, in OperationContext context)
     {
         var reminders = new Reminders(state);
+        _tellClock = null;
         if (command.Grain.Length == 0 && command.Call == nameof(GrainCall.Remind)) return JsonSerializer.SerializeToElement(Remind(reminders, state, context), Json);
         if (IsReadOnly(command)) return Query(command, state); // the replicas did not agree on the read in time, so it was ordered
         var what = context; // a lambda cannot use the parameter
@@ -34,7 +42,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             return Run(state, what, what.Client, turn =>
             {
                 var result = turn.Run(command);
-                if (turn.Save(reminders)) clock?.Follow(reminders.First);
+                if (turn.Save(reminders)) _tellClock = () => clock?.Follow(reminders.First);
                 return result;
             });
         });
@@ -55,15 +63,19 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>Runs one transaction, with what the request has left of its steps.</summary>
     private T Run<T>(ServiceState state, OperationContext? context, ClientId? caller, Func<GrainTurn, T> run)
     {
-        var count = new GrainCount(_stepsLeft);
+        var count = new GrainCount(GrainMeter.StepsOfRequestMax - Steps);
         try
         {
             using var turn = new GrainTurn(classes, state, context, caller, count);
             return run(turn);
         }
+        catch (Exception failure) when (count.Problem is { } stopped && failure != stopped && !ReplicatedState.IsOfThisMachine(failure))
+        {
+            throw stopped; // a library has wrapped it
+        }
         finally
         {
-            _stepsLeft -= count.Steps;
+            Steps += count.Steps;
         }
     }
 
@@ -85,14 +97,15 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                     return turn.Save(reminders);
                 });
             }
-            catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure)) // it has changed nothing, and must not stop the reminders after it
+            catch (Exception failure) when (failure is not ResultTooLargeException && !ReplicatedState.IsOfThisMachine(failure)) // otherwise it stays due
             {
+                // It has changed nothing, and must not stop the reminders after it.
                 problem = failure is OperationRejectedException ? failure.Message : $"{due.Grain}.{due.Name} failed with {failure.GetType().Name}.";
             }
         }
 
         var first = reminders.First;
-        clock?.Fired(first, isDue);
-        return new(first?.Due, problem);
+        _tellClock = () => clock?.Fired(first, isDue);
+        return new(first?.Due, problem?[..Math.Min(problem.Length, ProblemCharsMax)]);
     }
 }

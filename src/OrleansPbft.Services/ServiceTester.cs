@@ -51,6 +51,7 @@ public sealed class ServiceTester<TCommand, TResult>(Func<StateMachine<TCommand,
         (string Result, ReadOnlyMemory<byte> Data, Exception? Refusal) Run(IStateMachine service)
         {
             var result = new ArrayBufferWriter<byte>();
+            (service as ICountedService)?.BeginRequest();
             try
             {
                 execute(service, StateMachine<TCommand, TResult>.Encode(command), result);

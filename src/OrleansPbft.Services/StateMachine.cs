@@ -75,6 +75,12 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
         }
 
         _store.Commit();
+        OnCommitted();
+    }
+
+    /// <summary>The last command can no longer be taken back. Until now, its result could still have been too large.</summary>
+    internal virtual void OnCommitted()
+    {
     }
 
     /// <inheritdoc/>

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -38,26 +37,6 @@ public sealed class LimitTests
         Assert.Equal(error, refusal.Message);
     }
 
-    /// <summary>A request may have a thousand operations, and all replicas execute them in one go.</summary>
-    [Fact]
-    public void The_calls_of_one_request_have_a_limit_together()
-    {
-        var service = new ReplicatedGrainService(new([typeof(Wild)], new ServiceCollection().BuildServiceProvider()));
-        var spin = ReplicatedGrainService.Encode(new(nameof(Wild), "a", nameof(IWild.Spin), []));
-        var errors = new List<string>();
-        service.BeginRequest();
-        for (var i = 0; i < 1000; i++) Spin();
-
-        Assert.Equal(4, errors.Count(static error => error.StartsWith("The call took", StringComparison.Ordinal)));
-        Assert.Equal(996, errors.Count(static error => error.StartsWith("The calls of one request took more than 20000000 steps", StringComparison.Ordinal)));
-        service.BeginRequest();
-        Spin();
-        Assert.StartsWith("The call took", errors[^1], StringComparison.Ordinal);
-
-        void Spin() => errors.Add(Assert.Throws<OperationRejectedException>(
-            () => service.Apply(spin, new(new(1), new(1), new(1), 0, 0), new System.Buffers.ArrayBufferWriter<byte>())).Message);
-    }
-
     /// <summary>Queries over queries take stack when they run. As many as a call may make must fit.</summary>
     [Fact]
     public void Piled_up_queries_fit_on_the_stack() => _grains.Run(new(nameof(Wild), "few", nameof(IWild.PileUp), []), isReadOnly: false);
@@ -77,6 +56,7 @@ public sealed class LimitTests
 
 public interface IWild : IReplicatedGrain
 {
+    [Orleans.Concurrency.ReadOnly]
     Task Spin();
 
     Task SpinAndCatch();

@@ -15,7 +15,8 @@ public enum OperationStatus : byte
     /// <summary>The service refused the operation as malformed or not allowed, and gave a reason in UTF-8. Nothing changed.</summary>
     Rejected = 2,
 
-    /// <summary>The result would have been too long, or the operation was skipped because four results before it were too long. Nothing changed.</summary>
+    /// <summary>The request had no room left for it: too few bytes for its result, or too few steps for a grain's call. After four of these, the remaining
+    /// operations are skipped with the same status. Nothing changed.</summary>
     ResultTooLarge = 3,
 }
 

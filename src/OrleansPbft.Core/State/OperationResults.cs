@@ -171,5 +171,5 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     }
 }
 
-/// <summary>A service wrote more than a result may hold. Never leaves the core.</summary>
+/// <summary>The request has no room left for an operation: for its result, or for its steps. The core makes a status of it.</summary>
 internal sealed class ResultTooLargeException() : Exception("The result is larger than a result may be.");

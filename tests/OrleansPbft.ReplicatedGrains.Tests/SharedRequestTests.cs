@@ -1,0 +1,93 @@
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>The calls of a request share its steps, and the room for results. A call that finds too little left changes nothing, so its client can send it again.</summary>
+public sealed class SharedRequestTests
+{
+    private const long Second = 1_000_000;
+
+    private static readonly GrainCall Spin = Call(nameof(Wild), nameof(IWild.Spin));
+    private static readonly GrainCall Boil = Call(nameof(Egg), nameof(IEgg.Boil), 1, 0) with { Id = "once" };
+
+    private readonly ReminderClock _clock = new();
+    private readonly ReplicatedGrainService _service;
+
+    public SharedRequestTests() => _service = new(new([typeof(Wild), typeof(Egg)], new ServiceCollection().BuildServiceProvider()), _clock);
+
+    [Fact]
+    public void Only_a_call_that_had_all_its_steps_fails()
+    {
+        var state = new ReplicatedState(new() { Cluster = new(4) }, default, _service);
+        var size = Call(nameof(Wild), nameof(IWild.Size));
+        const string Stopped = "Rejected: The call took more than 5000000 steps, so it was stopped.";
+
+        Assert.Equal(["0", Stopped, Stopped, Stopped, "0", "ResultTooLarge: ", "ResultTooLarge: "], Read(state, out _, size, Spin, Spin, Spin, size, Spin, size));
+        Assert.Equal([Stopped], Read(state, out _, Spin));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_call_without_room_leaves_no_state_id_or_reminder(bool lacksSteps)
+    {
+        ChangesNothing(Boil, at: 0, lacksSteps);
+
+        Apply(Boil, at: 0);
+        Assert.Equal(Second, _clock.Next.Due.Microseconds);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Nobody_can_destroy_a_reminder_by_asking_for_it_without_room(bool lacksSteps)
+    {
+        Apply(Boil, at: 0);
+
+        ChangesNothing(GrainCall.Remind, at: Second, lacksSteps);
+
+        Apply(GrainCall.Remind, at: Second);
+        Assert.Equal(("1", Instant.Never), (Apply(Call(nameof(Egg), nameof(IEgg.Rung)), at: Second), _clock.Next.Due));
+    }
+
+    /// <summary>Otherwise it would stay the first one for ever, and no other reminder would come.</summary>
+    [Fact]
+    public void The_failure_of_a_reminder_fits_into_a_result()
+    {
+        Apply(Boil with { Key = "loud" }, at: 0);
+
+        Assert.StartsWith("""{"next":null,"problem":"xxx""", Apply(GrainCall.Remind, at: Second), StringComparison.Ordinal);
+    }
+
+    private static GrainCall Call(string grain, string method, params int[] args) => new(grain, "a", method, [.. args.Select(static one => JsonSerializer.SerializeToElement(one))]);
+
+    private static string[] Read(ReplicatedState state, out long cost, params GrainCall[] calls)
+    {
+        Assert.True(OperationResults.TryRead(state.Query(new(new(1), 1, [.. calls.Select(ReplicatedGrainService.Encode)], default), out cost), out var results));
+        return [.. results.Select(static result => result.ToString())];
+    }
+
+    private void ChangesNothing(GrainCall call, long at, bool lacksSteps)
+    {
+        var before = (_service.State.Root, _clock.Next);
+        _service.BeginRequest();
+        for (var i = 0; lacksSteps && i < 4; i++) Assert.Throws<OperationRejectedException>(() => Apply(Spin, at));
+
+        Assert.Throws<ResultTooLargeException>(() => Apply(call, at, room: lacksSteps ? 1024 : OperationResults.BytesMin(1)));
+
+        Assert.Equal(before, (_service.State.Root, _clock.Next));
+        _service.BeginRequest();
+    }
+
+    private string Apply(GrainCall call, long at, int room = 128 << 10)
+    {
+        var results = new OperationResultsBuilder();
+        results.Start(1, room);
+        results.StartResult();
+        _service.Apply(ReplicatedGrainService.Encode(call), new(new(1), new(at), new(1), 0, 0), results);
+        return System.Text.Encoding.UTF8.GetString(results.ToArray().AsSpan(OperationResults.BytesMin(1)));
+    }
+}
