@@ -35,7 +35,8 @@ internal sealed class GrainClass
         IsCounted = type.Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Any(static one => one.Key == "OrleansPbft.Counted"); // OrleansPbft.Weaver adds it
         _methods = methods.ToFrozenDictionary(StringComparer.Ordinal);
         var factory = ActivatorUtilities.CreateFactory(type, []);
-        _create = () => (ReplicatedGrain)factory(services, []);
+        var uncounted = new UncountedServices(services);
+        _create = () => (ReplicatedGrain)factory(uncounted, []);
     }
 
     /// <summary>What calls it in a <see cref="GrainCall"/>, and begins the names of its grains' states.</summary>

@@ -110,13 +110,15 @@ public static class GrainMeter
     }
 
     /// <summary>In place of <see cref="Lazy{T}.Value"/>, which is made once in a process.</summary>
-    public static T Value<T>(Lazy<T> lazy)
+    public static T Value<T>(Lazy<T> lazy) => Paused(() => lazy.Value);
+
+    /// <summary>Makes something without counting it for the call.</summary>
+    internal static T Paused<T>(Func<T> make)
     {
-        ArgumentNullException.ThrowIfNull(lazy);
         var paused = Pause();
         try
         {
-            return lazy.Value;
+            return make();
         }
         finally
         {

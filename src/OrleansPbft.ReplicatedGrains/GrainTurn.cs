@@ -22,6 +22,7 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
     private const int DepthMax = 32;
     private const int KeyCharsMax = 1024;
     private const int StepsOfCall = 200; // it takes some microseconds
+    private const int StepsOfReminder = 1000; // it changes four entries of the state
 
     private readonly GrainClasses _classes;
     private readonly Dictionary<GrainId, ReplicatedGrain> _grains = [];
@@ -82,8 +83,12 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
         Run($"{id.Name}.{reminder}", active, one => one.Remind(reminder).AsTask());
     }
 
-    /// <summary>Changes a reminder when the call has succeeded.</summary>
-    public void Plan(Action<Reminders> change) => _reminders.Add(change);
+    /// <summary>Changes a reminder when the call has succeeded. It counts now, because <see cref="Save"/> must not fail after its first write.</summary>
+    public void Plan(Reminder reminder, Action<Reminders, Reminder> change)
+    {
+        _count.Take(StepsOfReminder + reminder.Key.Length + reminder.Name.Length);
+        _reminders.Add(reminders => change(reminders, reminder));
+    }
 
     /// <summary>Writes the states of all grains that were called, or nothing at all. Returns true if reminders have changed.</summary>
     /// <exception cref="OperationRejectedException">One of the calls failed, or a state is too large.</exception>
@@ -170,16 +175,7 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
     {
         if (_grains.TryGetValue(id, out var active)) return active;
         if (id.Key.Length > KeyCharsMax) throw new OperationRejectedException($"The key of a grain has at most {KeyCharsMax} characters.");
-        var paused = GrainMeter.Pause(); // what its constructor asks for may exist already at another replica
-        try
-        {
-            active = grain.Create();
-        }
-        finally
-        {
-            GrainMeter.Resume(paused);
-        }
-
+        active = grain.Create();
         (active.Id, active.Turn) = (id, this);
         _grains.Add(id, active);
         return active;

@@ -87,14 +87,14 @@ public abstract class ReplicatedGrain : IIncomingGrainCallFilter
         }
 
         var reminder = Named(name) with { Due = Context.Timestamp.Plus(dueIn).Microseconds, Period = (period?.Ticks ?? 0) / TimeSpan.TicksPerMicrosecond };
-        OpenTurn.Plan(reminders => reminders.Set(reminder));
+        OpenTurn.Plan(reminder, static (all, one) => all.Set(one));
     }
 
     /// <summary>Forgets a reminder, if there is one.</summary>
     protected void CancelReminder(string name)
     {
         ArgumentNullException.ThrowIfNull(name);
-        OpenTurn.Plan(reminders => reminders.Cancel(Named(name)));
+        OpenTurn.Plan(Named(name), static (all, one) => all.Cancel(one));
     }
 
     internal static OperationRejectedException IsOver() => new("The call is over. A replicated grain must not go on in the background.");

@@ -1,0 +1,79 @@
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>Work outside a grain's methods counts, too, unless it happens only once in a process.</summary>
+public sealed class ChargeTests
+{
+    private const string Stopped = "The call took more than 5000000 steps, so it was stopped.";
+
+    private readonly ReplicatedGrainTester _grains = new(
+        new ServiceCollection().AddSingleton<Table>().AddKeyedSingleton<Table>("other").BuildServiceProvider(), typeof(Busy));
+
+    private IBusy Busy => _grains.GetGrain<IBusy>("a");
+
+    [Fact]
+    public async Task A_call_can_set_thousands_of_reminders_but_not_more()
+    {
+        await Busy.Set(4_000);
+
+        Assert.Equal(Stopped, (await Assert.ThrowsAsync<OperationRejectedException>(() => Busy.Set(6_000))).Message);
+    }
+
+    [Fact]
+    public async Task The_name_of_a_reminder_counts() => Assert.Equal(Stopped, (await Assert.ThrowsAsync<OperationRejectedException>(() => Busy.Cancel(6))).Message);
+
+    /// <summary>Only the first replica makes the tables. Each takes more steps than the call has left.</summary>
+    [Fact]
+    public async Task Constructors_of_grains_count_but_not_those_of_their_services()
+    {
+        await Busy.Visit(40);
+
+        Assert.Equal(Stopped, (await Assert.ThrowsAsync<OperationRejectedException>(() => Busy.Visit(60))).Message);
+    }
+}
+
+public interface IBusy : IReplicatedGrain
+{
+    Task Set(int reminders);
+
+    Task Cancel(int reminders);
+
+    Task Visit(int grains);
+}
+
+public sealed class Table
+{
+    public long Sum { get; } = SumOf(4_000_000);
+
+    public static long SumOf(int count)
+    {
+        var sum = 0L;
+        for (var i = 0; i < count; i++) sum += i;
+        return sum;
+    }
+}
+
+public sealed class Busy([FromKeyedServices("other")] Table other, IServiceProvider services) : ReplicatedGrain, IBusy
+{
+    public long Sum { get; } = Table.SumOf(100_000) + other.Sum + services.GetRequiredService<Table>().Sum;
+
+    public Task Set(int reminders)
+    {
+        for (var i = 0; i < reminders; i++) SetReminder("a", TimeSpan.Zero);
+        return Task.CompletedTask;
+    }
+
+    public Task Cancel(int reminders)
+    {
+        var name = new string('x', 1_000_000);
+        for (var i = 0; i < reminders; i++) CancelReminder(name);
+        return Task.CompletedTask;
+    }
+
+    public async Task Visit(int grains)
+    {
+        for (var i = 0; i < grains; i++) await GrainFactory.GetGrain<IBusy>($"{i}").Visit(0);
+    }
+}
