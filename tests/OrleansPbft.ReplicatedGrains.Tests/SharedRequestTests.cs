@@ -29,6 +29,16 @@ public sealed class SharedRequestTests
         Assert.Equal([Stopped], Read(state, out _, Spin));
     }
 
+    [Fact]
+    public void A_read_is_charged_for_its_steps()
+    {
+        Apply(Call(nameof(Wild), nameof(IWild.Grow), 4_000_000), at: 0);
+        var size = Call(nameof(Wild), nameof(IWild.Size));
+
+        Assert.Equal(["4000000", "4000000"], Read(new(new() { Cluster = new(4) }, default, _service), out var cost, size, size));
+        Assert.InRange(cost, 2_000_000, 2_001_000);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -4,6 +4,9 @@ namespace OrleansPbft.Core;
 /// for many seconds.</summary>
 internal interface ICountedService
 {
+    /// <summary>How many steps the operations of the current request or read took. A read is charged a byte for each.</summary>
+    int Steps { get; }
+
     /// <summary>The operations that follow are those of another request or read.</summary>
     void BeginRequest();
 }

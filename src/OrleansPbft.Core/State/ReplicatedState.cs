@@ -162,7 +162,7 @@ internal sealed class ReplicatedState
 
     /// <summary>Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/> (rule C-7).</summary>
     /// <param name="read">The read.</param>
-    /// <param name="bytesMade">How many bytes the service produced. Each result that did not fit counts as one of the largest size.</param>
+    /// <param name="bytesMade">How many bytes the service produced. Each result that did not fit counts as one of the largest size, and each step as a byte.</param>
     internal byte[] Query(Read read, out long bytesMade)
     {
         using var culture = CommonCulture.Enter();
@@ -172,6 +172,7 @@ internal sealed class ReplicatedState
 
         var results = _readResults.ToArray();
         bytesMade = results.Length + ((long)_readResults.Misfits * _options.ResultBytesMax);
+        foreach (var service in _counted) bytesMade += service.Steps;
         return results;
     }
 
