@@ -71,11 +71,32 @@ public static class GrainMeter
         return text;
     }
 
-    /// <summary>With what a library is given to add to something, or to put together.</summary>
+    /// <summary>With each collection that .NET has made, or adds to another one.</summary>
+    public static void Copied(object? all)
+    {
+        if (_count is not null) Allocate(CountOf(all));
+    }
+
+    /// <summary>With what .NET is given to copy. The size of a query is not known before, so each of its elements is a step.</summary>
+    public static IEnumerable<T>? Walked<T>(IEnumerable<T>? all)
+    {
+        return _count is null || all is null || CountOf(all) > 0 ? all : Walk(all);
+
+        static IEnumerable<T> Walk(IEnumerable<T> all)
+        {
+            foreach (var one in all)
+            {
+                Loop();
+                yield return one;
+            }
+        }
+    }
+
+    /// <summary>With texts that a library puts together, or has split.</summary>
     public static void Taken(object? added) => Allocate(added switch
     {
         string text => text.Length,
-        IReadOnlyCollection<string?> texts => (nint)Math.Min(int.MaxValue, texts.Sum(static text => (long)(text?.Length ?? 0))),
+        IReadOnlyCollection<string?> texts => (nint)Math.Min(int.MaxValue, texts.Sum(static text => (text?.Length ?? 0) + 1L)),
         _ => CountOf(added),
     });
 

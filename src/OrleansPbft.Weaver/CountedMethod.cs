@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Mono.Cecil;
 using Mono.Cecil.Cil;
 using Mono.Cecil.Rocks;
@@ -6,7 +7,7 @@ using Op = Mono.Cecil.Cil.Code;
 namespace OrleansPbft.Weaver;
 
 /// <summary>One method that must count what it does.</summary>
-internal sealed class CountedMethod
+internal sealed partial class CountedMethod
 {
     /// <summary>Methods of libraries that are told for how many elements to make room.</summary>
     private static readonly HashSet<string> Sized =
@@ -77,6 +78,15 @@ internal sealed class CountedMethod
         var last = called.Parameters.LastOrDefault()?.ParameterType;
         var isObject = last is { IsValueType: false, IsGenericParameter: false, IsByReference: false };
         var start = StartOf(call);
+        var copy = CopyMadeBy(call, called);
+        if (copy is not null)
+        {
+            _il.InsertAfter(call, Call(called.Name == "Split" ? _calls.Taken : _calls.Copied));
+            if (copy.IsValueType) _il.InsertAfter(call, _il.Create(OpCodes.Box, Close(copy, called)));
+            _il.InsertAfter(call, _il.Create(OpCodes.Dup));
+        }
+
+        var adds = isObject && called.Name is ("AddRange" or "InsertRange" or "UnionWith");
         switch (type, called.Name)
         {
             case ("System.String", "Replace") when called.Parameters.Count == 2 && last!.MetadataType == MetadataType.String:
@@ -111,8 +121,8 @@ internal sealed class CountedMethod
                 _il.InsertAfter(call, Call(_calls.Grown));
                 if (MakesRoom(called)) Reserve(call, called);
                 break;
-            case (_, "AddRange" or "InsertRange" or "UnionWith") when isObject:
-                Before(start, _il.Create(OpCodes.Dup), Call(_calls.Taken));
+            case var _ when adds:
+                Before(start, _il.Create(OpCodes.Dup), Call(_calls.Copied));
                 break;
             case ("System.Linq.Enumerable", _) when called.ReturnType.GetElementType().Name is "IEnumerable`1" or "IOrderedEnumerable`1":
                 if (MakesRoom(called)) Reserve(call, called);
@@ -133,7 +143,48 @@ internal sealed class CountedMethod
                 else if (MakesText(called)) _il.InsertAfter(call, Call(_calls.Made));
                 break;
         }
+
+        if ((adds || copy is not null) && last is GenericInstanceType { ElementType.FullName: "System.Collections.Generic.IEnumerable`1" } source)
+        {
+            Before(start, Call(_calls.WalkOf(Close(source.GenericArguments[0], called))));
+        }
     }
+
+    /// <summary>The type of the array or collection that a call of .NET fills; null if it makes none.</summary>
+    private static TypeReference? CopyMadeBy(Instruction call, MethodReference called)
+    {
+        var owner = called.DeclaringType;
+        var isShared = owner.Name.StartsWith("Immutable", StringComparison.Ordinal) && owner.Name != "ImmutableArray`1" && SharesElements().IsMatch(called.Name);
+        if (!owner.FullName.StartsWith("System.", StringComparison.Ordinal) || isShared || MakesView().IsMatch(called.Name) || MakesRoom(called)) return null;
+        var made = call.OpCode == OpCodes.Newobj && called.HasParameters ? owner : called.ReturnType;
+        var isCollection = made is ArrayType || (made is GenericInstanceType generic && Collection().IsMatch(generic.ElementType.FullName));
+        return isCollection || (owner.Name, called.Name) is ("Array", "Clone") ? made : null;
+    }
+
+    /// <summary>Puts the type arguments of a call into a type of its signature.</summary>
+    private static TypeReference Close(TypeReference type, MethodReference called)
+    {
+        switch (type)
+        {
+            case GenericParameter { Type: GenericParameterType.Method } open: return ((GenericInstanceMethod)called).GenericArguments[open.Position];
+            case GenericParameter open: return ((GenericInstanceType)called.DeclaringType).GenericArguments[open.Position];
+            case ArrayType array: return Close(array.ElementType, called).MakeArrayType(array.Rank);
+            case GenericInstanceType generic:
+                var closed = new GenericInstanceType(generic.ElementType);
+                foreach (var argument in generic.GenericArguments) closed.GenericArguments.Add(Close(argument, called));
+                return closed;
+            default: return type;
+        }
+    }
+
+    [GeneratedRegex(@"^System\.Collections\.(Generic|Concurrent|Frozen|Immutable)\.\w*(Array|List|Dictionary|Set|Queue|Stack|Bag)`\d$")]
+    private static partial Regex Collection();
+
+    [GeneratedRegex("^(get_|As[A-Z])")]
+    private static partial Regex MakesView();
+
+    [GeneratedRegex("^(Add|Insert|Remove|Replace|SetItem)")]
+    private static partial Regex SharesElements();
 
     /// <summary>Counts the size that a call has as its last argument, or as the one before that.</summary>
     private void Reserve(Instruction call, MethodReference called)

@@ -37,11 +37,11 @@ internal sealed class MeterCalls
         Always = Method("Always", types.Boolean, types.Boolean);
         Query = Method("Query", types.Void);
         StackInLoop = Method("StackInLoop", types.UIntPtr, types.UIntPtr);
-        _value = new("Value", types.Void, meter);
-        var value = new GenericParameter("T", _value);
-        _value.GenericParameters.Add(value);
-        _value.ReturnType = value;
-        _value.Parameters.Add(new(new GenericInstanceType(new TypeReference("System", "Lazy`1", module, types.CoreLibrary)) { GenericArguments = { value } }));
+        Copied = Method("Copied", types.Void, types.Object);
+        _value = Generic("Value", new("System", "Lazy`1", module, types.CoreLibrary));
+        _value.ReturnType = _value.GenericParameters[0];
+        _walked = Generic("Walked", new("System.Collections.Generic", "IEnumerable`1", module, types.CoreLibrary));
+        _walked.ReturnType = _walked.Parameters[0].ParameterType;
         Pause = Method("Pause", types.Object);
         Resume = Method("Resume", types.Void, types.Object);
 
@@ -51,9 +51,18 @@ internal sealed class MeterCalls
             foreach (var parameter in parameters) method.Parameters.Add(new(parameter));
             return method;
         }
+
+        MethodReference Generic(string name, TypeReference parameter)
+        {
+            var method = Method(name, types.Void);
+            method.GenericParameters.Add(new("T", method));
+            method.Parameters.Add(new(new GenericInstanceType(parameter) { GenericArguments = { method.GenericParameters[0] } }));
+            return method;
+        }
     }
 
     private readonly MethodReference _value;
+    private readonly MethodReference _walked;
 
     public TypeReference Int32 { get; }
 
@@ -78,6 +87,8 @@ internal sealed class MeterCalls
     public MethodReference Throw { get; }
 
     public MethodReference Taken { get; }
+
+    public MethodReference Copied { get; }
 
     public MethodReference Joined { get; }
 
@@ -105,6 +116,9 @@ internal sealed class MeterCalls
 
     /// <summary>What stands for <c>Lazy.Value</c>.</summary>
     public MethodReference ValueOf(TypeReference type) => new GenericInstanceMethod(_value) { GenericArguments = { type } };
+
+    /// <summary>What counts the elements of a query.</summary>
+    public MethodReference WalkOf(TypeReference element) => new GenericInstanceMethod(_walked) { GenericArguments = { element } };
 
     /// <summary>Has the code of an assembly count. Returns false, and changes nothing, if it has no replicated grains or counts already.</summary>
     public static bool TryAddTo(ModuleDefinition module)

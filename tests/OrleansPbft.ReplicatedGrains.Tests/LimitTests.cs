@@ -12,6 +12,7 @@ public sealed class LimitTests
     [InlineData(nameof(IWild.SpinAndCatch), "The call went more than 250 methods deep, so it was stopped.")]
     [InlineData(nameof(IWild.Recurse), "The call went more than 250 methods deep, so it was stopped.")]
     [InlineData(nameof(IWild.Allocate), "The call took memory for more than 16777216 elements, so it was stopped.")]
+    [InlineData(nameof(IWild.KeepCopies), "The call took memory for more than 16777216 elements, so it was stopped.")]
     [InlineData(nameof(IWild.Double), "The call took memory for more than 16777216 elements, so it was stopped.")]
     [InlineData(nameof(IWild.Pad), "The call took memory for more than 16777216 elements, so it was stopped.")]
     [InlineData(nameof(IWild.CountUp), "The call took memory for more than 16777216 elements, so it was stopped.")]
@@ -64,6 +65,8 @@ public interface IWild : IReplicatedGrain
     Task Recurse();
 
     Task Allocate();
+
+    Task KeepCopies();
 
     Task Double();
 
@@ -146,6 +149,13 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
         var all = new List<byte[]>();
         for (var i = 0; i < 1000; i++) all.Add(new byte[1 << 20]);
         return Task.FromResult(all);
+    }
+
+    public Task KeepCopies()
+    {
+        var (all, list) = (new List<byte[]>(), new List<byte>(new byte[100_000]));
+        while (all.Count < 1000) all.Add(list.ToArray());
+        return Task.CompletedTask;
     }
 
     public Task Double()
