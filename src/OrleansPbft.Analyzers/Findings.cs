@@ -18,6 +18,7 @@ internal sealed class Findings(IAssemblySymbol assembly, ReplicatedCode replicat
     {
         _calls.AddType(type, isCalledFromOutside: replicated.IsGrain(type));
         if (replicated.BeginsAt(type)) _services.Add(type);
+        foreach (var data in replicated.DataOf(type)) _calls.AddData(type, data, new(SymbolEqualityComparer.Default));
     }
 
     public void AddMember(ISymbol owner, IEnumerable<IOperation> code)
