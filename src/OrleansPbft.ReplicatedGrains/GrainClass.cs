@@ -11,6 +11,7 @@ internal sealed class GrainClass
 {
     private static readonly ConcurrentDictionary<Type, string> Names = new();
     private readonly FrozenDictionary<string, GrainMethod> _methods;
+    private readonly SortedSet<string> _types = new(StringComparer.Ordinal);
     private readonly Func<ReplicatedGrain> _create;
 
     /// <exception cref="NotSupportedException">Replicas could disagree about such a grain. The message says why.</exception>
@@ -22,14 +23,15 @@ internal sealed class GrainClass
         foreach (var method in ContractsOf(type).SelectMany(static one => one.GetMethods()).Select(GrainMethod.Of))
         {
             if (!methods.TryAdd(method.Name, method)) throw new NotSupportedException($"{Name} has two methods {method.Name}. Give one of them an [Alias].");
-            foreach (var parameter in method.Parameters) SameBytes.Check(parameter.ParameterType, $"{Name}.{method.Name}({parameter.Name})");
-            if (method.Answer.Result is { } result) SameBytes.Check(result, $"The result of {Name}.{method.Name}");
+            foreach (var parameter in method.Parameters) _types.UnionWith(SameBytes.Check(parameter.ParameterType, $"{Name}.{method.Name}({parameter.Name})"));
+            if (method.Answer.Result is { } result) _types.UnionWith(SameBytes.Check(result, $"The result of {Name}.{method.Name}"));
         }
 
         for (var parent = type.BaseType; parent is not null; parent = parent.BaseType)
         {
             if (!parent.IsGenericType || parent.GetGenericTypeDefinition() != typeof(ReplicatedGrain<>)) continue;
-            SameBytes.Check(parent.GenericTypeArguments[0], $"{Name}.State", isExact: true);
+            var state = parent.GenericTypeArguments[0];
+            _types.UnionWith([$"State is {SameBytes.Describe(state)}", .. SameBytes.Check(state, $"{Name}.State", isExact: true)]);
         }
 
         IsCounted = type.Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Any(static one => one.Key == "OrleansPbft.Counted"); // OrleansPbft.Weaver adds it
@@ -56,7 +58,7 @@ internal sealed class GrainClass
     });
 
     /// <summary>What callers need to know.</summary>
-    public GrainContract Contract => new(Name, [.. Methods.Select(static method => method.Contract)]);
+    public GrainContract Contract => new(Name, [.. Methods.Select(static method => method.Contract)], [.. _types]);
 
     /// <summary>The interface that a class of replicated grains implements.</summary>
     /// <exception cref="NotSupportedException">There is none, or more than one.</exception>

@@ -35,6 +35,12 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         var reminders = new Reminders(state);
         _tellClock = null;
         if (command.Grain.Length == 0 && command.Call == nameof(GrainCall.Remind)) return JsonSerializer.SerializeToElement(Remind(reminders, state, context), Json);
+        if (command is { Grain: "", Call: nameof(GrainCall.Describe) })
+        {
+            // An ordered result becomes part of the state, and this one differs while the silos are replaced.
+            throw new OperationRejectedException("The replicas did not agree in time on which grains there are. Try again.");
+        }
+
         if (IsReadOnly(command)) return Query(command, state); // the replicas did not agree on the read in time, so it was ordered
         var what = context; // a lambda cannot use the parameter
         return new CallLedger(state, context).Once(command, () =>

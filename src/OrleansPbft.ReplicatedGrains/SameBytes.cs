@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Reflection;
+using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using OrleansPbft.Client;
 
@@ -20,11 +21,17 @@ internal static class SameBytes
         typeof(List<>), typeof(IList<>), typeof(IReadOnlyList<>), typeof(Dictionary<,>), typeof(HashSet<>), typeof(Queue<>), typeof(ImmutableArray<>), typeof(ImmutableList<>),
     ];
 
+    /// <returns>A line for each record and enum in the type, with all that decides how it is written.</returns>
     /// <exception cref="NotSupportedException">The message has the path to the type that is refused.</exception>
     /// <param name="type">The type.</param>
     /// <param name="path">Where it is.</param>
     /// <param name="isExact">True if no derived type can be there.</param>
-    public static void Check(Type type, string path, bool isExact = false) => Check(type, path, [], isExact);
+    public static IEnumerable<string> Check(Type type, string path, bool isExact = false)
+    {
+        var seen = new HashSet<Type>();
+        Check(type, path, seen, isExact);
+        return seen.Select(GrainClient.Json.GetTypeInfo).Where(static json => json.Kind == JsonTypeInfoKind.Object || json.Type.IsEnum).Select(ShapeOf);
+    }
 
     /// <summary>The type as people write it.</summary>
     public static string Describe(Type type)
@@ -37,7 +44,7 @@ internal static class SameBytes
     private static void Check(Type type, string path, HashSet<Type> seen, bool isExact = false)
     {
         type = Nullable.GetUnderlyingType(type) ?? type;
-        if (Values.Contains(type) || type.IsEnum || !seen.Add(type)) return;
+        if (Values.Contains(type) || !seen.Add(type) || type.IsEnum) return;
         var json = GrainClient.Json.GetTypeInfo(type);
         var isKnown = json.Kind switch
         {
@@ -72,6 +79,16 @@ internal static class SameBytes
         }
 
         foreach (var derived in json.PolymorphismOptions?.DerivedTypes ?? []) Check(derived.DerivedType, $"{path} ({derived.DerivedType.Name})", seen);
+    }
+
+    private static string ShapeOf(JsonTypeInfo json)
+    {
+        var members = json.Type.IsEnum
+            ? Enum.GetValues(json.Type).Cast<Enum>().Select(value => $"{JsonSerializer.SerializeToElement(value, json)} = {value:D}")
+            : json.Properties.Where(static one => one is not { Get: null, Set: null }).Select(static one =>
+                $"{(one.IsRequired ? "required " : "")}{one.Name}: {Describe(one.PropertyType)}{(one.IsGetNullable && !one.PropertyType.IsValueType ? "?" : "")}");
+        var heirs = json.PolymorphismOptions?.DerivedTypes.Select(static one => $" or {one.TypeDiscriminator}: {Describe(one.DerivedType)}");
+        return $"{Describe(json.Type)} {{ {string.Join(", ", members)} }}{string.Concat(heirs ?? [])}";
     }
 
     /// <summary>True for a property that keeps a value but has neither a public setter nor a parameter of the constructor.</summary>

@@ -6,8 +6,8 @@ using Orleans.Serialization.Configuration;
 using Orleans.TestingHost;
 using OrleansPbft.Client;
 using OrleansPbft.Grains;
-using OrleansPbft.Grains.Replicated;
 using OrleansPbft.Observation;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -75,16 +75,6 @@ public sealed class HostTests
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
-    [Fact]
-    public void Silos_with_other_grains_say_what_differs()
-    {
-        GrainContract[] old = [new("Kettle", [new("Fill", [new("litres", "Int32")], "Int32", false), new("Boil", [], "", false)])];
-        GrainContract[] changed = [new("Kettle", [new("Fill", [new("litres", "Decimal")], "Int32", false), new("Boil", [], "", false)])];
-
-        Assert.Equal(("Kettle.Fill(Decimal litres): Int32", "Kettle.Fill(Int32 litres): Int32"), GrainsKeeper.FindDifference(changed, old));
-        Assert.Null(GrainsKeeper.FindDifference(old, [.. old]));
-    }
-
     /// <summary>Nobody uses the cluster when the reminder is due. The silo asks for it.</summary>
     [Fact]
     public async Task A_reminder_comes_in_an_idle_cluster()
@@ -94,7 +84,7 @@ public sealed class HostTests
 
         await kettle.Boil();
 
-        while (!await kettle.HasBoiled()) await Task.Delay(50, TestContext.Current.CancellationToken);
+        await EventuallyAsync(kettle.HasBoiled);
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
@@ -104,6 +94,16 @@ public sealed class HostTests
         var failure = await Assert.ThrowsAsync<OptionsValidationException>(() => StartAsync(typeof(ContractTests.Grain<ContractTests.Dated>)));
 
         Assert.StartsWith("Box.State.at is of the type DateTime, ", Assert.Single(failure.Failures), StringComparison.Ordinal);
+    }
+
+    internal static Task EventuallyAsync(Func<Task<bool>> condition)
+    {
+        return AskAsync().InTime();
+
+        async Task AskAsync()
+        {
+            while (!await condition()) await Task.Delay(50, TestContext.Current.CancellationToken);
+        }
     }
 
     private static async Task<IHost> StartAsync(Type grain, Action<PbftOptions>? configure = null)
@@ -116,7 +116,7 @@ public sealed class HostTests
         return host;
     }
 
-    private static void AddGrain(ISiloBuilder silo, Type grain) => silo.Services.PostConfigure<TypeManifestOptions>(types =>
+    internal static void AddGrain(ISiloBuilder silo, Type grain) => silo.Services.PostConfigure<TypeManifestOptions>(types =>
     {
         types.InterfaceImplementations.RemoveWhere(static type => type.IsSubclassOf(typeof(ReplicatedGrain))); // some in this project are bad on purpose
         types.InterfaceImplementations.Add(grain);

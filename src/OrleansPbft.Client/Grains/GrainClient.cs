@@ -17,14 +17,27 @@ internal sealed record ReminderAnswer(long? Next, string? Problem);
 /// <summary>Has the cluster carry them out.</summary>
 internal sealed class GrainClient(IPbftClient client) : IGrainCaller
 {
+    private const int DescribeAttempts = 5;
+
     private readonly ServiceClient<GrainCall, JsonElement> _service = client.For<GrainCall, JsonElement>(GrainCall.Service);
 
     /// <summary>How calls, arguments and results are written: strictly, as for every service.</summary>
     public static JsonSerializerOptions Json => StateMachine<GrainCall, JsonElement>.Json;
 
-    /// <summary>Asks what grains there are.</summary>
-    public async Task<GrainContract[]> DescribeAsync(CancellationToken cancellationToken) =>
-        (await _service.QueryAsync(GrainCall.Describe, cancellationToken)).Value.Deserialize<GrainContract[]>(Json)!;
+    /// <summary>Asks what grains there are. A read that takes too long is ordered, which the replicas refuse for this one. So it asks several times.</summary>
+    public async Task<GrainContract[]> DescribeAsync(CancellationToken cancellationToken)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return (await _service.QueryAsync(GrainCall.Describe, cancellationToken)).Value.Deserialize<GrainContract[]>(Json)!;
+            }
+            catch (PbftOperationException) when (attempt < DescribeAttempts) // the last failure goes to the caller
+            {
+            }
+        }
+    }
 
     /// <summary>Has the cluster run the reminder that is due, if one is.</summary>
     public async Task<ReminderAnswer> RemindAsync(CancellationToken cancellationToken) =>

@@ -3,7 +3,8 @@ namespace OrleansPbft.Client;
 /// <summary>What others need to know of a replicated grain to call it.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Methods">What it can do.</param>
-internal sealed record GrainContract(string Name, MethodContract[] Methods);
+/// <param name="Types">The type of its state, and the members of all records and enums that it uses.</param>
+internal sealed record GrainContract(string Name, MethodContract[] Methods, string[] Types);
 
 /// <summary>One method of a grain.</summary>
 /// <param name="Name">Its name.</param>

@@ -36,7 +36,7 @@ internal sealed class GrainsKeeper(IServiceProvider services, PbftCluster cluste
                 if (FindDifference(classes.Contracts, await client.DescribeAsync(stop)) is var (mine, theirs)) log.GrainsDiffer(mine, theirs);
                 return;
             }
-            catch (PbftFaultyClusterException)
+            catch (PbftException failure) when (failure is PbftOperationException or PbftFaultyClusterException) // they are there, but no f + 1 of them gave the same list
             {
                 log.GrainsDisagree();
                 return;
@@ -48,13 +48,17 @@ internal sealed class GrainsKeeper(IServiceProvider services, PbftCluster cluste
         }
     }
 
-    /// <summary>Lists the methods that only one side has; null if both have the same.</summary>
+    /// <summary>Lists the methods and types that only one side has; null if both have the same.</summary>
     internal static (string Mine, string Theirs)? FindDifference(GrainContract[] mine, GrainContract[] theirs)
     {
         var (here, there) = (Lines(mine), Lines(theirs));
         return here.SetEquals(there) ? null : (string.Join("; ", here.Except(there)), string.Join("; ", there.Except(here)));
 
-        static HashSet<string> Lines(GrainContract[] grains) => [.. grains.SelectMany(static grain => grain.Methods.Select(method => $"{grain.Name}.{method}"))];
+        static HashSet<string> Lines(GrainContract[] grains) =>
+        [
+            .. grains.SelectMany(static grain => grain.Methods.Select(method => $"{grain.Name}.{method}{(method.IsReadOnly ? ", read-only" : "")}")),
+            .. grains.SelectMany(static grain => grain.Types.Select(type => $"{grain.Name}: {type}")),
+        ];
     }
 
     private async Task RemindAsync(GrainClient client, CancellationToken stop)
