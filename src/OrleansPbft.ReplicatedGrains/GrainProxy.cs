@@ -21,11 +21,58 @@ internal class GrainProxy : DispatchProxy
         return proxy;
     }
 
+    /// <summary>The same grain, with an id for its call.</summary>
+    public GrainProxy With(string id)
+    {
+        var copy = (GrainProxy)MemberwiseClone();
+        copy._id = id;
+        return copy;
+    }
+
     protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
     {
         var method = GrainMethod.Of(targetMethod!);
         var token = args is [.., CancellationToken last] ? last : CancellationToken.None;
         return method.Answer.ToCaller(_caller.CallAsync(new(_grain, _key, method.Name, method.Write(args), _id), method.IsReadOnly, token));
+    }
+}
+
+/// <summary>Sends an id with a call through Orleans. It is in the request context only while that call is sent, so later calls do not inherit it.</summary>
+internal class CallIdProxy : DispatchProxy
+{
+    private const string Entry = "OrleansPbft.CallId";
+
+    private object _grain = null!;
+    private string _id = "";
+
+    public static TGrain Create<TGrain>(TGrain grain, string id)
+        where TGrain : class
+    {
+        var proxy = Create<TGrain, CallIdProxy>();
+        var own = (CallIdProxy)(object)proxy;
+        (own._grain, own._id) = (grain is CallIdProxy named ? named._grain : grain, id);
+        return proxy;
+    }
+
+    /// <summary>Gets the id of the call that has arrived; null if it has none.</summary>
+    public static string? Take()
+    {
+        var id = RequestContext.Get(Entry) as string;
+        if (id is not null) RequestContext.Remove(Entry); // or it would travel on with the silo's messages
+        return id;
+    }
+
+    protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
+    {
+        RequestContext.Set(Entry, _id);
+        try
+        {
+            return targetMethod!.Invoke(_grain, BindingFlags.DoNotWrapExceptions, binder: null, args, culture: null);
+        }
+        finally
+        {
+            RequestContext.Remove(Entry);
+        }
     }
 }
 
@@ -43,5 +90,17 @@ public static class ReplicatedGrainExtensions
     {
         ArgumentNullException.ThrowIfNull(client);
         return GrainProxy.Create<TGrain>(new GrainClient(client), key, callId);
+    }
+
+    /// <summary>Gives a call an id, so that it can be repeated safely: <c>grains.GetGrain&lt;IAccount&gt;("alice").WithCallId("invoice-4711").Deposit(100)</c>.</summary>
+    /// <param name="grain">A grain from Orleans, from a client or from a tester. It does not change.</param>
+    /// <param name="callId">As for <see cref="GetGrain"/>. For a grain from Orleans it belongs to the key of the silo that takes the call, so only that silo knows it.</param>
+    /// <typeparam name="TGrain">The grain's interface.</typeparam>
+    public static TGrain WithCallId<TGrain>(this TGrain grain, string callId)
+        where TGrain : class, IReplicatedGrain
+    {
+        ArgumentNullException.ThrowIfNull(grain);
+        ArgumentNullException.ThrowIfNull(callId);
+        return grain is GrainProxy own ? (TGrain)(object)own.With(callId) : CallIdProxy.Create(grain, callId);
     }
 }

@@ -59,7 +59,7 @@ public abstract class ReplicatedGrain : IIncomingGrainCallFilter
         var method = GrainMethod.Of(context.InterfaceMethod);
         var arguments = new object?[method.Parameters.Length];
         for (var i = 0; i < arguments.Length; i++) arguments[i] = context.Request.GetArgument(i);
-        var call = new GrainCall(GrainClass.NameOf(GetType()), context.TargetId.Key.ToString()!, method.Name, method.Write(arguments));
+        var call = new GrainCall(GrainClass.NameOf(GetType()), context.TargetId.Key.ToString()!, method.Name, method.Write(arguments), CallIdProxy.Take());
         return AnswerAsync();
 
         async Task AnswerAsync()

@@ -45,6 +45,22 @@ public sealed class HostTests
         Assert.Equal(2, await kettle.Fill(2));
         Assert.Equal("Too full.", (await Assert.ThrowsAsync<PbftOperationException>(() => kettle.Fill(9))).Message);
         Assert.Equal(2, await kettle.Litres());
+        Assert.Equal((3, 3), (await kettle.WithCallId("a").Fill(1), await kettle.WithCallId("a").Fill(1)));
+    }
+
+    [Fact]
+    public async Task A_call_through_orleans_can_have_an_id_which_later_calls_do_not_inherit()
+    {
+        using var silo = await StartAsync(typeof(Kettle));
+        var kettle = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen");
+
+        Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
+        Assert.Equal(2, await kettle.Fill(1));
+        Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
+        Assert.Equal(3, await kettle.WithCallId("a").WithCallId("b").Fill(1));
+        Assert.Equal(1, (await silo.Services.GetRequiredService<GrainClient>().AskAsync( // as over HTTP: the silo's own key has the id
+            new("Kettle", "kitchen", "Fill", [System.Text.Json.JsonElement.Parse("1")], "a"), isReadOnly: false, TestContext.Current.CancellationToken)).Value.GetInt32());
+        await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
     /// <summary>One of four replicas computes something else, because its code is not deterministic. The next checkpoint finds it, and the event names the grain.</summary>

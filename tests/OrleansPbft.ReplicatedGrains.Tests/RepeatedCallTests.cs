@@ -18,6 +18,14 @@ public sealed class RepeatedCallTests
     }
 
     [Fact]
+    public async Task A_test_can_give_a_call_an_id()
+    {
+        var alice = _grains.GetGrain<IAccount>("alice");
+
+        Assert.Equal((10, 20, 10), (await alice.WithCallId("a").Deposit(10), await alice.Deposit(10), await alice.WithCallId("a").Deposit(10)));
+    }
+
+    [Fact]
     public void An_id_belongs_to_one_call_of_one_client()
     {
         Deposit(10, "a");
