@@ -63,12 +63,14 @@ public sealed class CallTests
     }
 
     [Fact]
-    public async Task A_cleared_state_takes_no_room()
+    public void A_cleared_state_takes_no_room()
     {
-        await Alice.Deposit(1);
-        await Alice.Close();
+        var service = CreateService();
 
-        Assert.Equal(0, await Alice.Balance());
+        Apply(service, """{"grain":"Account","key":"a","call":"Deposit","args":[1]}"""u8);
+        Assert.Equal(1, service.State.Count);
+        Apply(service, """{"grain":"Account","key":"a","call":"Close","args":[]}"""u8);
+        Assert.Equal(0, service.State.Count);
     }
 
     [Theory]
@@ -84,10 +86,7 @@ public sealed class CallTests
     [InlineData("""{"grain":"Account","key":"a","call":"Deposit","args":[1""", "The command is not valid JSON for this service.")]
     public void A_wrong_call_gets_a_clear_error(string call, string error)
     {
-        var service = new ReplicatedGrainService(new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider()));
-
-        var refusal = Assert.Throws<OperationRejectedException>(
-            () => service.Apply(System.Text.Encoding.UTF8.GetBytes(call), new(new(1), new(1), new(1), 0, 0), new System.Buffers.ArrayBufferWriter<byte>()));
+        var refusal = Assert.Throws<OperationRejectedException>(() => Apply(CreateService(), System.Text.Encoding.UTF8.GetBytes(call)));
 
         Assert.StartsWith(error, refusal.Message, StringComparison.Ordinal);
     }
@@ -95,9 +94,13 @@ public sealed class CallTests
     [Fact]
     public void Nested_calls_do_not_exhaust_the_stack()
     {
-        var service = new ReplicatedGrainService(new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider()));
         byte[] deep = [.. """{"grain":"Account","key":"a","call":"Deposit","args":["""u8, .. Enumerable.Repeat((byte)'[', 200_000)];
 
-        Assert.Throws<OperationRejectedException>(() => service.Apply(deep, new(new(1), new(1), new(1), 0, 0), new System.Buffers.ArrayBufferWriter<byte>()));
+        Assert.Throws<OperationRejectedException>(() => Apply(CreateService(), deep));
     }
+
+    private static ReplicatedGrainService CreateService() => new(new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider()));
+
+    private static void Apply(ReplicatedGrainService service, ReadOnlySpan<byte> call) =>
+        service.Apply(call, new(new(1), new(1), new(1), 0, 0), new System.Buffers.ArrayBufferWriter<byte>());
 }

@@ -68,26 +68,44 @@ public sealed class HostTests
     public async Task A_grain_that_differs_at_one_replica_is_named()
     {
         using var silo = await StartAsync(typeof(Odd), static options => options.Protocol = options.Protocol with { CheckpointInterval = 8, LogWindow = 16 });
-        var odd = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IOdd>("a");
+        var client = silo.Services.GetRequiredService<GrainClient>();
         var history = silo.Services.GetRequiredService<ProtocolHistory>();
 
-        for (var i = 0; !history.NewestEvents(1000).Any(static what => what.Kind == "DifferenceFound" && what.Text.Contains("Odd/a", StringComparison.Ordinal)); i++)
-        {
-            await odd.Count();
-            Assert.True(i < 10_000, string.Join('\n', history.NewestEvents(20).Select(static what => what.Text)));
-        }
+        var sequence = 0L;
+        while (sequence < 8) sequence = (await client.AskAsync(new("Odd", "a", "Count", []), isReadOnly: false, TestContext.Current.CancellationToken)).Sequence.Value;
 
+        await EventuallyAsync(() => Task.FromResult(Events("DifferenceFound").Any()));
+        Assert.Equal(8, Assert.Single(Events("StateDiverged")).Sequence);
+        Assert.Contains("Odd/a", Assert.Single(Events("DifferenceFound")).Text, StringComparison.Ordinal);
         await silo.StopAsync(TestContext.Current.CancellationToken);
+
+        IEnumerable<EventDocument> Events(string kind) => history.NewestEvents(1000).Where(what => what.Kind == kind);
     }
 
-    [Fact]
-    public async Task To_cancel_a_call_ends_the_wait()
+    /// <summary>The replicas are held inside the grain's method when the caller cancels.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task To_cancel_a_call_ends_the_wait_but_not_the_call(bool isThroughOrleans)
     {
-        using var silo = await StartAsync(typeof(Kettle));
-        var kettle = silo.Services.GetRequiredService<IGrainFactory>().GetPbftClient("Ada").GetGrain<IKettle>("kitchen");
+        var entered = new TaskCompletionSource<CancellationToken>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var released = new TaskCompletionSource();
+        using var silo = await StartAsync(typeof(Oven), hold: token =>
+        {
+            entered.TrySetResult(token);
+            released.Task.Wait(SafetyNet.Limit, CancellationToken.None);
+        });
+        var grains = silo.Services.GetRequiredService<IGrainFactory>();
+        var oven = isThroughOrleans ? grains.GetGrain<IOven>("kitchen") : grains.GetPbftClient("Ada").GetGrain<IOven>("kitchen");
+        using var cancel = new CancellationTokenSource();
 
-        await kettle.Clean(CancellationToken.None);
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => kettle.Clean(new(canceled: true)));
+        var call = oven.Bake(cancel.Token);
+        Assert.Equal(CancellationToken.None, await entered.Task.InTime());
+        await cancel.CancelAsync();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(call.InTime);
+        released.SetResult();
+        Assert.Equal(2, await oven.Bake(CancellationToken.None));
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
@@ -122,10 +140,11 @@ public sealed class HostTests
         }
     }
 
-    private static async Task<IHost> StartAsync(Type grain, Action<PbftOptions>? configure = null)
+    private static async Task<IHost> StartAsync(Type grain, Action<PbftOptions>? configure = null, Action<CancellationToken>? hold = null)
     {
         var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { ContentRootPath = AppContext.BaseDirectory });
         builder.Logging.SetMinimumLevel(LogLevel.Warning);
+        if (hold is not null) builder.Services.AddSingleton(hold);
         builder.UseOrleans(silo => AddGrain(silo.UseOneProcess().AddPbft(configure), grain));
         var host = builder.Build();
         await host.StartAsync(TestContext.Current.CancellationToken);

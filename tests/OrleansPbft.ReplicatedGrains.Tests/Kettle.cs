@@ -15,8 +15,6 @@ public interface IKettle : INamed
 
     Task Boil();
 
-    Task Clean(CancellationToken cancellationToken);
-
     [ReadOnly]
     Task<int> Litres();
 
@@ -47,8 +45,6 @@ public sealed class Kettle : ReplicatedGrain<KettleState>, IKettle
         return Task.CompletedTask;
     }
 
-    public Task Clean(CancellationToken cancellationToken) => Task.CompletedTask;
-
     public Task<int> Litres() => Task.FromResult(State.Litres);
 
     public Task<bool> HasBoiled() => Task.FromResult(State.HasBoiled);
@@ -69,6 +65,25 @@ public interface ICook : IGrainWithStringKey
 public sealed class Cook : Grain, ICook
 {
     public Task<int> Look() => GrainFactory.GetGrain<IKettle>("kitchen").Litres();
+}
+
+public interface IOven : IReplicatedGrain
+{
+    Task<int> Bake(CancellationToken cancellationToken);
+}
+
+public sealed class OvenState
+{
+    public int Cakes { get; set; }
+}
+
+public sealed class Oven(Action<CancellationToken> hold) : ReplicatedGrain<OvenState>, IOven
+{
+    public Task<int> Bake(CancellationToken cancellationToken)
+    {
+        hold(cancellationToken);
+        return Task.FromResult(++State.Cakes);
+    }
 }
 
 public interface IOdd : IReplicatedGrain

@@ -53,6 +53,16 @@ public sealed class LimitTests
         Assert.Equal("The value at Wild/a takes more than 8388608 bytes.", refusal.Message);
         Assert.Equal(5_000_000, await wild.Size());
     }
+
+    [Fact]
+    public async Task Two_large_states_cannot_change_in_one_transaction()
+    {
+        await _grains.GetGrain<IWild>("a").Grow(5_000_000);
+        await _grains.GetGrain<IWild>("b").Grow(5_000_000);
+
+        var refusal = await Assert.ThrowsAsync<OperationRejectedException>(() => _grains.GetGrain<IWild>("a").GrowWith("b"));
+        Assert.Equal("The call took more than 5000000 steps, so it was stopped.", refusal.Message);
+    }
 }
 
 public interface IWild : IReplicatedGrain
@@ -107,6 +117,8 @@ public interface IWild : IReplicatedGrain
     Task Parse();
 
     Task Grow(int by);
+
+    Task GrowWith(string other);
 
     [Orleans.Concurrency.ReadOnly]
     Task<int> Size();
@@ -260,6 +272,12 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
     {
         State.Text += new string('x', by);
         return Task.CompletedTask;
+    }
+
+    public async Task GrowWith(string other)
+    {
+        await Grow(1);
+        await GrainFactory.GetGrain<IWild>(other).Grow(1);
     }
 
     public Task<int> Size() => Task.FromResult(State.Text.Length);
