@@ -9,7 +9,7 @@ namespace OrleansPbft.ClientConsole;
 internal sealed class ConsoleProgram
 {
     // By default a value such as @name would be replaced by the content of that file. Here it is just a value.
-    private static readonly ParserConfiguration Parser = new() { ResponseFileTokenReplacer = null };
+    internal static readonly ParserConfiguration Parser = new() { ResponseFileTokenReplacer = null };
 
     private readonly ConsoleIo _io;
     private readonly GlobalOptions _options;

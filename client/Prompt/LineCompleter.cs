@@ -27,10 +27,10 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
         verb.Options.Concat(verb == root ? [] : root.Options.Where(static option => option.Recursive)).Where(static option => !option.Hidden);
 
     /// <summary>Lists the values that are currently known for an argument or option.</summary>
-    public static IEnumerable<string> ValuesOf(Symbol symbol) => symbol switch
+    public static IEnumerable<string> ValuesOf(Symbol symbol, CompletionContext? line = null) => symbol switch
     {
         Option option when !TakesValue(option) => [],
-        _ => symbol.GetCompletions(CompletionContext.Empty).Select(static item => item.InsertText ?? item.Label),
+        _ => symbol.GetCompletions(line ?? CompletionContext.Empty).Select(static item => item.InsertText ?? item.Label),
     };
 
     private IEnumerable<string> Candidates(IReadOnlyList<string> words, string typed)
@@ -48,7 +48,8 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
 
         var verbs = place.Arguments == 0 ? place.Verb.Subcommands.Where(static verb => !verb.Hidden).Select(static verb => verb.Name) : [];
         if (words.Count == 0) verbs = verbs.Concat(promptWords);
-        return place.Verb.Arguments.ElementAtOrDefault(place.Arguments) is { } argument ? verbs.Concat(ValuesOf(argument)) : verbs;
+        if (place.Verb.Arguments.ElementAtOrDefault(place.Arguments) is not { } argument) return verbs;
+        return verbs.Concat(ValuesOf(argument, root.Parse(words, ConsoleProgram.Parser).GetCompletionContext()));
     }
 
     private Command VerbAt(IEnumerable<string> words) =>

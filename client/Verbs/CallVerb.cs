@@ -17,7 +17,8 @@ internal static class CallVerb
         var id = new Option<string?>("--id") { Description = "A name for this call. The same call with the same name within a day is executed only once.", HelpName = "name" };
         grain.CompletionSources.Add(_ => context.KnownGrains().Select(static one => one.Name));
         key.CompletionSources.Add(_ => context.Seen.Keys);
-        method.CompletionSources.Add(_ => context.KnownGrains().SelectMany(static one => one.Methods).Select(static one => one.Name));
+        method.CompletionSources.Add(line =>
+            context.KnownGrains().Where(one => one.Name == line.ParseResult.GetValue(grain)).SelectMany(static one => one.Methods).Select(static one => one.Name));
         var verb = new Command("call", "Call a replicated grain.") { grain, key, method, arguments, id };
         context.SetAction(verb, async (parse, cancelled) =>
         {

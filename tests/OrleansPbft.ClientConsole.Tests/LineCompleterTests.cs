@@ -40,6 +40,11 @@ public sealed class LineCompleterTests
     [InlineData("get 'two", "two words")]
     [InlineData("put greeting gr", "")]
     [InlineData("put -- --", "")]
+    [InlineData("call ", "Account Lot")]
+    [InlineData("call Account gre", "greeting")]
+    [InlineData("call Account alice ", "Balance Deposit")]
+    [InlineData("call --id a Lot lamp B", "Bid")]
+    [InlineData("call Nothing alice ", "")]
     [InlineData("trace l", "last list")]
     [InlineData("completion ", "bash fish powershell zsh")]
     [InlineData("nothing ", "")]
@@ -63,6 +68,7 @@ public sealed class LineCompleterTests
             var context = new Verbs.VerbContext(new(TextWriter.Null), new(TextReader.Null, TextWriter.Null, TextWriter.Null));
             foreach (var key in (string[])["groups", "greeting", "two words"]) context.Seen.SeeKey(key);
             context.Seen.Replicas = 4;
+            context.Seen.Grains = [new("Account", [new("Balance", [], "", true), new("Deposit", [], "", false)], []), new("Lot", [new("Bid", [], "", false)], [])];
             Completer = new(ConsoleProgram.CreateRoot(context), CommandPrompt.Words);
         }
 
