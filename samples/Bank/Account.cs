@@ -33,8 +33,8 @@ public sealed class Account : ReplicatedGrain<AccountState>, IAccount
     /// <inheritdoc/>
     public async ValueTask Transfer(string to, long cents)
     {
+        if (cents < 0 || cents > State.Cents) throw new InvalidOperationException($"{Key} cannot pay {cents} cents.");
         State.Cents -= cents;
-        if (State.Cents < 0 || cents < 0) throw new InvalidOperationException($"{Key} cannot pay {cents} cents.");
         await GrainFactory.GetGrain<IAccount>(to).Deposit(cents);
     }
 

@@ -31,8 +31,8 @@ public sealed class Account : ReplicatedGrain<AccountState>, IAccount
 
     public async ValueTask Transfer(string to, long cents)
     {
+        if (cents < 0 || cents > State.Cents) throw new InvalidOperationException($"{Key} cannot pay {cents} cents.");
         State.Cents -= cents;
-        if (State.Cents < 0) throw new InvalidOperationException($"{Key} has too little money.");
         await GrainFactory.GetGrain<IAccount>(to).Deposit(cents);
     }
 

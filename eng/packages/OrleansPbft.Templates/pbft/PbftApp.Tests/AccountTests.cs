@@ -23,9 +23,10 @@ public class AccountTests
     }
 
     [Fact]
-    public async Task Nobody_pays_more_than_they_have()
+    public async Task Nobody_pays_more_than_they_have_or_less_than_nothing()
     {
         await Assert.ThrowsAsync<OperationRejectedException>(() => Alice.Transfer("bob", 1).AsTask());
+        await Assert.ThrowsAsync<OperationRejectedException>(() => Alice.Transfer("bob", -1).AsTask());
 
         Assert.Equal((0, 0), (await Alice.Balance(), await Bob.Balance()));
     }
