@@ -152,6 +152,25 @@ public sealed class SlotDiagramTests
         Assert.Null(Arrow(trace, "commit", 3, 2).Mark);
     }
 
+    [Theory]
+    [InlineData("""{"grain":"Account","key":"alice","call":"Deposit","args":[100]}""", ": Account/alice.Deposit")]
+    [InlineData("\u0081" + """{"grain":"Account","key":"alice","call":"Deposit","args":["cut off""", ": Account/alice.Deposit")]
+    [InlineData("""{"grain":"","key":"","call":"Remind","args":[]}""", ": Remind")]
+    [InlineData("""{"grain":"Account","key":"cut off""", "")]
+    [InlineData("""{"grain":"Account","key":1,"call":"Deposit"}""", "")]
+    [InlineData("""{"grain":"Account","key":"\ud800","call":"Deposit"}""", "")]
+    [InlineData("""{"grain":"Account"]""", "")]
+    [InlineData("put greeting", "")]
+    public void The_title_names_the_grain_that_a_request_calls(string operation, string called)
+    {
+        var slots = Agreed();
+        var batch = new Batch(default, [new(slots[0].First.Id, [System.Text.Encoding.Latin1.GetBytes(operation)], default)], default, default);
+        slots[0].OnPhaseEnded(new() { Kind = ProtocolEventKind.Executed, Batch = batch }, default, Now);
+        slots[0].Digest = A;
+
+        Assert.Matches($": 1 request of [^:]+{called}$", Draw(slots).Title);
+    }
+
     /// <summary>A slot on which all four agree, as each recorded it.</summary>
     private static SlotTimeline[] Agreed(long view = 0)
     {
