@@ -7,7 +7,6 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Benchmarks;
 
 /// <summary>Compares deposits into a replicated grain with increments in the key-value store of the same cluster.</summary>
-/// <remarks>Start the cluster with: dotnet run -c Release --project samples/Bank -- --Pbft:Service=Grains,KeyValueStore. Then heal its replica 3.</remarks>
 internal static class GrainReport
 {
     private static readonly TimeSpan Window = TimeSpan.FromSeconds(5);

@@ -9,6 +9,7 @@ using OrleansPbft.Client;
 // overload [where] [seconds] [pid...]: five times the load that a running cluster can handle, and the memory of its processes.
 // flood [where] [clients] [attack or pid...]: what a flooding attacker costs the others. Where: the address of a silo, or a client's folder of a federation.
 // grains [where] [clients] [pairs]: what calling a replicated grain costs, compared with the key-value store, in alternating runs.
+//   It needs this silo, once it says that the invented money is gone: dotnet run -c Release --project samples/Bank -- --Pbft:Service=Grains,KeyValueStore
 // telemetry [pairs] [seconds] [ratio]: what exporting traces, metrics and logs costs, in alternating runs.
 // Anything else goes to BenchmarkDotNet.
 if (args is ["cost", .. var rest])
