@@ -1,4 +1,5 @@
 using System.Net.Http.Json;
+using System.Text.Json;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -24,6 +25,11 @@ public sealed class ReplicatedGrainTests
         using var other = await register.ApiOfAsync(2);
         using var refusal = await other.PostAsJsonAsync("/v1/grains", new { grain = "Certificate", key = "4711", call = "Revoke", args = (string[])["broken"] }, Cancelled);
         Assert.Contains("Only the issuer can revoke the certificate of 4711.", await refusal.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
+
+        using var issued = await other.PostAsJsonAsync("/v1/grains", new { grain = "Certificate", key = "1", call = "Issue", args = (string[])["Bolt", "2030-12-31"] }, Cancelled);
+        var answer = await issued.EnsureSuccessStatusCode().Content.ReadFromJsonAsync<JsonElement>(Cancelled);
+        Assert.Equal("Bolt", answer.GetProperty("answer").GetProperty("part").GetString());
+        Assert.InRange(answer.GetProperty("replicas").GetArrayLength(), 2, 3);
     }
 
     /// <summary>An id belongs to the client's key, which a federation's console keeps.</summary>

@@ -22,14 +22,18 @@ public sealed class SampleTests
     }
 
     [Fact]
-    public async Task A_replica_that_lies_about_accounts_changes_nothing()
+    public async Task A_replica_that_invents_money_is_outvoted_caught_and_repaired()
     {
         await using var bank = ProgramProcess.Start("Bank", ["--urls", "http://127.0.0.1:0"]);
 
         await bank.LineAsync("alice pays in 100 cents, and has 100.");
-        await bank.LineAsync("From now on, replica 3 invents its answers.");
         await bank.LineAsync("alice pays 30 cents to bob. alice has 70, bob has 30.");
-        await bank.LineAsync("alice cannot pay 1000 cents. alice has 70, bob has 30.");
+        await bank.LineAsync("bob cannot pay -70 cents. alice has 70, bob has 30.");
+        await bank.LineAsync("Replica 3 has given mallory 1,000,000 cents. mallory pays in 1 cent, and has 1.");
+        await bank.LineAsync("  replica 3 has a different state at n 128 than a quorum certified");
+        await bank.LineAsync("  replica 3 has fetched the state");
+        await bank.SaidAsync("  replica 3 had other values at n 128", "Account/mallory");
+        await bank.LineAsync("The invented money is gone, and mallory has 1.");
     }
 
     [Fact]

@@ -1,0 +1,27 @@
+using OrleansPbft.ReplicatedGrains;
+
+namespace Bank;
+
+/// <summary>Does the bank's routine work.</summary>
+public interface IClerk : IReplicatedGrain
+{
+    /// <summary>Ends the day. At an honest replica, that changes no account.</summary>
+    ValueTask CloseDay();
+}
+
+/// <summary>Plays the code that a crook has put on one machine. All four replicas are in this process, so it tells them apart by counting: the last one invents money.</summary>
+public sealed class Clerk : ReplicatedGrain, IClerk
+{
+    private static int _executions;
+
+    /// <summary>How many replicas have closed the day.</summary>
+    internal static int Executions => Volatile.Read(ref _executions);
+
+    /// <inheritdoc/>
+    public async ValueTask CloseDay()
+    {
+#pragma warning disable PBFT009 // the analyzer is right: this makes replicas disagree
+        if (Interlocked.Increment(ref _executions) == 4) await GrainFactory.GetGrain<IAccount>("mallory").Deposit(1_000_000);
+#pragma warning restore PBFT009
+    }
+}
