@@ -72,7 +72,8 @@ public sealed class SharedRequestTests
         Assert.StartsWith("""{"next":null,"problem":"xxx""", Apply(GrainCall.Remind, at: Second), StringComparison.Ordinal);
     }
 
-    private static GrainCall Call(string grain, string method, params int[] args) => new(grain, "a", method, [.. args.Select(static one => JsonSerializer.SerializeToElement(one))]);
+    private static GrainCall Call(string grain, string method, params int[] args) =>
+        new(grain, "a", method, [.. args.Select(static one => JsonSerializer.SerializeToElement(one))]);
 
     private static string[] Read(ReplicatedState state, out long cost, params GrainCall[] calls)
     {

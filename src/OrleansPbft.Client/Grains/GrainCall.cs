@@ -43,7 +43,7 @@ internal sealed record GrainCall(
         return texts[0]!.Length == 0 ? texts[2] : $"{texts[0]}/{texts[1]}.{texts[2]}";
     }
 
-    /// <summary>Asks what grains there are: a <see cref="GrainContract"/> for each.</summary>
+    /// <summary>Asks what grains there are: a <see cref="GrainContract"/> for each. Only a read gets the answer.</summary>
     public static GrainCall Describe { get; } = new("", "", nameof(Describe), []);
 
     /// <summary>Runs the reminder that is due, and says when the next one is: a <see cref="ReminderAnswer"/>.</summary>
