@@ -71,11 +71,32 @@ public static class GrainMeter
         return text;
     }
 
-    /// <summary>With what a library is given to add to something, or to put together.</summary>
+    /// <summary>With each collection that .NET has made, or adds to another one.</summary>
+    public static void Copied(object? all)
+    {
+        if (_count is not null) Allocate(CountOf(all));
+    }
+
+    /// <summary>With what .NET is given to copy. The size of a query is not known before, so each of its elements is a step.</summary>
+    public static IEnumerable<T>? Walked<T>(IEnumerable<T>? all)
+    {
+        return _count is null || all is null || CountOf(all) > 0 ? all : Walk(all);
+
+        static IEnumerable<T> Walk(IEnumerable<T> all)
+        {
+            foreach (var one in all)
+            {
+                Loop();
+                yield return one;
+            }
+        }
+    }
+
+    /// <summary>With texts that a library puts together, or has split.</summary>
     public static void Taken(object? added) => Allocate(added switch
     {
         string text => text.Length,
-        IReadOnlyCollection<string?> texts => (nint)Math.Min(int.MaxValue, texts.Sum(static text => (long)(text?.Length ?? 0))),
+        IReadOnlyCollection<string?> texts => (nint)Math.Min(int.MaxValue, texts.Sum(static text => (text?.Length ?? 0) + 1L)),
         _ => CountOf(added),
     });
 
@@ -110,13 +131,15 @@ public static class GrainMeter
     }
 
     /// <summary>In place of <see cref="Lazy{T}.Value"/>, which is made once in a process.</summary>
-    public static T Value<T>(Lazy<T> lazy)
+    public static T Value<T>(Lazy<T> lazy) => Paused(() => lazy.Value);
+
+    /// <summary>Makes something without counting it for the call.</summary>
+    internal static T Paused<T>(Func<T> make)
     {
-        ArgumentNullException.ThrowIfNull(lazy);
         var paused = Pause();
         try
         {
-            return lazy.Value;
+            return make();
         }
         finally
         {
@@ -235,17 +258,16 @@ internal sealed class GrainCount(int stepsOfRequest = int.MaxValue)
     public Exception? Thrown { get; set; }
 
     /// <summary>Why the call was stopped. The code cannot catch it for long, because it cannot take another step.</summary>
-    public OperationRejectedException? Problem { get; private set; }
+    public Exception? Problem { get; private set; }
 
     public void Take(int steps)
     {
         Steps += steps;
         if (Steps <= _stepsMax && Problem is null) return;
         Steps = Math.Min(Steps, _stepsMax);
-        throw End(_stepsMax == GrainMeter.StepsMax
-            ? $"The call took more than {_stepsMax} steps, so it was stopped."
-            : $"The calls of one request took more than {GrainMeter.StepsOfRequestMax} steps, so this one was stopped. Make fewer in one request.");
+        if (_stepsMax < GrainMeter.StepsMax) Problem ??= new ResultTooLargeException(); // the call is not to blame, and may succeed in another request
+        throw End($"The call took more than {_stepsMax} steps, so it was stopped.");
     }
 
-    public OperationRejectedException End(string problem) => Problem ??= new(problem);
+    public Exception End(string problem) => Problem ??= new OperationRejectedException(problem);
 }

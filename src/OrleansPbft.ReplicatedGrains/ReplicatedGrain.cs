@@ -59,7 +59,7 @@ public abstract class ReplicatedGrain : IIncomingGrainCallFilter
         var method = GrainMethod.Of(context.InterfaceMethod);
         var arguments = new object?[method.Parameters.Length];
         for (var i = 0; i < arguments.Length; i++) arguments[i] = context.Request.GetArgument(i);
-        var call = new GrainCall(GrainClass.NameOf(GetType()), context.TargetId.Key.ToString()!, method.Name, method.Write(arguments));
+        var call = new GrainCall(GrainClass.NameOf(GetType()), context.TargetId.Key.ToString()!, method.Name, method.Write(arguments), CallIdProxy.Take());
         return AnswerAsync();
 
         async Task AnswerAsync()
@@ -87,14 +87,14 @@ public abstract class ReplicatedGrain : IIncomingGrainCallFilter
         }
 
         var reminder = Named(name) with { Due = Context.Timestamp.Plus(dueIn).Microseconds, Period = (period?.Ticks ?? 0) / TimeSpan.TicksPerMicrosecond };
-        OpenTurn.Plan(reminders => reminders.Set(reminder));
+        OpenTurn.Plan(reminder, static (all, one) => all.Set(one));
     }
 
     /// <summary>Forgets a reminder, if there is one.</summary>
     protected void CancelReminder(string name)
     {
         ArgumentNullException.ThrowIfNull(name);
-        OpenTurn.Plan(reminders => reminders.Cancel(Named(name)));
+        OpenTurn.Plan(Named(name), static (all, one) => all.Cancel(one));
     }
 
     internal static OperationRejectedException IsOver() => new("The call is over. A replicated grain must not go on in the background.");

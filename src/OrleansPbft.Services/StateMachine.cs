@@ -39,7 +39,7 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     internal static JsonSerializerOptions Json { get; } = new(JsonSerializerDefaults.Web)
     {
         AllowDuplicateProperties = false,
-        Converters = { new JsonStringEnumConverter() },
+        Converters = { new JsonStringEnumConverter(), new OffsetRequired() },
         MaxDepth = 32,
         NumberHandling = JsonNumberHandling.Strict,
         PropertyNameCaseInsensitive = false,
@@ -75,6 +75,12 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
         }
 
         _store.Commit();
+        OnCommitted();
+    }
+
+    /// <summary>The last command can no longer be taken back. Until now, its result could still have been too large.</summary>
+    internal virtual void OnCommitted()
+    {
     }
 
     /// <inheritdoc/>

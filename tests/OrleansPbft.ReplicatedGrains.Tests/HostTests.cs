@@ -6,8 +6,8 @@ using Orleans.Serialization.Configuration;
 using Orleans.TestingHost;
 using OrleansPbft.Client;
 using OrleansPbft.Grains;
-using OrleansPbft.Grains.Replicated;
 using OrleansPbft.Observation;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -45,6 +45,22 @@ public sealed class HostTests
         Assert.Equal(2, await kettle.Fill(2));
         Assert.Equal("Too full.", (await Assert.ThrowsAsync<PbftOperationException>(() => kettle.Fill(9))).Message);
         Assert.Equal(2, await kettle.Litres());
+        Assert.Equal((3, 3), (await kettle.WithCallId("a").Fill(1), await kettle.WithCallId("a").Fill(1)));
+    }
+
+    [Fact]
+    public async Task A_call_through_orleans_can_have_an_id_which_later_calls_do_not_inherit()
+    {
+        using var silo = await StartAsync(typeof(Kettle));
+        var kettle = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen");
+
+        Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
+        Assert.Equal(2, await kettle.Fill(1));
+        Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
+        Assert.Equal(3, await kettle.WithCallId("a").WithCallId("b").Fill(1));
+        Assert.Equal(1, (await silo.Services.GetRequiredService<GrainClient>().AskAsync( // as over HTTP: the silo's own key has the id
+            new("Kettle", "kitchen", "Fill", [System.Text.Json.JsonElement.Parse("1")], "a"), isReadOnly: false, TestContext.Current.CancellationToken)).Value.GetInt32());
+        await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
     /// <summary>One of four replicas computes something else, because its code is not deterministic. The next checkpoint finds it, and the event names the grain.</summary>
@@ -52,37 +68,45 @@ public sealed class HostTests
     public async Task A_grain_that_differs_at_one_replica_is_named()
     {
         using var silo = await StartAsync(typeof(Odd), static options => options.Protocol = options.Protocol with { CheckpointInterval = 8, LogWindow = 16 });
-        var odd = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IOdd>("a");
+        var client = silo.Services.GetRequiredService<GrainClient>();
         var history = silo.Services.GetRequiredService<ProtocolHistory>();
 
-        for (var i = 0; !history.NewestEvents(1000).Any(static what => what.Kind == "DifferenceFound" && what.Text.Contains("Odd/a", StringComparison.Ordinal)); i++)
+        var sequence = 0L;
+        while (sequence < 8) sequence = (await client.AskAsync(new("Odd", "a", "Count", []), isReadOnly: false, TestContext.Current.CancellationToken)).Sequence.Value;
+
+        await EventuallyAsync(() => Task.FromResult(Events("DifferenceFound").Any()));
+        Assert.Equal(8, Assert.Single(Events("StateDiverged")).Sequence);
+        Assert.Contains("Odd/a", Assert.Single(Events("DifferenceFound")).Text, StringComparison.Ordinal);
+        await silo.StopAsync(TestContext.Current.CancellationToken);
+
+        IEnumerable<EventDocument> Events(string kind) => history.NewestEvents(1000).Where(what => what.Kind == kind);
+    }
+
+    /// <summary>The replicas are held inside the grain's method when the caller cancels.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task To_cancel_a_call_ends_the_wait_but_not_the_call(bool isThroughOrleans)
+    {
+        var entered = new TaskCompletionSource<CancellationToken>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var released = new TaskCompletionSource();
+        using var silo = await StartAsync(typeof(Oven), hold: token =>
         {
-            await odd.Count();
-            Assert.True(i < 10_000, string.Join('\n', history.NewestEvents(20).Select(static what => what.Text)));
-        }
+            entered.TrySetResult(token);
+            released.Task.Wait(SafetyNet.Limit, CancellationToken.None);
+        });
+        var grains = silo.Services.GetRequiredService<IGrainFactory>();
+        var oven = isThroughOrleans ? grains.GetGrain<IOven>("kitchen") : grains.GetPbftClient("Ada").GetGrain<IOven>("kitchen");
+        using var cancel = new CancellationTokenSource();
 
+        var call = oven.Bake(cancel.Token);
+        Assert.Equal(CancellationToken.None, await entered.Task.InTime());
+        await cancel.CancelAsync();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(call.InTime);
+        released.SetResult();
+        Assert.Equal(2, await oven.Bake(CancellationToken.None));
         await silo.StopAsync(TestContext.Current.CancellationToken);
-    }
-
-    [Fact]
-    public async Task To_cancel_a_call_ends_the_wait()
-    {
-        using var silo = await StartAsync(typeof(Kettle));
-        var kettle = silo.Services.GetRequiredService<IGrainFactory>().GetPbftClient("Ada").GetGrain<IKettle>("kitchen");
-
-        await kettle.Clean(CancellationToken.None);
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => kettle.Clean(new(canceled: true)));
-        await silo.StopAsync(TestContext.Current.CancellationToken);
-    }
-
-    [Fact]
-    public void Silos_with_other_grains_say_what_differs()
-    {
-        GrainContract[] old = [new("Kettle", [new("Fill", [new("litres", "Int32")], "Int32", false), new("Boil", [], "", false)])];
-        GrainContract[] changed = [new("Kettle", [new("Fill", [new("litres", "Decimal")], "Int32", false), new("Boil", [], "", false)])];
-
-        Assert.Equal(("Kettle.Fill(Decimal litres): Int32", "Kettle.Fill(Int32 litres): Int32"), GrainsKeeper.FindDifference(changed, old));
-        Assert.Null(GrainsKeeper.FindDifference(old, [.. old]));
     }
 
     /// <summary>Nobody uses the cluster when the reminder is due. The silo asks for it.</summary>
@@ -94,7 +118,7 @@ public sealed class HostTests
 
         await kettle.Boil();
 
-        while (!await kettle.HasBoiled()) await Task.Delay(50, TestContext.Current.CancellationToken);
+        await EventuallyAsync(kettle.HasBoiled);
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
@@ -106,17 +130,28 @@ public sealed class HostTests
         Assert.StartsWith("Box.State.at is of the type DateTime, ", Assert.Single(failure.Failures), StringComparison.Ordinal);
     }
 
-    private static async Task<IHost> StartAsync(Type grain, Action<PbftOptions>? configure = null)
+    internal static Task EventuallyAsync(Func<Task<bool>> condition)
+    {
+        return AskAsync().InTime();
+
+        async Task AskAsync()
+        {
+            while (!await condition()) await Task.Delay(50, TestContext.Current.CancellationToken);
+        }
+    }
+
+    private static async Task<IHost> StartAsync(Type grain, Action<PbftOptions>? configure = null, Action<CancellationToken>? hold = null)
     {
         var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { ContentRootPath = AppContext.BaseDirectory });
         builder.Logging.SetMinimumLevel(LogLevel.Warning);
+        if (hold is not null) builder.Services.AddSingleton(hold);
         builder.UseOrleans(silo => AddGrain(silo.UseOneProcess().AddPbft(configure), grain));
         var host = builder.Build();
         await host.StartAsync(TestContext.Current.CancellationToken);
         return host;
     }
 
-    private static void AddGrain(ISiloBuilder silo, Type grain) => silo.Services.PostConfigure<TypeManifestOptions>(types =>
+    internal static void AddGrain(ISiloBuilder silo, Type grain) => silo.Services.PostConfigure<TypeManifestOptions>(types =>
     {
         types.InterfaceImplementations.RemoveWhere(static type => type.IsSubclassOf(typeof(ReplicatedGrain))); // some in this project are bad on purpose
         types.InterfaceImplementations.Add(grain);

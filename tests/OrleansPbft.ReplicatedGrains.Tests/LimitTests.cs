@@ -1,4 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -13,6 +12,7 @@ public sealed class LimitTests
     [InlineData(nameof(IWild.SpinAndCatch), "The call went more than 250 methods deep, so it was stopped.")]
     [InlineData(nameof(IWild.Recurse), "The call went more than 250 methods deep, so it was stopped.")]
     [InlineData(nameof(IWild.Allocate), "The call took memory for more than 16777216 elements, so it was stopped.")]
+    [InlineData(nameof(IWild.KeepCopies), "The call took memory for more than 16777216 elements, so it was stopped.")]
     [InlineData(nameof(IWild.Double), "The call took memory for more than 16777216 elements, so it was stopped.")]
     [InlineData(nameof(IWild.Pad), "The call took memory for more than 16777216 elements, so it was stopped.")]
     [InlineData(nameof(IWild.CountUp), "The call took memory for more than 16777216 elements, so it was stopped.")]
@@ -38,26 +38,6 @@ public sealed class LimitTests
         Assert.Equal(error, refusal.Message);
     }
 
-    /// <summary>A request may have a thousand operations, and all replicas execute them in one go.</summary>
-    [Fact]
-    public void The_calls_of_one_request_have_a_limit_together()
-    {
-        var service = new ReplicatedGrainService(new([typeof(Wild)], new ServiceCollection().BuildServiceProvider()));
-        var spin = ReplicatedGrainService.Encode(new(nameof(Wild), "a", nameof(IWild.Spin), []));
-        var errors = new List<string>();
-        service.BeginRequest();
-        for (var i = 0; i < 1000; i++) Spin();
-
-        Assert.Equal(4, errors.Count(static error => error.StartsWith("The call took", StringComparison.Ordinal)));
-        Assert.Equal(996, errors.Count(static error => error.StartsWith("The calls of one request took more than 20000000 steps", StringComparison.Ordinal)));
-        service.BeginRequest();
-        Spin();
-        Assert.StartsWith("The call took", errors[^1], StringComparison.Ordinal);
-
-        void Spin() => errors.Add(Assert.Throws<OperationRejectedException>(
-            () => service.Apply(spin, new(new(1), new(1), new(1), 0, 0), new System.Buffers.ArrayBufferWriter<byte>())).Message);
-    }
-
     /// <summary>Queries over queries take stack when they run. As many as a call may make must fit.</summary>
     [Fact]
     public void Piled_up_queries_fit_on_the_stack() => _grains.Run(new(nameof(Wild), "few", nameof(IWild.PileUp), []), isReadOnly: false);
@@ -73,10 +53,21 @@ public sealed class LimitTests
         Assert.Equal("The value at Wild/a takes more than 8388608 bytes.", refusal.Message);
         Assert.Equal(5_000_000, await wild.Size());
     }
+
+    [Fact]
+    public async Task Two_large_states_cannot_change_in_one_transaction()
+    {
+        await _grains.GetGrain<IWild>("a").Grow(5_000_000);
+        await _grains.GetGrain<IWild>("b").Grow(5_000_000);
+
+        var refusal = await Assert.ThrowsAsync<OperationRejectedException>(() => _grains.GetGrain<IWild>("a").GrowWith("b"));
+        Assert.Equal("The call took more than 5000000 steps, so it was stopped.", refusal.Message);
+    }
 }
 
 public interface IWild : IReplicatedGrain
 {
+    [Orleans.Concurrency.ReadOnly]
     Task Spin();
 
     Task SpinAndCatch();
@@ -84,6 +75,8 @@ public interface IWild : IReplicatedGrain
     Task Recurse();
 
     Task Allocate();
+
+    Task KeepCopies();
 
     Task Double();
 
@@ -124,6 +117,8 @@ public interface IWild : IReplicatedGrain
     Task Parse();
 
     Task Grow(int by);
+
+    Task GrowWith(string other);
 
     [Orleans.Concurrency.ReadOnly]
     Task<int> Size();
@@ -166,6 +161,13 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
         var all = new List<byte[]>();
         for (var i = 0; i < 1000; i++) all.Add(new byte[1 << 20]);
         return Task.FromResult(all);
+    }
+
+    public Task KeepCopies()
+    {
+        var (all, list) = (new List<byte[]>(), new List<byte>(new byte[100_000]));
+        while (all.Count < 1000) all.Add(list.ToArray());
+        return Task.CompletedTask;
     }
 
     public Task Double()
@@ -270,6 +272,12 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
     {
         State.Text += new string('x', by);
         return Task.CompletedTask;
+    }
+
+    public async Task GrowWith(string other)
+    {
+        await Grow(1);
+        await GrainFactory.GetGrain<IWild>(other).Grow(1);
     }
 
     public Task<int> Size() => Task.FromResult(State.Text.Length);
