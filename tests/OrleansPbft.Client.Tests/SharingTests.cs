@@ -114,7 +114,7 @@ public sealed class SharingTests : IAsyncDisposable
         _test.Reply(opening, ReplyStatus.SessionOpened, [0, 1]);
         var outcomes = await Task.WhenAll(calls).InTime();
 
-        Assert.Equal(300, largest);
+        Assert.Equal(_test.Replicas.Options.OperationsMax, largest);
         Assert.Equal([7], Enumerable.Range(0, 300).Where(i => outcomes[i].Result.Status != OperationStatus.Done));
         Assert.Equal(operations.Where(static (_, i) => i != 7).Order(StringComparer.Ordinal), done.Order(StringComparer.Ordinal));
         Assert.Equal(("op 299", most - 103), (ClientUnderTest.Text(outcomes[299]), outcomes[3].Result.Data.Length));
