@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Hosting;
@@ -31,6 +32,8 @@ internal sealed class ProtocolHistory
     private readonly ReplicaTimelines?[] _timelines; // by replica; null for replicas of other processes
     private readonly EventLog _events = new(EventsKept);
     private readonly RateReport _rates;
+    private readonly AnswerComparison _answers = new();
+    private readonly ReplicaEvents[] _differences; // by replica, also those of other processes
 
     /// <summary>Allocates everything that the history will need.</summary>
     /// <param name="options">n, and K.</param>
@@ -49,7 +52,8 @@ internal sealed class ProtocolHistory
             _timelines[replica.Index] = new(replica, options, forDiagrams: isKept);
         }
 
-        if (isKept && hosted.Length > 1) Answers = new();
+        _differences = [.. Enumerable.Range(0, _cluster.Replicas).Select(replica => new ReplicaEvents(new(replica), _events))];
+        ComparesOwn = isKept && hosted.Length > 1;
         _rates = new([.. _timelines.Select(static one => one?.Rates).OfType<ReplicaRates>()]);
     }
 
@@ -105,8 +109,16 @@ internal sealed class ProtocolHistory
     /// <param name="replica">A replica of this process.</param>
     public LatencyDocument? MeasureFlushes(int replica) => _timelines[replica]?.Rates is { } rates ? RateReport.MeasureFlushes(rates, _clock.Now) : null;
 
-    /// <summary>Compares the answers of the replicas here; null if there is only one, or no history is kept.</summary>
-    internal AnswerComparison? Answers { get; }
+    /// <summary>Whether the replicas here compare their answers. One replica alone has nothing to compare.</summary>
+    internal bool ComparesOwn { get; }
+
+    /// <summary>Compares a reply with the first one to the same request. If they differ, an event names the operation.</summary>
+    internal void Compare(Reply reply, ILogger log)
+    {
+        if (!IsKept || _answers.Compare(reply) is not var (operation, other)) return;
+        var isTold = _differences[reply.Sender.Index].Add(EventKind.AnsweredDifferently, _clock.Now, reply.View.Number, reply.Sequence.Value, other.Index, operation);
+        if (isTold) log.AnsweredDifferently(reply.Sender, operation, reply.Sequence, other); // a replica that lies must not fill the log
+    }
 
     /// <summary>The timelines of a replica of this process.</summary>
     internal ReplicaTimelines TimelinesOf(ReplicaId replica) => _timelines[replica.Index]!;

@@ -24,7 +24,7 @@ internal sealed class ReplicaObserver : ILoopObserver
     private readonly ActivitySource _source;
     private readonly ReplicaTimelines _timelines;
     private readonly ReplicaEvents? _events;
-    private readonly AnswerComparison? _answers;
+    private readonly ProtocolHistory _history;
     private readonly ReplicaMetrics _metrics;
     private readonly HostClock _clock;
     private readonly ILogger _log;
@@ -52,7 +52,7 @@ internal sealed class ReplicaObserver : ILoopObserver
         _source = PbftTelemetry.SourceOf(id);
         _timelines = history.TimelinesOf(id);
         _events = history.EventsOf(id);
-        _answers = history.Answers;
+        _history = history;
         _metrics = metrics;
         _clock = clock;
         _log = log;
@@ -115,7 +115,11 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     public void OnReplied(Instant now, ReadOnlySpan<Reply> replies, ReplyFate fate)
     {
-        if (_answers is not null && fate == ReplyFate.Sent) Compare(now, replies);
+        if (_history.ComparesOwn && fate == ReplyFate.Sent)
+        {
+            foreach (var reply in replies) _history.Compare(reply, _log);
+        }
+
         if (!TimesSlots || _timelines.OnReplied(replies, fate, _clock.Now) is not { } traced) return;
         foreach (var phase in traced) SlotSpans.Write(_id, SpanNames.Reply, ActivityKind.Internal, phase);
     }
@@ -156,16 +160,6 @@ internal sealed class ReplicaObserver : ILoopObserver
 
         _log.Write(_id, what);
         _events?.Add((EventKind)what.Kind, now, what.View.Number, what.Sequence.Value, what.About.Index, what.Amount, what.Detail);
-    }
-
-    private void Compare(Instant now, ReadOnlySpan<Reply> replies)
-    {
-        foreach (var reply in replies)
-        {
-            if (_answers!.Compare(reply) is not { } found) continue;
-            _log.AnsweredDifferently(_id, found.Operation, reply.Sequence, found.Other);
-            _events!.Add(EventKind.AnsweredDifferently, now, reply.View.Number, reply.Sequence.Value, found.Other.Index, found.Operation);
-        }
     }
 
     private void OnAccused(Evidence evidence, Instant now)

@@ -11,7 +11,6 @@ using OrleansPbft.Grains.Silos;
 using OrleansPbft.Journal;
 using OrleansPbft.Links;
 using OrleansPbft.Silo.Api;
-using OrleansPbft.Silo.Dashboard;
 using OrleansPbft.Silo.Federation;
 using OrleansPbft.Telemetry;
 
@@ -75,7 +74,7 @@ internal static class SiloHost
     /// <summary>What applies if a program has no appsettings.json.</summary>
     private static readonly Dictionary<string, string?> Defaults = new()
     {
-        ["Urls"] = "http://127.0.0.1:5080",
+        ["Urls"] = PbftEndpoints.DefaultUrls,
         ["Logging:LogLevel:Microsoft.AspNetCore"] = "Warning",
         ["Logging:LogLevel:Microsoft.AspNetCore.Server.Kestrel.Connections"] = "Error",
         ["Logging:LogLevel:Microsoft.Hosting.Lifetime"] = "Warning",
@@ -134,7 +133,7 @@ internal static class SiloHost
             settings.Problems.Add("Pbft:Silos:File is for silos with a replica each. Give --config and the folder of the replica too.");
         }
 
-        if (isFederation) builder.AddFederation(folder!, settings);
+        if (isFederation) builder.Services.AddFederation(folder!, settings);
         builder.Services.AddSingleton(ShiftedClock.Of(settings.ClockOffset));
         builder.UseOrleans(silo =>
         {
@@ -148,27 +147,12 @@ internal static class SiloHost
             };
             configure?.Invoke(silo);
         });
-        builder.Services.AddSingleton(settings);
-        builder.Services.AddSingleton(settings.Http);
-        builder.Services.AddSingleton<IClientGateway, ClientGateway>();
-        builder.Services.AddPbftClientPort();
-        builder.Services.AddOptions<ClientPortOptions>().Configure<IOptions<PbftOptions>>((port, pbft) =>
-        {
-            // If the cluster allows larger requests, its port does too, unless a setting says otherwise.
-            port.MessageBytesMax = Math.Max(port.MessageBytesMax, LinkFrame.BytesOf(pbft.Value.Protocol.RequestBytesMax));
-            settings.BindClientPort(port);
-        });
-        builder.AddHttpApi(settings.Http, isFederation);
-        builder.Services.AddSingleton(new OperatorAccess { Token = settings.Http.Token, Hosts = settings.Http.HostNames });
+        builder.Services.AddSingleton<IClientGateway, ClientGateway>().AddSingleton(provider => new OrderingClients(provider, settings.Http.Sessions));
+        builder.AddEndpoints(settings, isFederation ? folder : null);
 
         var app = builder.Build();
         RequireValid(app.Services, settings);
-        app.UseBrowserHeaders();
-        if (isFederation) app.UseFederation(folder!);
-        app.Use(RequestGuard.InvokeAsync);
-        app.MapPbftClientPort();
-        app.MapHttpApi();
-        app.MapDashboard();
+        app.MapEndpoints(isFederation ? folder : null);
         return app;
     }
 

@@ -102,7 +102,9 @@ public static class PbftSiloBuilderExtensions
                 : PbftCluster.CreateLocal(options.ToProtocolOptions(), options.Service, LocalKeys.LoadOrCreate(options.JournalDirectory, options.Replicas));
         });
         services.TryAddSingleton<ReplicaJournals>();
-        services.TryAddSingleton(static _ => new ReplyRouter());
+        services.TryAddSingleton<AnswerWatch>();
+        services.TryAddSingleton(static provider =>
+            new ReplyRouter { Watch = provider.GetRequiredService<PbftCluster>().Elsewhere.IsEmpty ? null : provider.GetRequiredService<AnswerWatch>().OnRouted });
         services.TryAddSingleton(static provider => new ReplicaGrains(
             provider.GetRequiredService<PbftCluster>(),
             provider.GetRequiredService<IGrainFactory>(),
@@ -144,13 +146,19 @@ public static class PbftSiloBuilderExtensions
     /// <exception cref="OptionsValidationException">Something is wrong with the folder. The message lists all problems.</exception>
     public static ISiloBuilder AddPbft(this ISiloBuilder builder, string folder, bool usesTls = false)
     {
+        var loaded = builder.LoadFolder(folder);
+        return (usesTls ? builder.UseReplicaTls(loaded) : builder).AddPbft(loaded);
+    }
+
+    /// <summary>Reads a replica's folder for an application's own silo, and applies its settings.</summary>
+    internal static ReplicaFolder LoadFolder(this ISiloBuilder builder, string folder)
+    {
         ArgumentNullException.ThrowIfNull(builder);
         var problems = new List<string>();
         var loaded = ReplicaFolder.Load(folder, expected: null, DateTimeOffset.UtcNow, problems);
-        if (builder.Configuration is not ConfigurationManager configuration) problems.Add("AddPbft with a folder needs a host that is made with Host.CreateApplicationBuilder.");
-        else loaded?.Configure(configuration, problems);
-        if (problems.Count > 0) throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), problems);
-        return (usesTls ? builder.UseReplicaTls(loaded!) : builder).AddPbft(loaded!);
+        if (builder.Configuration is not ConfigurationManager configuration) problems.Add("A replica's folder needs a host that is made with Host.CreateApplicationBuilder.");
+        else loaded?.Configure(configuration, problems, withUrls: false);
+        return problems.Count == 0 ? loaded! : throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), problems);
     }
 
     /// <summary>The same with a folder that is loaded, and whose settings are applied.</summary>
@@ -167,7 +175,7 @@ public static class PbftSiloBuilderExtensions
                 + "Make new folders with: dotnet run --project client -- keys init --access Open"]);
         }
 
-        builder.Services.AddSingleton(new CallerKey(folder.ClientKeys));
+        builder.Services.AddSingleton(folder).AddSingleton(new CallerKey(folder.ClientKeys));
         builder.Services.AddSingleton(provider =>
         {
             var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;

@@ -24,6 +24,9 @@ internal sealed class ReplyRouter
         for (var i = 0; i < Stripes; i++) _stripes[i] = new(clientsMax / Stripes);
     }
 
+    /// <summary>Sees each envelope that a listener gets, before the listener does.</summary>
+    public Action<ReadOnlyMemory<byte>>? Watch { get; init; }
+
     /// <summary>How many clients are known now.</summary>
     public int Count
     {
@@ -49,6 +52,7 @@ internal sealed class ReplyRouter
     public bool Route(ClientId client, ReplicaId from, in Envelope envelope)
     {
         var sinks = StripeOf(client).Find(client);
+        if (sinks.Length > 0) Watch?.Invoke(envelope.Bytes);
         foreach (var sink in sinks) sink.Send(from, envelope);
         return sinks.Length > 0;
     }

@@ -6,7 +6,6 @@ using Microsoft.Extensions.Configuration.CommandLine;
 using Microsoft.Extensions.Configuration.EnvironmentVariables;
 using Microsoft.Extensions.Configuration.Json;
 using Microsoft.Extensions.Configuration.Memory;
-using Microsoft.Extensions.FileProviders;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 
@@ -42,6 +41,9 @@ internal sealed class ReplicaFolder
 
     /// <summary>The certificate, with its private key.</summary>
     public X509Certificate2 Certificate { get; }
+
+    /// <summary>Where the folder's settings put the HTTP API; null if they do not say. <see cref="Configure"/> reads it.</summary>
+    public string? Urls { get; private set; }
 
     /// <summary>Reads a folder. If something is wrong with it, returns null and adds every problem.</summary>
     /// <param name="path">The folder.</param>
@@ -101,6 +103,8 @@ internal sealed class ReplicaFolder
     /// <summary>The default folder of the journal, beside the keys.</summary>
     private const string JournalName = "journal";
 
+    private const string UrlsKey = "Urls";
+
     /// <summary>Resolves a path relative to the folder, because a silo can be started from anywhere.</summary>
     public string PathOf(string path) => System.IO.Path.GetFullPath(path, System.IO.Path.GetFullPath(Path));
 
@@ -108,15 +112,13 @@ internal sealed class ReplicaFolder
     /// above everything.</summary>
     /// <param name="configuration">The program's file, the environment and the command line.</param>
     /// <param name="problems">Receives a sentence for each setting that contradicts the cluster file.</param>
-    public void Configure(ConfigurationManager configuration, List<string> problems)
+    /// <param name="withUrls">False for an application, whose own endpoints must stay at their addresses.</param>
+    public void Configure(ConfigurationManager configuration, List<string> problems, bool withUrls = true)
     {
         var sources = ((IConfigurationBuilder)configuration).Sources;
-        var settings = new JsonConfigurationSource
-        {
-            Path = ConfigFolder.Settings,
-            FileProvider = new PhysicalFileProvider(System.IO.Path.GetFullPath(Path)),
-            Optional = true,
-        };
+        var own = new ConfigurationBuilder().AddJsonFile(PathOf(ConfigFolder.Settings), optional: true).Build();
+        Urls = own[UrlsKey];
+        var settings = new MemoryConfigurationSource { InitialData = [.. own.AsEnumerable().Where(one => withUrls || !one.Key.Equals(UrlsKey, StringComparison.OrdinalIgnoreCase))] };
         var defaults = new MemoryConfigurationSource
         {
             InitialData = [new(KeyOf(nameof(PbftOptions.Durability)), nameof(Durability.Sync)), new(KeyOf(nameof(PbftOptions.JournalDirectory)), JournalName)], // D-1
@@ -133,10 +135,10 @@ internal sealed class ReplicaFolder
             [KeyOf(nameof(ProtocolOptions.Authentication))] = File.Options.Authentication.ToString(),
         };
         for (var i = 0; i < values.Length; i++) shared.Add(KeyOf(ClusterParameters.Names[i]), Text(values[i]));
-        foreach (var provider in ((IConfigurationRoot)configuration).Providers)
+        var providers = ((IConfigurationRoot)configuration).Providers.ToArray();
+        foreach (var provider in providers)
         {
-            var isOfOperator = provider is CommandLineConfigurationProvider or EnvironmentVariablesConfigurationProvider
-                || (provider is JsonConfigurationProvider json && ReferenceEquals(json.Source, settings));
+            var isOfOperator = provider is CommandLineConfigurationProvider or EnvironmentVariablesConfigurationProvider || provider == providers[place + 1];
             if (!isOfOperator) continue;
             foreach (var (key, value) in shared)
             {

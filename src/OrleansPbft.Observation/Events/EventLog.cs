@@ -70,11 +70,14 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
     private readonly long[] _held = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
 
     /// <summary>Adds an event, or only counts it if its kind is frequent and one was added less than a second ago.</summary>
-    public void Add(EventKind kind, Instant at, long view, long sequence = 0, int about = 0, long amount = 0, string? detail = null)
+    /// <returns>False if it was only counted.</returns>
+    public bool Add(EventKind kind, Instant at, long view, long sequence = 0, int about = 0, long amount = 0, string? detail = null)
     {
         lock (_gate)
         {
-            if (MayTell(kind, at.Microseconds, out var held)) log.Add(new(0, at.Microseconds, replica.Index, kind, view, sequence, about, amount, held, detail));
+            if (!MayTell(kind, at.Microseconds, out var held)) return false;
+            log.Add(new(0, at.Microseconds, replica.Index, kind, view, sequence, about, amount, held, detail));
+            return true;
         }
     }
 

@@ -80,7 +80,7 @@ internal static class EventWording
         EventKind.MadeFaulty => $"was made faulty on purpose: {what.Detail}",
         EventKind.Healed => "was healed",
         EventKind.AnsweredDifferently => $"answered operation {what.Amount} of a request at n {what.Sequence} otherwise than replica {what.About}. "
-            + "If no fault was set, the service is not deterministic: it may use only the command, its state and the context",
+            + "If neither is faulty, the service is not deterministic: it may use only the command, its state and the context",
         EventKind.Halted => $"stopped for good: {what.Detail}",
         _ => "did something",
     };

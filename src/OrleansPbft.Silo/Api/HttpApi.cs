@@ -72,7 +72,6 @@ internal static class HttpApi
         services.AddSingleton<OtherSilos>();
         services.AddSingleton<ReplicaFaults>();
         services.AddSingleton<EventStreams>();
-        services.AddSingleton(provider => new OrderingClients(provider, http.Sessions));
     }
 
     public static void MapHttpApi(this WebApplication app)

@@ -4,6 +4,7 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Grains;
+using OrleansPbft.Grains.Clients;
 using OrleansPbft.Grains.Network;
 using OrleansPbft.Grains.Silos;
 using OrleansPbft.Links;
@@ -15,18 +16,21 @@ namespace OrleansPbft.Silo.Federation;
 internal static class FederationHost
 {
     /// <summary>Adds what a federation has in place of the services of a local cluster. Call this before <c>AddPbft</c>, which adds the rest.</summary>
-    public static void AddFederation(this WebApplicationBuilder builder, ReplicaFolder folder, Settings settings)
+    public static void AddFederation(this IServiceCollection services, ReplicaFolder folder, Settings settings)
     {
-        var services = builder.Services;
         services.AddSingleton(provider => new LinkIdentity(
             folder.Replica, folder.File.Membership, folder.File.Addresses, folder.Certificate, provider.GetRequiredService<PbftCluster>().Opener.Limits));
         services.AddSingleton<IPeerInbox>(provider => new PeerInbox(folder.Replica, provider));
         services.AddSingleton<IPeers, FederationPeers>();
         services.AddSingleton(provider => new ClusterConnection(
             folder.File, folder.ClientKeys, verifier: provider.GetRequiredService<PbftCluster>().Verifier, time: provider.GetRequiredService<TimeProvider>()));
-        services.AddSingleton(provider => new RemoteCluster(provider.GetRequiredService<ClusterConnection>(), folder.ClientKeys));
+        services.AddSingleton(provider => new RemoteCluster(provider.GetRequiredService<ClusterConnection>(), folder.ClientKeys, provider.GetRequiredService<AnswerWatch>()));
         services.AddPbftReplicaLinks(settings.BindLinks);
+    }
 
+    /// <summary>Listens for peers and clients over TLS, and for the operator at the usual addresses.</summary>
+    public static void ListenForFederation(this WebApplicationBuilder builder, ReplicaFolder folder, Settings settings)
+    {
         // TLS must be set up by code, and then all addresses must be. A setting with addresses would only cause a warning. The value here is not empty,
         // because the server would then look for the setting elsewhere.
         builder.Configuration.AddInMemoryCollection([KeyValuePair.Create(WebHostDefaults.ServerUrlsKey, (string?)";")]);

@@ -1,0 +1,63 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Core;
+using OrleansPbft.Grains;
+using OrleansPbft.Grains.Silos;
+using OrleansPbft.Links;
+using OrleansPbft.Silo.Api;
+using OrleansPbft.Silo.Dashboard;
+using OrleansPbft.Silo.Federation;
+
+namespace OrleansPbft.Silo;
+
+/// <summary>Serves an application's replicas with the dashboard, the HTTP API and the client port, which the console uses.</summary>
+/// <remarks>They get a web server and addresses of their own. So they change nothing about the application's endpoints, and its middleware cannot weaken their checks.</remarks>
+public static class PbftEndpoints
+{
+    internal const string DefaultUrls = "http://127.0.0.1:5080";
+
+    /// <summary>Serves the replicas that <c>AddPbft</c> added. The settings in <c>Pbft:Http</c> say who may change something.</summary>
+    /// <param name="builder">The silo.</param>
+    /// <param name="urls">Where to listen; several with ';'. By default the address in the replica's folder, or else http://127.0.0.1:5080.</param>
+    public static ISiloBuilder AddPbftEndpoints(this ISiloBuilder builder, string? urls = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.AddHostedService(services => new SideServer(services, urls));
+        return builder;
+    }
+
+    /// <summary>Hosts one organisation's replica of a federation, with the links to its peers and with the endpoints. Call it instead of <c>AddPbft</c>.</summary>
+    /// <param name="builder">The silo. It must be the only one of its Orleans cluster, as with <c>UseOneProcess</c>.</param>
+    /// <param name="folder">The folder of the replica. <c>pbft keys init</c> makes one for each organisation.</param>
+    /// <param name="urls">Where to listen for the operator; several with ';'. By default the address in the folder.</param>
+    /// <exception cref="OptionsValidationException">Something is wrong with the folder. The message lists all problems.</exception>
+    public static ISiloBuilder AddPbftFederation(this ISiloBuilder builder, string folder, string? urls = null)
+    {
+        var loaded = builder.LoadFolder(folder);
+        builder.Services.AddFederation(loaded, new(SideServer.Configuration(builder.Configuration, DefaultUrls), [], [])); // the server reports the problems
+        return builder.AddPbft(loaded, isFederation: true).AddPbftEndpoints(urls);
+    }
+
+    /// <summary>Sets up a web server that serves nothing else. <paramref name="federation"/> is the replica's folder in a federation, and else null.</summary>
+    internal static void AddEndpoints(this WebApplicationBuilder builder, Settings settings, ReplicaFolder? federation)
+    {
+        if (federation is not null) builder.ListenForFederation(federation, settings);
+        builder.Services.AddSingleton(settings).AddSingleton(settings.Http).AddSingleton(new OperatorAccess { Token = settings.Http.Token, Hosts = settings.Http.HostNames });
+        builder.Services.AddPbftClientPort().AddOptions<ClientPortOptions>().Configure<IOptions<PbftOptions>>((port, pbft) =>
+        {
+            // If the cluster allows larger requests, its port does too, unless a setting says otherwise.
+            port.MessageBytesMax = Math.Max(port.MessageBytesMax, LinkFrame.BytesOf(pbft.Value.Protocol.RequestBytesMax));
+            settings.BindClientPort(port);
+        });
+        builder.AddHttpApi(settings.Http, federation is not null);
+    }
+
+    internal static void MapEndpoints(this WebApplication app, ReplicaFolder? federation)
+    {
+        app.UseBrowserHeaders();
+        if (federation is not null) app.UseFederation(federation);
+        app.Use(RequestGuard.InvokeAsync);
+        app.MapPbftClientPort();
+        app.MapHttpApi();
+        app.MapDashboard();
+    }
+}
