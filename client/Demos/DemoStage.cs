@@ -59,7 +59,7 @@ internal sealed class DemoStage(Uri endpoint, ClusterConnection connection, Narr
         status = await SettleAsync(cancellationToken);
         LearnEvidence(status); // so that only new evidence is shown
         return Array.Find(status.Replicas, static replica => replica.State != "Normal") is { } unsound
-            ? $"Replica {unsound.Id} is {unsound.State}, so the cluster is already broken. 'client status' shows details. Restart the silo for a working cluster."
+            ? $"Replica {unsound.Id} is {unsound.State}, so the cluster is already broken. 'status' shows details. Restart the silo for a working cluster."
             : null;
     }
 

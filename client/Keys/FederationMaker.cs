@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
+using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Keys;
@@ -164,8 +165,8 @@ internal static class FederationMaker
                 $"{plan.Folder}/{plan.Client}/  a first client",
                 "",
                 "Give each folder to its organisation in a way that nobody else can read, and delete it here. It has private keys.",
-                $"Each organisation starts its silo with: dotnet run --project silo -- --config {plan.Folder}/{ApiName(0)}",
-                $"A client connects with: dotnet run --project client -- --config {plan.Folder}/{plan.Client} status",
+                $"Each organisation starts its silo with: {Commands.Silo} -- --config {plan.Folder}/{ApiName(0)}",
+                $"A client connects with: {Commands.Console} --config {plan.Folder}/{plan.Client} status",
             ],
             json);
     }

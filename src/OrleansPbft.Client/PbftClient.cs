@@ -88,7 +88,7 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
 
     /// <summary>Connects to a cluster.</summary>
     /// <param name="where">The address of a silo, such as http://127.0.0.1:5080, or several of one Orleans cluster with commas. For a federation, the path of
-    /// the client's folder, which <c>client keys init</c> or <c>client keys client</c> made. Its key is used, and a new one for a silo.</param>
+    /// the client's folder, which <c>pbft keys init</c> or <c>pbft keys client</c> made. Its key is used, and a new one for a silo.</param>
     /// <param name="options">How the client behaves.</param>
     /// <param name="cancellationToken">Stops waiting.</param>
     /// <exception cref="ArgumentException">There is neither an address nor such a folder.</exception>

@@ -27,7 +27,7 @@ internal static class ClientList
             if (words.Length == 0 || words[0].StartsWith('#')) continue;
             if (words.Length != 2 || !PublicKey.TryParse(words[0], out var key) || !IClientList.IsName(words[1]))
             {
-                problem = $"Line {number} is not a public key in 128 hexadecimal digits and a name. 'client keys client' prints such a line.";
+                problem = $"Line {number} is not a public key in 128 hexadecimal digits and a name. The console's 'keys client' prints such a line.";
             }
             else if (!key.IsValid())
             {

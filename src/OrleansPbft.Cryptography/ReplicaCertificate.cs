@@ -124,7 +124,7 @@ internal static class ReplicaCertificate
         CertificateProblem.NotYetValid =>
             $"The certificate of {holder} is valid from {Utc(certificate!.NotBefore)}, which is later than now. Is this machine's clock right?",
         CertificateProblem.Expired =>
-            $"The certificate of {holder} expired at {Utc(certificate!.NotAfter)}. Renew it there with 'client keys renew', then restart that silo. Is this machine's clock right?",
+            $"The certificate of {holder} expired at {Utc(certificate!.NotAfter)}. Renew it there with 'keys renew', then restart that silo. Is this machine's clock right?",
         _ => $"The certificate of {holder} is good.",
     };
 

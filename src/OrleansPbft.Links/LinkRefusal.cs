@@ -74,7 +74,7 @@ internal static class LinkRefusals
             LinkRefusal.NoCertificate => $"{peer} got no certificate from this silo.",
             LinkRefusal.Key => $"{peer} does not accept this silo's key: its cluster.json has another one for {self}.",
             LinkRefusal.NotYetValid => $"{peer} says that the certificate of this silo is not valid yet. Are both clocks right?",
-            LinkRefusal.Expired => $"{peer} says that the certificate of this silo has expired. Renew it with 'client keys renew', then restart the silo. Are both clocks right?",
+            LinkRefusal.Expired => $"{peer} says that the certificate of this silo has expired. Renew it with 'keys renew', then restart the silo. Are both clocks right?",
             LinkRefusal.Penalty => $"{peer} closed the last link because of what this silo sent, and accepts no new one for a while.",
             LinkRefusal.Stopping => $"{peer} is stopping.",
             _ => null,

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Grains;
 using OrleansPbft.Links;
@@ -53,10 +54,10 @@ internal static class Announcement
 
         var where = new Uri(addresses[0]).Port == 5080 ? "" : $" --endpoint {addresses[0]}"; // the console tries port 5080 by itself
         var replicated = cluster.Service.Split(',');
-        var example = replicated.Contains(nameof(Services.KeyValueStore)) ? "put greeting hello" : replicated.Contains(Client.GrainCall.Service) ? "call" : null;
+        var example = replicated.Contains(nameof(Services.KeyValueStore)) ? "put greeting hello" : replicated.Contains(GrainCall.Service) ? "call" : null;
         text.AppendLine(example is null ? "Serving. Ctrl-C stops." : self is null
-            ? $"Serving. Ctrl-C stops. Try: dotnet run --project client -- {example}{where}"
-            : $"Serving. Ctrl-C stops. Clients connect to all replicas: dotnet run --project client -- --config cluster/client {example}");
+            ? $"Serving. Ctrl-C stops. Try: {Commands.Console} {example}{where}"
+            : $"Serving. Ctrl-C stops. Clients connect to all replicas: {Commands.Console} --config cluster/client {example}");
         return text.ToString();
     }
 }

@@ -88,12 +88,12 @@ internal static class SiloHost
     private static string Help => $"""
         Runs a local cluster: all replicas of one PBFT cluster in this process, with a client port and an HTTP API.
         With --config it runs the silo of one organisation in a federation: one replica, and links to its peers.
-        With --Pbft:Silos:File as well, the silos are one Orleans cluster: eng/cluster shows how.
+        With --Pbft:Silos:File as well, the silos are one Orleans cluster.
 
         usage: {Command} [--SETTING=VALUE ...]
                {Command} [--replica 2] --config cluster/replica-2 [--SETTING=VALUE ...]
 
-          --config FOLDER    the folder of the organisation, which 'client keys init' makes
+          --config FOLDER    the folder of the organisation, which the console's 'keys init' makes
           --replica N        checks that the folder has the key of this replica
 
         Settings are in appsettings.json, and docs/operations.md explains each. The appsettings.json in the --config folder overrides

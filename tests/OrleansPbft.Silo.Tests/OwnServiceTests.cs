@@ -44,6 +44,10 @@ public sealed class OwnServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task On_another_port_than_5080_the_suggested_command_names_the_endpoint() =>
+        Assert.EndsWith($"put greeting hello --endpoint {_address}", (await _output.Text).TrimEnd(), StringComparison.Ordinal);
+
+    [Fact]
     public async Task It_has_the_dashboard_and_the_http_api()
     {
         using var http = new HttpClient { BaseAddress = new(_address) };

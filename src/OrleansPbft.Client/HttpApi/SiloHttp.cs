@@ -105,7 +105,7 @@ internal static class SiloHttp
 
     /// <summary>The message when nobody listens at an address.</summary>
     public static string NobodyAt(Uri endpoint) =>
-        $"No cluster answers at {endpoint.GetLeftPart(UriPartial.Authority)}. Start one: dotnet run --project silo";
+        $"No cluster answers at {endpoint.GetLeftPart(UriPartial.Authority)}. Start one: {Commands.Silo}";
 }
 
 /// <summary>The members of a silo's problem details (RFC 9457) that clients read.</summary>

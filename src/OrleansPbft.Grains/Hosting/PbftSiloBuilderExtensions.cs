@@ -9,6 +9,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
 using Orleans.Runtime.Hosting;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Grains;
@@ -140,7 +141,7 @@ public static class PbftSiloBuilderExtensions
 
     /// <summary>Hosts one replica on this silo, beside the application's own grains. The other replicas are on other silos of the same Orleans cluster (shape S2).</summary>
     /// <param name="builder">The silo. Its name becomes that of the replica, such as <c>replica-2-1f0c88ab</c>, by which the others find it.</param>
-    /// <param name="folder">The folder of the replica. <c>client keys init --access Open</c> makes one for each.</param>
+    /// <param name="folder">The folder of the replica. <c>pbft keys init --access Open</c> makes one for each.</param>
     /// <param name="usesTls">True if every silo of the Orleans cluster has a replica. Then they talk over TLS 1.3 with the keys of their replicas, and let nobody else in.
     /// By default, whoever reaches the silo's port can end the process.</param>
     /// <exception cref="OptionsValidationException">Something is wrong with the folder. The message lists all problems.</exception>
@@ -172,7 +173,7 @@ public static class PbftSiloBuilderExtensions
         if (!isFederation && folder.File.Access == AccessMode.Listed)
         {
             throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), [$"The cluster of {folder.Path} serves listed clients only, which needs a federation. "
-                + "Make new folders with: dotnet run --project client -- keys init --access Open"]);
+                + $"Make new folders with: {Commands.Console} keys init --access Open"]);
         }
 
         builder.Services.AddSingleton(folder).AddSingleton(new CallerKey(folder.ClientKeys));

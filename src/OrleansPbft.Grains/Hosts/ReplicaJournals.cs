@@ -91,7 +91,7 @@ internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<Rep
         {
             throw new JournalPassedOverException(
                 $"There is a journal of {replica} in {PathOf(replica)}, but Durability is None. The journal would miss what the replica sends now, so the replica could "
-                + "contradict itself later. Set Durability to Sync. To measure without journals, make another federation with 'client keys init'.");
+                + "contradict itself later. Set Durability to Sync. To measure without journals, make another federation with the console's 'keys init'.");
         }
     }
 

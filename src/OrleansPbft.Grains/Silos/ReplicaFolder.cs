@@ -6,6 +6,7 @@ using Microsoft.Extensions.Configuration.CommandLine;
 using Microsoft.Extensions.Configuration.EnvironmentVariables;
 using Microsoft.Extensions.Configuration.Json;
 using Microsoft.Extensions.Configuration.Memory;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 
@@ -55,7 +56,7 @@ internal sealed class ReplicaFolder
         var before = problems.Count;
         if (!Directory.Exists(path))
         {
-            problems.Add($"There is no folder '{path}'. 'dotnet run --project client -- keys init' makes one for each organisation.");
+            problems.Add($"There is no folder '{path}'. '{Commands.Console} keys init' makes one for each organisation.");
             return null;
         }
 
@@ -80,7 +81,7 @@ internal sealed class ReplicaFolder
         if (problem != CertificateProblem.None)
         {
             problems.Add($"{System.IO.Path.Combine(path, ConfigFolder.Certificate)}: {ReplicaCertificate.Describe(problem, certificate, "this silo", keys.PublicKey)} "
-                + $"A new one: dotnet run --project client -- keys renew {path}");
+                + $"A new one: {Commands.Console} keys renew {path}");
         }
 
         if (problems.Count > before) return null;
