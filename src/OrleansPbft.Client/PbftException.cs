@@ -41,13 +41,24 @@ public sealed class PbftConnectionException(string message, bool mayHaveExecuted
     : PbftException("unreachable", message, mayHaveExecuted, inner);
 
 /// <summary>The cluster serves only clients on its list, and this one is not on it (rule C-1).</summary>
-/// <param name="client">This client.</param>
-/// <param name="mayHaveExecuted">Whether the request was sent. Replicas with another list may have executed it.</param>
-public sealed class PbftNotListedException(ClientId client, bool mayHaveExecuted) : PbftException(
-    "not-listed",
-    $"This cluster serves only listed clients, and the client {client} is not on its list. Ask one of the organisations to allow it, "
-    + "with 'client keys allow' and the line that 'client keys client' printed. Or use a listed key with --config.",
-    mayHaveExecuted);
+public sealed class PbftNotListedException : PbftException
+{
+    /// <summary>Makes the exception.</summary>
+    /// <param name="client">This client.</param>
+    /// <param name="mayHaveExecuted">Whether the request was sent. Replicas with another list may have executed it.</param>
+    public PbftNotListedException(ClientId client, bool mayHaveExecuted)
+        : this(
+            $"This cluster serves only listed clients, and the client {client} is not on its list. Ask one of the organisations to allow it, "
+            + "with the console's 'keys allow' and the line that 'keys client' printed. Or use a listed key with --config.",
+            mayHaveExecuted)
+    {
+    }
+
+    internal PbftNotListedException(string message, bool mayHaveExecuted)
+        : base("not-listed", message, mayHaveExecuted)
+    {
+    }
+}
 
 /// <summary>The cluster no longer knows the session of the request, or the session has moved past it (rules C-2, C-3).</summary>
 /// <remarks>The client opens a new session for the next requests. It does not repeat this one, because the cluster may have executed it.</remarks>

@@ -82,8 +82,13 @@ public sealed class SerializerTests : IDisposable
             new PbftResultDroppedException(new(7)),
             new PbftFaultyClusterException("faulty"),
             new PbftConnectionException("gone", mayHaveExecuted: true),
+            new PbftNotListedException(new ClientId(5), mayHaveExecuted: true),
+            new PbftOperationException(OperationStatus.Rejected, "no"),
+            new PbftOperationException(OperationStatus.ResultTooLarge, "large"),
+            new PbftRefusedException(429, "busy", "later"),
         ];
 
+        Assert.Empty(typeof(PbftException).Assembly.GetTypes().Where(static type => type.IsSubclassOf(typeof(PbftException))).Except(failures.Select(static one => one.GetType())));
         foreach (var failure in failures)
         {
             var crossed = Cross<Exception>(failure);

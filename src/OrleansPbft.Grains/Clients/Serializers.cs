@@ -115,6 +115,12 @@ internal struct FailureSurrogate
 
     [Id(5)]
     public long Sequence;
+
+    [Id(6)]
+    public OperationStatus Status;
+
+    [Id(7)]
+    public int? HttpStatus;
 }
 
 [RegisterSerializer]
@@ -128,17 +134,20 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
         MayHaveExecuted = value.MayHaveExecuted,
         RetryAfter = value is PbftBusyException busy ? busy.RetryAfter : default,
         Sequence = value is PbftResultDroppedException dropped ? dropped.Sequence.Value : default,
+        Status = value is PbftOperationException operation ? operation.Status : default,
+        HttpStatus = (value as PbftRefusedException)?.Status,
     };
 
     public override PbftException ConvertFromSurrogate(ref FailureSurrogate surrogate) => surrogate.Code switch
     {
+        var code when surrogate.HttpStatus is { } status => new PbftRefusedException(status, code, surrogate.Message), // a silo may give any code
         "busy" => new PbftBusyException(surrogate.Message, surrogate.RetryAfter, surrogate.MayHaveExecuted),
         "no-quorum" => new PbftTimeoutException(surrogate.Message, surrogate.MayHaveExecuted),
         "session-lost" => new PbftSessionLostException(surrogate.Message),
         "result-dropped" => new PbftResultDroppedException(new(surrogate.Sequence)),
         "faulty-cluster" => new PbftFaultyClusterException(surrogate.Message),
-        "rejected" => new PbftOperationException(OperationStatus.Rejected, surrogate.Message),
-        "failed" => new PbftOperationException(OperationStatus.Failed, surrogate.Message),
+        "not-listed" => new PbftNotListedException(surrogate.Message, surrogate.MayHaveExecuted),
+        "rejected" or "failed" => new PbftOperationException(surrogate.Status, surrogate.Message),
         _ => new PbftConnectionException(surrogate.Message, surrogate.MayHaveExecuted),
     };
 }
