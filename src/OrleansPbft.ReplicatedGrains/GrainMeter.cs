@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -6,6 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Counts what the code of replicated grains does, so that a call that does too much ends, and at the same point at every replica. The build adds calls of these
 /// methods to that code (ADR 0030). They do nothing outside of a replicated call.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
+[Experimental("PBFT903")]
 public static class GrainMeter
 {
     internal const int StepsMax = 5_000_000;
