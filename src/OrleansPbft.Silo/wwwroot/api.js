@@ -33,7 +33,7 @@ export async function readIfAny(path) {
   }
 }
 
-/** Changes something. If the silo requires a token, asks the user for it and keeps it until this tab is closed. */
+/** Changes something. The body is an object, or JSON as text. If the silo requires a token, asks the user for it and keeps it until this tab is closed. */
 export async function change(method, path, body) {
   for (;;) {
     const known = sessionStorage.getItem(tokenKey);
@@ -58,7 +58,7 @@ async function exchange(method, path, body, token) {
   if (token !== null) headers.Authorization = `Bearer ${token}`;
   let response;
   try {
-    response = await fetch(path, { method, headers, body: body === undefined ? undefined : JSON.stringify(body), cache: 'no-store' });
+    response = await fetch(path, { method, headers, body: typeof body === 'object' ? JSON.stringify(body) : body, cache: 'no-store' });
   } catch {
     throw new ApiError(0, 'unreachable', 'The silo does not answer.');
   }
