@@ -6,7 +6,7 @@ namespace OrleansPbft.Dashboard.Tests;
 /// <summary>One command starts a cluster and the Aspire dashboard, where a request is one trace.</summary>
 public sealed class TraceViewerTests(BrowserFixture browser)
 {
-    private static readonly string[] Phases = ["order", "pre-prepare", "prepare", "commit", "execute", "reply"];
+    private static readonly string[] Phases = ["pre-prepare", "prepare", "commit", "execute", "reply"];
 
     [Fact]
     public async Task A_put_is_one_trace_that_names_each_replica()
@@ -35,17 +35,32 @@ public sealed class TraceViewerTests(BrowserFixture browser)
         await Expect(page.GetByText("orleanspbft-client: client")).ToBeVisibleAsync();
         await put.ClickAsync();
 
-        foreach (var phase in Phases) await Expect(page.GetByText(phase, new() { Exact = true }).First).ToBeVisibleAsync();
-        for (var i = 0; i < 4; i++) await Expect(page.GetByText($"replica-{i}").First).ToBeVisibleAsync();
+        // The trace begins with the opening of the session, which has the same phases. Collapsed, it leaves those of the put.
+        await Span("put: open-session").GetByLabel("Toggle nesting").ClickAsync();
+        await Expect(Span("put: open-session").Locator(".main-grid-collapsed")).ToBeVisibleAsync();
+        await Expect(Span(@"replica-\d: order")).ToHaveCountAsync(1);
+        foreach (var phase in Phases) await Expect(Span($@"replica-\d: {phase}").First).ToBeVisibleAsync();
+        for (var i = 0; i < 4; i++) await Expect(Span($"replica-{i}: .*").First).ToBeVisibleAsync();
         if (ScreenshotTests.Folder is not null)
         {
-            await page.EvaluateAsync("() => document.querySelector('.dashboard-message-bar')?.remove()"); // a hint about certificates
+            await page.EvaluateAsync("() => document.querySelectorAll('.dashboard-message-bar').forEach(hint => hint.remove())"); // about certificates
+            await page.Mouse.MoveAsync(0, 0);
             await page.ScreenshotAsync(new() { Path = ScreenshotTests.PathOf("aspire.png") });
+        }
+
+        // The silos are one Orleans cluster, so our own dashboard at any of them shows all replicas, and messages between the others.
+        await using (var own = await browser.OpenAsync(new("http://127.0.0.1:5082")))
+        {
+            await own.PutAsync("greeting", "from a page");
+            await Expect(own.Page.Locator("#pips li[data-works=true]")).ToHaveCountAsync(4);
+            await Expect(own.Arrows("pre-prepare")).ToHaveCountAsync(3);
         }
 
         host.Signal(ProgramProcess.Interrupt);
         Assert.Equal(0, await host.ExitAsync());
         using var listener = new TcpListener(IPAddress.Loopback, 5080); // the silos have stopped, too
         listener.Start();
+
+        ILocator Span(string name) => page.GetByRole(AriaRole.Gridcell, new() { NameRegex = new($"^{name}$") });
     }
 }
