@@ -8,6 +8,9 @@ namespace OrleansPbft.ClientConsole;
 /// <summary>The console. A verb on the command line runs once. Without one there is a prompt for the same verbs.</summary>
 internal sealed class ConsoleProgram
 {
+    private const string NoGateway =
+        "The console does not use Orleans' gateways. Give the silos' HTTP addresses instead: --endpoint http://127.0.0.1:5080,http://127.0.0.1:5081";
+
     // By default a value such as @name would be replaced by the content of that file. Here it is just a value.
     private static readonly ParserConfiguration Parser = new() { ResponseFileTokenReplacer = null };
 
@@ -83,6 +86,7 @@ internal sealed class ConsoleProgram
         if (parse.Action is ParseErrorAction)
         {
             var advice = command == _root ? "--help lists the verbs." : $"'{command.Name} --help' explains the verb.";
+            if (arguments.Any(static word => word.Split('=')[0] == "--gateway")) advice = NoGateway;
             var wrong = VerbResult.Usage([.. parse.Errors.Select(error => error.Message + Suggest(error.Message, command)), advice]);
             await wrong.WriteAsync(_io, _options.IsJson(parse));
             return wrong.ExitCode;

@@ -74,6 +74,17 @@ public sealed class ConsoleProgramTests
         Assert.Equal("No cluster answers at http://127.0.0.1:9. Start one: dotnet run --project silo\n", errors);
     }
 
+    [Theory]
+    [InlineData("--gateway 127.0.0.1:8000 status")]
+    [InlineData("put a b --gateway=127.0.0.1:8000")]
+    public async Task Whoever_names_a_gateway_is_told_to_name_endpoints(string line)
+    {
+        var (exitCode, _, errors) = await RunAsync(line.Split(' '));
+
+        Assert.Equal(ExitCode.Usage, exitCode);
+        Assert.Contains("--endpoint http://127.0.0.1:5080,http://127.0.0.1:5081", errors, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task With_json_an_error_is_json_too()
     {
