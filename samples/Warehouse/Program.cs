@@ -1,8 +1,12 @@
 using System.Globalization;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
+using OrleansPbft.Grains;
+using OrleansPbft.Journal;
 using Warehouse;
 
 // Make a folder for each replica once:  dotnet run --project client -- keys init --access Open --out warehouse
@@ -13,16 +17,31 @@ var replica = int.Parse(args[1], CultureInfo.InvariantCulture);
 
 var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { ContentRootPath = AppContext.BaseDirectory });
 builder.Logging.SetMinimumLevel(LogLevel.Warning);
-builder.UseOrleans(silo => silo
-    .UseMembershipFile(Path.Combine(folder, "silos.json"), "warehouse", siloPort: 11111 + replica, gatewayPort: 30000 + replica) // in production: your own clustering
-    .AddPbft(Path.Combine(folder, $"replica-{replica}")));
-using var host = builder.Build();
-await host.StartAsync();
-Console.WriteLine("Ready. Write what comes or goes, such as: apples 5");
-_ = Task.Run(ServeAsync);
-await host.WaitForShutdownAsync();
+builder.Logging.AddFilter("Microsoft.Extensions.Hosting", LogLevel.Critical); // a failed start is reported below
+try
+{
+    builder.UseOrleans(silo => silo
+        .UseMembershipFile(Path.Combine(folder, "silos.json"), "warehouse", siloPort: 11111 + replica, gatewayPort: 30000 + replica) // in production: your own clustering
+        .AddPbft(Path.Combine(folder, $"replica-{replica}"), usesTls: true));
+    using var host = builder.Build();
+    await host.StartAsync();
+    Console.WriteLine("Ready. Write what comes or goes, such as: apples 5");
+    _ = Task.Run(() => ServeAsync(host));
+    await host.WaitForShutdownAsync();
+    return 0;
+}
+catch (Exception refused) when (refused is OptionsValidationException or CannotJoinException or JournalException)
+{
+    Console.Error.WriteLine(refused.Message);
+    return 1;
+}
+catch (AddressInUseException)
+{
+    Console.Error.WriteLine($"Another program uses port {11111 + replica} or {30000 + replica}. Stop that program.");
+    return 1;
+}
 
-async Task ServeAsync()
+static async Task ServeAsync(IHost host)
 {
     var grains = host.Services.GetRequiredService<IGrainFactory>();
     while (await Console.In.ReadLineAsync() is { } line)

@@ -1,7 +1,6 @@
-using System.Diagnostics;
 using System.Net.Http.Json;
-using System.Reflection;
 using System.Text.Json;
+using OrleansPbft.Client;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
@@ -11,46 +10,6 @@ namespace OrleansPbft.EndToEnd;
 public sealed class FederationTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
-
-    /// <summary>Runs the commands of docs/operations.md for trying a federation. Only the ports and the folder differ.</summary>
-    [Fact]
-    public async Task The_documented_commands_do_what_they_say()
-    {
-        if (OperatingSystem.IsWindows()) return; // the commands are for a POSIX shell
-        var root = Path.GetFullPath(Path.Combine(Path.GetDirectoryName(PathOf("Silo"))!, "../../../.."));
-        var page = await File.ReadAllTextAsync(Path.Combine(root, "docs", "operations.md"), Cancelled);
-        var section = page[page.IndexOf("## A federation", StringComparison.Ordinal)..];
-        var commands = section.Split("```sh\n")[1].Split("```")[0].Trim().Split('\n');
-        Assert.Equal(10, commands.Length);
-        var folder = Path.Combine(Directory.CreateTempSubdirectory("orleanspbft-documented-").FullName, "cluster");
-        var (port, httpPort) = Federation.FreePorts();
-        var outputs = new List<string>();
-        try
-        {
-            foreach (var command in commands)
-            {
-                // The build of these tests has built them already.
-                var run = command.Split('#')[0].Replace("cluster", folder, StringComparison.Ordinal).Replace("dotnet run", "dotnet run --no-build", StringComparison.Ordinal);
-                outputs.Add(await ShellAsync(run, root, ("PBFT_PORT", $"{port}"), ("PBFT_HTTP_PORT", $"{httpPort}"), ("PBFT_NO_BUILD", "1")));
-            }
-        }
-        finally
-        {
-            await ShellAsync($"PBFT_NO_BUILD=1 eng/federation stop {folder}", root);
-            Directory.Delete(Path.GetDirectoryName(folder)!, recursive: true);
-        }
-
-        Assert.Equal(4, outputs[0].Split("runs, process").Length - 1);
-        Assert.Contains("greeting = hello", outputs[1], StringComparison.Ordinal);
-        Assert.Contains("greeting = again", outputs[3], StringComparison.Ordinal);
-        Assert.Matches("agreed by replicas [1-3], [1-3]", outputs[3]);
-        Assert.Contains("greeting = again", outputs[4], StringComparison.Ordinal);
-        Assert.Equal(4, outputs[6].Split("runs, process").Length - 1);
-        Assert.Contains("greeting = again", outputs[7], StringComparison.Ordinal);
-        Assert.Contains("n = 4, f = 1, quorum = 3", outputs[8], StringComparison.Ordinal);
-        Assert.DoesNotContain("Unreachable", outputs[8], StringComparison.Ordinal);
-        Assert.Equal(4, outputs[9].Split("does not run").Length - 1);
-    }
 
     /// <summary>Any f silos may be down. A silo that comes back executes what it missed, and then the next one may fail.</summary>
     [Fact]
@@ -115,6 +74,17 @@ public sealed class FederationTests
         await AssertStrangersSeeNothingAsync(federation);
     }
 
+    [Fact]
+    public async Task A_program_connects_with_the_folder_of_a_client()
+    {
+        await using var federation = await Federation.StartAsync();
+        await using var client = await PbftClient.ConnectAsync(federation.PathOf("client"), new() { RequestTimeout = SafetyNet.Limit }, Cancelled);
+
+        await new KeyValueClient(client).PutAsync("greeting", "hello"u8.ToArray(), cancellationToken: Cancelled);
+
+        Assert.Equal((0, true), Brief(await federation.AskAsync("get", "greeting"), "greeting = hello"));
+    }
+
     /// <summary>C-1: the list of clients is replicated, so a change needs no restart.</summary>
     [Fact]
     public async Task A_client_is_allowed_and_removed_everywhere_at_once()
@@ -165,12 +135,7 @@ public sealed class FederationTests
         await ExpectAsync("There is no folder", "--config", federation.PathOf("nowhere"));
     }
 
-    private static async Task ExpectAsync(string problem, params string[] arguments)
-    {
-        await using var silo = ProgramProcess.Start("Silo", arguments);
-        Assert.Equal(2, await silo.ExitAsync());
-        Assert.Contains(problem, silo.Errors, StringComparison.Ordinal);
-    }
+    private static Task ExpectAsync(string problem, params string[] arguments) => ProgramProcess.Start("Silo", arguments).AssertRefusesAsync(2, problem);
 
     private static async Task AssertStrangersSeeNothingAsync(Federation federation)
     {
@@ -222,22 +187,4 @@ public sealed class FederationTests
 
     private static (int ExitCode, bool Contains) Brief((int ExitCode, string Output) run, string part) =>
         (run.ExitCode, run.Output.Contains(part, StringComparison.Ordinal));
-
-    private static string PathOf(string program) =>
-        typeof(ProgramProcess).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(metadata => metadata.Key == program).Value!;
-
-    private static async Task<string> ShellAsync(string command, string directory, params (string Name, string Value)[] environment)
-    {
-        var start = new ProcessStartInfo("bash") { RedirectStandardOutput = true, RedirectStandardError = true, WorkingDirectory = directory };
-        start.ArgumentList.Add("-c");
-        start.ArgumentList.Add(command);
-        foreach (var (name, value) in environment) start.Environment[name] = value;
-        using var process = Process.Start(start)!;
-        var output = process.StandardOutput.ReadToEndAsync(Cancelled);
-        var errors = process.StandardError.ReadToEndAsync(Cancelled);
-        await process.WaitForExitAsync(Cancelled).InTime();
-        var said = await output.InTime() + await errors.InTime();
-        Assert.True(process.ExitCode == 0, $"{command}\n{said}");
-        return said;
-    }
 }

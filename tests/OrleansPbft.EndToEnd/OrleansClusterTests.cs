@@ -1,9 +1,18 @@
+using System.Net;
+using System.Net.Http.Json;
+using System.Net.Sockets;
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Cryptography;
+
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>Four silo processes are one Orleans cluster, with a replica on each (shape S2). Any of them may be killed, and no client notices more than a delay.</summary>
 [Trait("Category", "Long")]
 public sealed class OrleansClusterTests
 {
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
     /// <summary>Each silo is killed in turn, then two at once, then all at once. Nothing that was acknowledged is lost or doubled.</summary>
     [Fact]
     public async Task Killed_silos_come_back_and_nothing_is_lost_or_doubled()
@@ -45,5 +54,65 @@ public sealed class OrleansClusterTests
         await silos.CaughtUpAsync(2);
 
         await silos.EndAsync(load);
+    }
+
+    [Fact]
+    public async Task Any_silo_shows_what_all_replicas_did_and_says_when_one_is_gone()
+    {
+        await using var silos = await Federation.CreateAsync(settings: [.. Federation.Quick, "--Pbft:FaultInjection:Enabled=true"], isOneOrleansCluster: true);
+        await silos.StartAllAsync();
+        using var two = await silos.ApiOfAsync(2);
+
+        // A replica that has only just started may miss a request, so this puts until all four have taken part in one.
+        await Poll.UntilNoneAsync(async () =>
+        {
+            var (_, put) = await silos.AskAsync("put", "greeting", "hello", "--json");
+            var trace = await TraceDocument.FetchAsync(two.BaseAddress!, $"n{JsonElement.Parse(put).GetProperty("sequence")}", Cancelled);
+            return trace.Hosted is [0, 1, 2, 3] && trace.Messages.Any(static one => one is { From: 1, To: 3, SentUs: not null, ArrivedUs: not null })
+                ? null
+                : $"silo 2 has the accounts of replicas {string.Join(", ", trace.Hosted)}, and no message from 1 to 3";
+        });
+
+        // A call that is lost with the connection waits for its time-out. The next ones fail without one.
+        await silos.KillAsync(0);
+        await Poll.UntilNoneAsync(async () =>
+        {
+            using var gone = await two.GetAsync("/v1/replicas/0/fault", Cancelled);
+            var said = await gone.Content.ReadAsStringAsync(Cancelled);
+            Assert.Equal(HttpStatusCode.ServiceUnavailable, gone.StatusCode);
+            return said.Contains("The silo of the replica cannot be reached.", StringComparison.Ordinal) ? null : said;
+        });
+        Assert.Equal("Silent", (await two.GetFromJsonAsync<JsonElement>("/v1/replicas/0", Cancelled)).GetProperty("state").GetString());
+
+        Assert.Equal(0, (await silos.AskAsync("put", "greeting", "again")).ExitCode);
+        var events = await EventListDocument.FetchAsync(two.BaseAddress!, EventListDocument.LimitDefault, Cancelled);
+        Assert.Contains(events.Items, static what => what is { Kind: "ViewEntered", Replica: 2, View: > 0 });
+    }
+
+    [Fact]
+    public async Task Only_replicas_get_in_at_the_port_of_a_silo()
+    {
+        await using var silos = await Federation.CreateAsync(isOneOrleansCluster: true);
+        await silos.StartAsync(0);
+
+        await SiloPort.AssertOnlyReplicasGetInAsync(silos.File.Addresses[0].Port, silos.PathOf("replica-1"));
+    }
+
+    [Fact]
+    public async Task A_silo_that_cannot_join_says_why_and_ends_with_an_exit_code()
+    {
+        await using var silos = await Federation.CreateAsync(isOneOrleansCluster: true);
+        await using var others = await Federation.CreateAsync(isOneOrleansCluster: true);
+        await silos.StartAsync(0);
+        File.Delete(silos.PathOf("replica-1", ConfigFolder.ReplicaKey));
+        using var taken = new TcpListener(IPAddress.Loopback, silos.File.Addresses[2].Port);
+        taken.Start();
+
+        await silos.BeginAnother(0).AssertRefusesAsync(1, "is in use");
+        await silos.BeginAnother(0, "--Pbft:JournalDirectory=copy").AssertRefusesAsync(1, "Replica 0 seems to run already");
+        await others.BeginAnother(3, $"--Pbft:Silos:File={silos.PathOf("silos.json")}").AssertRefusesAsync(1, "Start all silos from folders that were made together.");
+        await silos.BeginAnother(1).AssertRefusesAsync(2, silos.PathOf("replica-1", ConfigFolder.ReplicaKey));
+        await silos.BeginAnother(2).AssertRefusesAsync(1, $"Another program uses port {silos.File.Addresses[2].Port}");
+        await silos.BeginAnother(3, "--Pbft:Silos:File=cluster.json/silos.json").AssertRefusesAsync(1, "The list of this cluster's silos cannot be read");
     }
 }

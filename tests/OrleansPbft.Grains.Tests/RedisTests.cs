@@ -7,7 +7,6 @@ using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Grains.Silos;
 
 namespace OrleansPbft.Grains.Tests;
 

@@ -26,7 +26,8 @@ internal sealed class ProblemMapper : IExceptionHandler
                 await WriteAsync(context, StatusOf(failure), failure.Code, failure.Message, failure.MayHaveExecuted);
                 return true;
             case OrleansException or TimeoutException:
-                await WriteAsync(context, StatusCodes.Status503ServiceUnavailable, "unavailable", "The silo does not answer. It may be stopping.", mayHaveExecuted: true);
+                var detail = $"The silo of the replica {(exception is TimeoutException ? "does not answer" : "cannot be reached")}. It may be stopping, or gone.";
+                await WriteAsync(context, StatusCodes.Status503ServiceUnavailable, "unavailable", detail, mayHaveExecuted: true);
                 return true;
             default:
                 return false; // a defect of the silo, which is logged and answered with 500

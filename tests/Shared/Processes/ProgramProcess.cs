@@ -128,6 +128,14 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         return _process.ExitCode;
     }
 
+    /// <summary>Asserts that it ends with this exit code, and gives this reason without a stack trace. Then disposes it.</summary>
+    public async Task AssertRefusesAsync(int exitCode, string reason)
+    {
+        await using var self = this;
+        Assert.True(await ExitAsync() == exitCode && Errors.Contains(reason, StringComparison.Ordinal), $"It ended with {_process.ExitCode}, and said:\n{Output}{Errors}");
+        Assert.DoesNotContain("   at ", Output + Errors, StringComparison.Ordinal);
+    }
+
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0) return; // if a test fails between two processes, it disposes the first one twice

@@ -1,0 +1,32 @@
+using System.Net;
+using System.Text;
+using System.Text.Json.Nodes;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using OrleansPbft.Client;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Grains;
+
+// Start the silos:  eng/cluster start 4 orleans
+// Then:             dotnet run --project samples/OrleansClient -- orleans
+var cluster = JsonNode.Parse(await File.ReadAllTextAsync(Path.Combine(args[0], "cluster.json")))!;
+var silos = cluster["replicas"]!.AsArray().Select(static replica => IPEndPoint.Parse((string)replica!["address"]!));
+
+var builder = Host.CreateApplicationBuilder();
+builder.Logging.SetMinimumLevel(LogLevel.Error);
+builder.UseOrleansClient(orleans => orleans
+    .UseStaticClustering([.. silos.Select(static silo => new IPEndPoint(silo.Address, silo.Port + 1000))]) // the gateways are 1,000 above the silos' ports
+    .Configure<ClusterOptions>(options => options.ClusterId = options.ServiceId = (string)cluster["id"]!));
+using var host = builder.Build();
+await host.StartAsync();
+
+using var key = KeyPair.Create();
+await using (var client = await host.Services.GetRequiredService<IClusterClient>().CreatePbftClientAsync(key))
+{
+    var answer = await new KeyValueClient(client).IncrementAsync("visits");
+    Console.WriteLine($"visits = {Encoding.UTF8.GetString(answer.Result.Value.Span)}");
+}
+
+await host.StopAsync();
