@@ -9,7 +9,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Tests;
 using static OrleansPbft.Silo.Tests.OwnServiceTests;
@@ -122,7 +121,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     private async Task<WebApplication[]> StartFourAsync(Func<ISiloBuilder, string, int, ISiloBuilder> configure)
     {
         var keys = Enumerable.Range(0, 4).Select(static _ => KeyPair.Create()).ToArray();
-        var file = new ClusterFile([.. keys.Select(static key => key.PublicKey)], [.. keys.Select(static _ => FreeAddress())], nameof(Dice), new ProtocolOptions { Cluster = new(4) });
+        var file = new ClusterFile([.. keys.Select(static key => key.PublicKey)], [.. keys.Select(static _ => FreeAddress())], nameof(Dice), new() { Cluster = new(4) });
         return await Task.WhenAll(keys.Select((key, i) =>
         {
             var folder = _folder.CreateSubdirectory($"replica-{i}").FullName;

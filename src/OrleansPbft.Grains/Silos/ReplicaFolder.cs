@@ -119,7 +119,10 @@ internal sealed class ReplicaFolder
         var sources = ((IConfigurationBuilder)configuration).Sources;
         var own = new ConfigurationBuilder().AddJsonFile(PathOf(ConfigFolder.Settings), optional: true).Build();
         Urls = own[UrlsKey];
-        var settings = new MemoryConfigurationSource { InitialData = [.. own.AsEnumerable().Where(one => withUrls || !one.Key.Equals(UrlsKey, StringComparison.OrdinalIgnoreCase))] };
+        var settings = new MemoryConfigurationSource
+        {
+            InitialData = [.. own.AsEnumerable().Where(one => withUrls || !one.Key.Equals(UrlsKey, StringComparison.OrdinalIgnoreCase))],
+        };
         var defaults = new MemoryConfigurationSource
         {
             InitialData = [new(KeyOf(nameof(PbftOptions.Durability)), nameof(Durability.Sync)), new(KeyOf(nameof(PbftOptions.JournalDirectory)), JournalName)], // D-1
