@@ -9,6 +9,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
 using Orleans.Runtime.Hosting;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Grains;
@@ -102,7 +103,9 @@ public static class PbftSiloBuilderExtensions
                 : PbftCluster.CreateLocal(options.ToProtocolOptions(), options.Service, LocalKeys.LoadOrCreate(options.JournalDirectory, options.Replicas));
         });
         services.TryAddSingleton<ReplicaJournals>();
-        services.TryAddSingleton(static _ => new ReplyRouter());
+        services.TryAddSingleton<AnswerWatch>();
+        services.TryAddSingleton(static provider =>
+            new ReplyRouter { Watch = provider.GetRequiredService<PbftCluster>().Elsewhere.IsEmpty ? null : provider.GetRequiredService<AnswerWatch>().OnRouted });
         services.TryAddSingleton(static provider => new ReplicaGrains(
             provider.GetRequiredService<PbftCluster>(),
             provider.GetRequiredService<IGrainFactory>(),
@@ -138,19 +141,25 @@ public static class PbftSiloBuilderExtensions
 
     /// <summary>Hosts one replica on this silo, beside the application's own grains. The other replicas are on other silos of the same Orleans cluster (shape S2).</summary>
     /// <param name="builder">The silo. Its name becomes that of the replica, such as <c>replica-2-1f0c88ab</c>, by which the others find it.</param>
-    /// <param name="folder">The folder of the replica. <c>client keys init --access Open</c> makes one for each.</param>
+    /// <param name="folder">The folder of the replica. <c>pbft keys init --access Open</c> makes one for each.</param>
     /// <param name="usesTls">True if every silo of the Orleans cluster has a replica. Then they talk over TLS 1.3 with the keys of their replicas, and let nobody else in.
     /// By default, whoever reaches the silo's port can end the process.</param>
     /// <exception cref="OptionsValidationException">Something is wrong with the folder. The message lists all problems.</exception>
     public static ISiloBuilder AddPbft(this ISiloBuilder builder, string folder, bool usesTls = false)
     {
+        var loaded = builder.LoadFolder(folder);
+        return (usesTls ? builder.UseReplicaTls(loaded) : builder).AddPbft(loaded);
+    }
+
+    /// <summary>Reads a replica's folder for an application's own silo, and applies its settings.</summary>
+    internal static ReplicaFolder LoadFolder(this ISiloBuilder builder, string folder)
+    {
         ArgumentNullException.ThrowIfNull(builder);
         var problems = new List<string>();
         var loaded = ReplicaFolder.Load(folder, expected: null, DateTimeOffset.UtcNow, problems);
-        if (builder.Configuration is not ConfigurationManager configuration) problems.Add("AddPbft with a folder needs a host that is made with Host.CreateApplicationBuilder.");
-        else loaded?.Configure(configuration, problems);
-        if (problems.Count > 0) throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), problems);
-        return (usesTls ? builder.UseReplicaTls(loaded!) : builder).AddPbft(loaded!);
+        if (builder.Configuration is not ConfigurationManager configuration) problems.Add("A replica's folder needs a host that is made with Host.CreateApplicationBuilder.");
+        else loaded?.Configure(configuration, problems, withUrls: false);
+        return problems.Count == 0 ? loaded! : throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), problems);
     }
 
     /// <summary>The same with a folder that is loaded, and whose settings are applied.</summary>
@@ -164,10 +173,10 @@ public static class PbftSiloBuilderExtensions
         if (!isFederation && folder.File.Access == AccessMode.Listed)
         {
             throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), [$"The cluster of {folder.Path} serves listed clients only, which needs a federation. "
-                + "Make new folders with: dotnet run --project client -- keys init --access Open"]);
+                + $"Make new folders with: {Commands.Console} keys init --access Open"]);
         }
 
-        builder.Services.AddSingleton(new CallerKey(folder.ClientKeys));
+        builder.Services.AddSingleton(folder).AddSingleton(new CallerKey(folder.ClientKeys));
         builder.Services.AddSingleton(provider =>
         {
             var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;

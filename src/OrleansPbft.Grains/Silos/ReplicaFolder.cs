@@ -6,7 +6,7 @@ using Microsoft.Extensions.Configuration.CommandLine;
 using Microsoft.Extensions.Configuration.EnvironmentVariables;
 using Microsoft.Extensions.Configuration.Json;
 using Microsoft.Extensions.Configuration.Memory;
-using Microsoft.Extensions.FileProviders;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 
@@ -43,6 +43,9 @@ internal sealed class ReplicaFolder
     /// <summary>The certificate, with its private key.</summary>
     public X509Certificate2 Certificate { get; }
 
+    /// <summary>Where the folder's settings put the HTTP API; null if they do not say. <see cref="Configure"/> reads it.</summary>
+    public string? Urls { get; private set; }
+
     /// <summary>Reads a folder. If something is wrong with it, returns null and adds every problem.</summary>
     /// <param name="path">The folder.</param>
     /// <param name="expected">The replica whose key it should have; null for any.</param>
@@ -53,7 +56,7 @@ internal sealed class ReplicaFolder
         var before = problems.Count;
         if (!Directory.Exists(path))
         {
-            problems.Add($"There is no folder '{path}'. 'dotnet run --project client -- keys init' makes one for each organisation.");
+            problems.Add($"There is no folder '{path}'. '{Commands.Console} keys init' makes one for each organisation.");
             return null;
         }
 
@@ -78,7 +81,7 @@ internal sealed class ReplicaFolder
         if (problem != CertificateProblem.None)
         {
             problems.Add($"{System.IO.Path.Combine(path, ConfigFolder.Certificate)}: {ReplicaCertificate.Describe(problem, certificate, "this silo", keys.PublicKey)} "
-                + $"A new one: dotnet run --project client -- keys renew {path}");
+                + $"A new one: {Commands.Console} keys renew {path}");
         }
 
         if (problems.Count > before) return null;
@@ -101,6 +104,8 @@ internal sealed class ReplicaFolder
     /// <summary>The default folder of the journal, beside the keys.</summary>
     private const string JournalName = "journal";
 
+    private const string UrlsKey = "Urls";
+
     /// <summary>Resolves a path relative to the folder, because a silo can be started from anywhere.</summary>
     public string PathOf(string path) => System.IO.Path.GetFullPath(path, System.IO.Path.GetFullPath(Path));
 
@@ -108,14 +113,15 @@ internal sealed class ReplicaFolder
     /// above everything.</summary>
     /// <param name="configuration">The program's file, the environment and the command line.</param>
     /// <param name="problems">Receives a sentence for each setting that contradicts the cluster file.</param>
-    public void Configure(ConfigurationManager configuration, List<string> problems)
+    /// <param name="withUrls">False for an application, whose own endpoints must stay at their addresses.</param>
+    public void Configure(ConfigurationManager configuration, List<string> problems, bool withUrls = true)
     {
         var sources = ((IConfigurationBuilder)configuration).Sources;
-        var settings = new JsonConfigurationSource
+        var own = new ConfigurationBuilder().AddJsonFile(PathOf(ConfigFolder.Settings), optional: true).Build();
+        Urls = own[UrlsKey];
+        var settings = new MemoryConfigurationSource
         {
-            Path = ConfigFolder.Settings,
-            FileProvider = new PhysicalFileProvider(System.IO.Path.GetFullPath(Path)),
-            Optional = true,
+            InitialData = [.. own.AsEnumerable().Where(one => withUrls || !one.Key.Equals(UrlsKey, StringComparison.OrdinalIgnoreCase))],
         };
         var defaults = new MemoryConfigurationSource
         {
@@ -133,10 +139,10 @@ internal sealed class ReplicaFolder
             [KeyOf(nameof(ProtocolOptions.Authentication))] = File.Options.Authentication.ToString(),
         };
         for (var i = 0; i < values.Length; i++) shared.Add(KeyOf(ClusterParameters.Names[i]), Text(values[i]));
-        foreach (var provider in ((IConfigurationRoot)configuration).Providers)
+        var providers = ((IConfigurationRoot)configuration).Providers.ToArray();
+        foreach (var provider in providers)
         {
-            var isOfOperator = provider is CommandLineConfigurationProvider or EnvironmentVariablesConfigurationProvider
-                || (provider is JsonConfigurationProvider json && ReferenceEquals(json.Source, settings));
+            var isOfOperator = provider is CommandLineConfigurationProvider or EnvironmentVariablesConfigurationProvider || provider == providers[place + 1];
             if (!isOfOperator) continue;
             foreach (var (key, value) in shared)
             {
