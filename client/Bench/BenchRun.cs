@@ -58,14 +58,15 @@ internal sealed partial class BenchRun : IAsyncDisposable
     {
         var verifier = new SignatureVerifier(new SignatureCache()); // shared, because replicas sign a batch of replies only once
 
-        // A folder has only one client, and replicas send its replies over all of its connections. So more than one connection would only cost time.
-        var shared = _target.Folder is null ? null : _target.CreateKeys();
-        var connections = shared is null ? Math.Min(_options.Connections, _options.Clients) : 1;
-        if (shared is not null) _keys.Add(shared);
-        for (var i = 0; i < connections; i++) _connections.Add(_target.Connect(cluster, shared, verifier));
+        // A connection to a federation serves one key, and replicas send a key's replies over all of its connections. So each connection needs a key of its own. If
+        // only listed clients are served, there is just that of the folder.
+        var connections = cluster.Services.Contains(Core.IClientList.ServiceName) ? 1 : Math.Min(_options.Connections, _options.Clients);
+        _keys.Add(_target.CreateKeys());
+        for (var i = 0; i < connections; i++) _connections.Add(_target.Connect(cluster, i == 0 ? _keys[0] : KeyOf(), verifier));
         for (var i = 0; i < _options.Clients; i++)
         {
-            _clients.Add(_connections[i % _connections.Count].CreateClient(shared ?? KeyOf(), BehaviourOf(timeout)));
+            var keys = _target.Folder is not null || i < connections ? _keys[i % connections] : KeyOf();
+            _clients.Add(_connections[i % connections].CreateClient(keys, BehaviourOf(timeout)));
         }
 
         KeyPair KeyOf()

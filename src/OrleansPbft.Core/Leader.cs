@@ -16,6 +16,7 @@ internal sealed class Leader
     private readonly HashSet<RequestId> _known = [];
     private readonly Queue<(PrePrepare Proposal, Instant At)> _outstanding = [];
     private readonly PipelineLoad _load;
+    private readonly Crowd _crowd;
     private View _view;
     private bool _leads;
     private SequenceNumber _next;
@@ -25,6 +26,7 @@ internal sealed class Leader
     private Instant _now;
     private long _wallAhead; // microseconds that the wall clock is ahead of _now
     private int _expected; // how many requests may be ready soon after the last execution; see RequestQueue.Expect
+    private (int Count, Instant FirstAt, Instant GrewAt) _ready; // the requests for the next batch, as last seen
     private Instant _executedAt; // when a batch was last executed
     private TimeSpan _lastTook; // how long the last batch took, from its proposal to its execution
     private Instant _wakeAt = Instant.Never;
@@ -36,6 +38,7 @@ internal sealed class Leader
         _self = self;
         _options = options;
         _load = new(period: options.OrderingDelayMax / 10);
+        _crowd = new(period: options.OrderingDelayMax / 10, options.BatchMax);
         _queue = new(debtMax: options.OrderingDelayMax / 4);
     }
 
@@ -62,7 +65,7 @@ internal sealed class Leader
         }
 
         while (IsTimeToPropose(outbox)) Propose(outbox);
-        _load.Tell(isIdle: _outstanding.Count == 0);
+        _load.Tell(isIdle: _outstanding.Count == 0 && _queue.Count < RequestQueue.BatchWorth);
     }
 
     private void OnOrder(Request request)
@@ -70,6 +73,7 @@ internal sealed class Leader
         if (!_leads || _queue.Count >= 2L * _options.PendingAtPrimaryMax) return; // not ours to order, or more than our replica can have waiting; it hands them over again
         if (!_known.Add(request.Id)) return; // queued or proposed already
         _queue.Add(request, _now);
+        _crowd.Count(request.Id.Session, _now);
     }
 
     /// <summary>Takes the replica's new position. Proposals that it executed are done, and a new view starts with an empty queue.</summary>
@@ -85,7 +89,7 @@ internal sealed class Leader
             _queue.Clear();
             _known.Clear();
             _outstanding.Clear();
-            _expected = 0;
+            (_expected, _ready) = (0, default);
             _lastTook = _options.BatchDelayMax;
         }
 
@@ -120,7 +124,7 @@ internal sealed class Leader
 
     /// <summary>Decides whether to propose now (N-7, ADR 0017): when a batch is full, when nothing is in flight, or when the oldest request has
     /// waited as long as the last batch took, but at most <see cref="ProtocolOptions.BatchDelayMax"/>. Right after a batch is executed, its clients
-    /// usually ask again, so the leader waits briefly for them.</summary>
+    /// usually ask again, so the leader waits briefly for them. While the requests of many sessions stream in, it waits for all of them (ADR 0033).</summary>
     /// <remarks>Never more than <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, and none is beyond the window.</remarks>
     private bool IsTimeToPropose(Outbox outbox)
     {
@@ -132,6 +136,9 @@ internal sealed class Leader
         if (_queue.Ready >= _options.BatchMax || _queue.ReadyBytes >= _options.BatchBytesMax) return true;
         var since = _queue.ReadySince;
         var hold = _lastTook < _options.BatchDelayMax ? _lastTook : _options.BatchDelayMax;
+        _ready = (_queue.Ready, _ready.Count == 0 ? _now : _ready.FirstAt, _queue.Ready > _ready.Count ? _now : _ready.GrewAt);
+        var inSight = Math.Max(_queue.Ready, _expected);
+        if (inSight >= RequestQueue.BatchWorth && _queue.Ready < _crowd.Size) return IsDue(StreamEnds(hold, inSight), outbox);
         if (_outstanding.Count == 0)
         {
             if (_queue.Ready >= _expected) return true;
@@ -143,7 +150,20 @@ internal sealed class Leader
             return false; // these requests go along with others', or when nothing is in flight
         }
 
-        var due = since.Plus(hold);
+        return IsDue(since.Plus(hold), outbox);
+    }
+
+    /// <summary>When to stop waiting for a crowd whose requests stream in: when the stream pauses, or becomes too thin to be worth the wait.</summary>
+    /// <remarks>Only requests that are ready, or were just answered, prolong the wait. So a client that floods prolongs it by no more than its share.</remarks>
+    private Instant StreamEnds(TimeSpan hold, int inSight)
+    {
+        var earned = hold * (1 + ((double)inSight / RequestQueue.BatchWorth));
+        var pause = _outstanding.Count > 0 ? Instant.Never : (_ready.GrewAt > _executedAt ? _ready.GrewAt : _executedAt).Plus(hold); // those in flight will ask again too
+        return Replica.Earliest(pause, _ready.FirstAt.Plus(earned < _options.BatchDelayMax ? earned : _options.BatchDelayMax));
+    }
+
+    private bool IsDue(Instant due, Outbox outbox)
+    {
         if (due <= _now) return true;
         if (due < _wakeAt)
         {
@@ -163,6 +183,7 @@ internal sealed class Leader
         Replica.Require(!_outstanding.Any(one => one.Proposal.Sequence >= _next), "nothing is proposed twice in a view");
         _lastTimestamp = timestamp;
         _next = _next.Next;
+        _ready = default;
         _outstanding.Enqueue((proposal, _now));
 
         outbox.Add(Effect.Report(ProtocolEventKind.Proposed, _view, proposal.Sequence, batch.Digest, _self, batch.Requests.Length, batch));

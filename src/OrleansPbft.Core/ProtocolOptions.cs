@@ -27,8 +27,8 @@ public sealed record ProtocolOptions
     public int BatchBytesMax { get; init; } = 1 << 20;
 
     /// <summary>How long a request waits, at most, for its batch to fill (rule N-7). It also never waits longer than the last batch took.</summary>
-    /// <value>10 ms by default; 0 .. 1 s.</value>
-    public TimeSpan BatchDelayMax { get; init; } = TimeSpan.FromMilliseconds(10);
+    /// <value>25 ms by default; 0 .. 1 s.</value>
+    public TimeSpan BatchDelayMax { get; init; } = TimeSpan.FromMilliseconds(25);
 
     /// <summary>How many proposals may be outstanding (proposed and not yet executed) before the primary waits (rule N-7).</summary>
     /// <value>4 by default; 1 .. L.</value>

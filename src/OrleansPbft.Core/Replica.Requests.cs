@@ -162,9 +162,11 @@ internal sealed partial class Replica
         _isActive && _pending.Count > 0 && !IsWindowFull && _log.Find(LastExecuted.Next) is not ({ Proposal: not null } or { Candidate: not null });
 
     /// <summary>Counts the time since the last input. Nothing changed here meanwhile.</summary>
+    /// <remarks>After each batch, a correct primary may wait for <see cref="ProtocolOptions.BatchDelayMax"/> while requests stream in. That is not idleness.</remarks>
     private void CountIdleTime()
     {
-        if (_idles) _idle += _now.Microseconds - _idleCountedAt.Microseconds;
+        var since = Math.Max(_idleCountedAt.Microseconds, _orderedAt.Plus(_options.BatchDelayMax).Microseconds);
+        if (_idles) _idle += Math.Max(0, _now.Microseconds - since);
         _idleCountedAt = _now;
     }
 

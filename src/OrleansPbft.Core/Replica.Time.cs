@@ -45,5 +45,5 @@ internal sealed partial class Replica
         outbox.Add(Effect.WakeAt(at));
     }
 
-    private static Instant Earliest(Instant left, Instant right) => left < right ? left : right;
+    internal static Instant Earliest(Instant left, Instant right) => left < right ? left : right;
 }
