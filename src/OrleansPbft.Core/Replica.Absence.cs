@@ -9,6 +9,7 @@ internal sealed partial class Replica
 
     private Instant _spokeAt; // when this replica last sent a vote or its status to all
     private Instant _heardAt; // when it last heard the primary, or began to listen
+    private bool _hasHeard; // since it started: before that, it may have had no connection yet
     private Instant _goneUntil; // until when the primary counts as gone
     private (TimeSpan Length, Instant At) _longestSilence; // of a primary that then spoke again
     private (ReplicaId Replica, Instant HeardAt)? _silenced; // the primary that we last left for its silence, until it speaks again
@@ -62,9 +63,9 @@ internal sealed partial class Replica
             _silenced = null;
         }
 
-        if (peer != _cluster.PrimaryOf(_view) || !_isActive) return;
-        NoteSilence(since: _heardAt);
-        _heardAt = _now;
+        if (peer != _cluster.PrimaryOf(_view) || IsPrimary || !_isActive) return;
+        if (_hasHeard) NoteSilence(since: _heardAt);
+        (_heardAt, _hasHeard) = (_now, true);
     }
 
     private void NoteSilence(Instant since)

@@ -59,5 +59,16 @@ public static class PbftEndpoints
         app.MapPbftClientPort();
         app.MapHttpApi();
         app.MapDashboard();
+        if (!app.Services.GetRequiredService<PbftCluster>().Elsewhere.IsEmpty) app.Lifetime.ApplicationStarted.Register(() => AskItselfAsync(app).Ignore());
+    }
+
+    /// <summary>Sends the server its first request, which waits for a third of a second while all routes are compiled. Otherwise that could be the request of a
+    /// client whose own silo has just died. Nothing else depends on it.</summary>
+    private static async Task AskItselfAsync(WebApplication app)
+    {
+        var address = new UriBuilder(app.Urls.First()) { Path = "/v1/cluster" };
+        if (address.Host is "0.0.0.0" or "[::]") address.Host = "localhost";
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        using var answer = await http.GetAsync(address.Uri);
     }
 }

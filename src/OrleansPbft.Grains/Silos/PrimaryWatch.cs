@@ -7,11 +7,12 @@ using OrleansPbft.Grains.Hosts;
 namespace OrleansPbft.Grains.Silos;
 
 /// <summary>In an Orleans cluster of several silos, tells this silo's replica when the primary's process is gone (VC-12). Orleans itself needs many seconds to say so.</summary>
-/// <remarks>A connection does not say which silo is at its other end. So whenever one ends, the primary's silo is dialled.</remarks>
+/// <remarks>A connection does not say which silo is at its other end. So whenever one ends, the primary is called. If it does not answer at once, its silo is
+/// dialled. A silo that runs logs a warning for that.</remarks>
 internal sealed class PrimaryWatch(PbftCluster cluster, IServiceProvider services)
 {
-    /// <summary>A process that is being killed may still accept a connection, so there is a second attempt after this time.</summary>
-    private static readonly TimeSpan AgainAfter = TimeSpan.FromMilliseconds(20);
+    /// <summary>How long the call may take. By then a process that was killed has also closed the port where it listened.</summary>
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromMilliseconds(20);
 
     private static readonly TimeSpan DialTimeout = TimeSpan.FromSeconds(1);
 
@@ -54,14 +55,10 @@ internal sealed class PrimaryWatch(PbftCluster cluster, IServiceProvider service
         if (Interlocked.Exchange(ref _isDialling, 1) == 1) return;
         try
         {
-            var answer = await DialAsync(silo.Endpoint, CancellationToken.None);
-            if (answer != SocketError.ConnectionRefused)
-            {
-                await Task.Delay(AgainAfter);
-                answer = await DialAsync(silo.Endpoint, CancellationToken.None);
-            }
-
-            if (answer == SocketError.ConnectionRefused) replica.OnGone(primary);
+            var call = services.GetRequiredService<IGrainFactory>().GetGrain<IReplicaGrain>(primary.Index).DeliverAll(replica.Id.Index, []);
+            call.Ignore(); // only the dial says why it failed
+            await Task.Delay(CallTimeout);
+            if (!call.IsCompletedSuccessfully && await DialAsync(silo.Endpoint, CancellationToken.None) == SocketError.ConnectionRefused) replica.OnGone(primary);
         }
         finally
         {
