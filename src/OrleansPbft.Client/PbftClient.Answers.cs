@@ -265,10 +265,11 @@ public sealed partial class PbftClient
     }
 
     /// <summary>Removes a call from the queue or from its request. If that request is given up, its number is never used again.</summary>
-    /// <remarks>A request that was not sent yet must never be, because this caller is told that nothing was executed. Its other calls wait for the next one.</remarks>
+    /// <remarks>If the request was not sent yet, this caller is told that nothing was executed. So if it is sealed already, it must never be sent, and its other calls
+    /// wait for the next one.</remarks>
     private void Withdraw(PendingCall pending)
     {
-        if (pending.Request is { } request && (--request.Waiting == 0 || !request.WasSent))
+        if (pending.Request is { } request && (--request.Waiting == 0 || request is { WasSent: false, Operations.Length: > 0 }))
         {
             request.Session.Remove(request);
             request.Session.Machine.Abandon(request.Number);
@@ -322,7 +323,7 @@ public sealed partial class PbftClient
     }
 
     private string Say(int operation) =>
-        $"The replicas give different answers to operation {operation + 1} of this request, and more of them differ than the {Cluster.Cluster.MaxFaulty} that may be faulty. "
+        $"The replicas give different answers to operation {operation + 1} of this request, which other calls may share, and more of them differ than the {Cluster.Cluster.MaxFaulty} that may be faulty. "
         + "Probably the service is not deterministic: it may use only the command, its state and the context.";
 
     private static string FateOf(PendingCall pending) =>

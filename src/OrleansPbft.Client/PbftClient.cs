@@ -265,6 +265,7 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
         {
             if (request.Waiting == 0) return; // it was given up meanwhile
             session = request.Session.Machine.Id;
+            request.Close();
         }
 
         try

@@ -26,7 +26,7 @@ internal sealed class Leader
     private Instant _now;
     private long _wallAhead; // microseconds that the wall clock is ahead of _now
     private int _expected; // how many requests may be ready soon after the last execution; see RequestQueue.Expect
-    private (int Count, Instant FirstAt, Instant GrewAt) _ready; // the requests for the next batch, as last seen
+    private (int Ready, Instant Began, Instant GrewAt)? _stream; // while it waits for a crowd: how many requests were ready when it last grew enough
     private Instant _executedAt; // when a batch was last executed
     private TimeSpan _lastTook; // how long the last batch took, from its proposal to its execution
     private Instant _wakeAt = Instant.Never;
@@ -65,7 +65,7 @@ internal sealed class Leader
         }
 
         while (IsTimeToPropose(outbox)) Propose(outbox);
-        _load.Tell(isIdle: _outstanding.Count == 0 && _queue.Count < RequestQueue.BatchWorth);
+        _load.Tell(isIdle: _outstanding.Count == 0 && (_stream is null || _queue.Count == 0));
     }
 
     private void OnOrder(Request request)
@@ -89,7 +89,7 @@ internal sealed class Leader
             _queue.Clear();
             _known.Clear();
             _outstanding.Clear();
-            (_expected, _ready) = (0, default);
+            (_expected, _stream) = (0, null);
             _lastTook = _options.BatchDelayMax;
         }
 
@@ -97,7 +97,7 @@ internal sealed class Leader
         if (update.LastExecuted > _lastExecuted) _lastExecuted = update.LastExecuted;
         if (update.StableCheckpoint > _stableCheckpoint) _stableCheckpoint = update.StableCheckpoint;
         if (update.Forgotten is { } forgotten) _queue.Drop(forgotten, _known);
-        foreach (var late in update.Hurried ?? []) _queue.Hurry(late);
+        foreach (var (late, backup) in update.Hurried ?? []) _queue.Hurry(late, backup);
         Finish();
     }
 
@@ -136,9 +136,7 @@ internal sealed class Leader
         if (_queue.Ready >= _options.BatchMax || _queue.ReadyBytes >= _options.BatchBytesMax) return true;
         var since = _queue.ReadySince;
         var hold = _lastTook < _options.BatchDelayMax ? _lastTook : _options.BatchDelayMax;
-        _ready = (_queue.Ready, _ready.Count == 0 ? _now : _ready.FirstAt, _queue.Ready > _ready.Count ? _now : _ready.GrewAt);
-        var inSight = Math.Max(_queue.Ready, _expected);
-        if (inSight >= RequestQueue.BatchWorth && _queue.Ready < _crowd.Size) return IsDue(StreamEnds(hold, inSight), outbox);
+        if (Math.Max(_queue.Ready, _expected) >= RequestQueue.BatchWorth && _queue.Ready < _crowd.Size) return IsDue(StreamEnds(hold), outbox);
         if (_outstanding.Count == 0)
         {
             if (_queue.Ready >= _expected) return true;
@@ -153,13 +151,15 @@ internal sealed class Leader
         return IsDue(since.Plus(hold), outbox);
     }
 
-    /// <summary>When to stop waiting for a crowd whose requests stream in: when the stream pauses, or becomes too thin to be worth the wait.</summary>
-    /// <remarks>Only requests that are ready, or were just answered, prolong the wait. So a client that floods prolongs it by no more than its share.</remarks>
-    private Instant StreamEnds(TimeSpan hold, int inSight)
+    /// <summary>When to stop waiting for a crowd: once a batch's time brings less than a batch is worth, and at the latest after the longest delay.</summary>
+    /// <remarks>Only ready requests prolong the wait, and this wait counts as busy. So one client prolongs it by no more than its share.</remarks>
+    private Instant StreamEnds(TimeSpan hold)
     {
-        var earned = hold * (1 + ((double)inSight / RequestQueue.BatchWorth));
-        var pause = _outstanding.Count > 0 ? Instant.Never : (_ready.GrewAt > _executedAt ? _ready.GrewAt : _executedAt).Plus(hold); // those in flight will ask again too
-        return Replica.Earliest(pause, _ready.FirstAt.Plus(earned < _options.BatchDelayMax ? earned : _options.BatchDelayMax));
+        var stream = _stream ?? (_queue.Ready, _now, _now);
+        if (_queue.Ready >= stream.Ready + RequestQueue.BatchWorth) (stream.Ready, stream.GrewAt) = (_queue.Ready, _now);
+        _stream = stream;
+        var pause = _outstanding.Count > 0 ? Instant.Never : (stream.GrewAt > _executedAt ? stream.GrewAt : _executedAt).Plus(hold); // those in flight will ask again too
+        return Replica.Earliest(pause, stream.Began.Plus(_options.BatchDelayMax));
     }
 
     private bool IsDue(Instant due, Outbox outbox)
@@ -183,7 +183,7 @@ internal sealed class Leader
         Replica.Require(!_outstanding.Any(one => one.Proposal.Sequence >= _next), "nothing is proposed twice in a view");
         _lastTimestamp = timestamp;
         _next = _next.Next;
-        _ready = default;
+        _stream = null;
         _outstanding.Enqueue((proposal, _now));
 
         outbox.Add(Effect.Report(ProtocolEventKind.Proposed, _view, proposal.Sequence, batch.Digest, _self, batch.Requests.Length, batch));

@@ -21,5 +21,5 @@ internal sealed record LeaderUpdate(
 
     /// <summary>Requests for which a backup has waited so long that it passed them on again. They go before their clients' other requests. Null if there
     /// are none.</summary>
-    public IReadOnlyList<RequestId>? Hurried { get; init; }
+    public IReadOnlyList<(RequestId Request, ReplicaId Backup)>? Hurried { get; init; }
 }

@@ -10,9 +10,10 @@ internal sealed partial class Replica
     private Instant _idleCountedAt;
     private bool _idles; // whether it was idle at that time, and so since then
     private List<RequestId>? _forgotten; // requests that we have yet to tell our leader to drop
-    private List<RequestId>? _hurried; // requests that we have yet to tell our leader to propose next
-    private readonly PeerQuota _openingsTaken;
-    private readonly PeerQuota _hurries;
+    private List<(RequestId, ReplicaId)>? _hurried; // requests that we have yet to tell our leader to propose next
+    private readonly Quota<ReplicaId> _openingsTaken;
+    private readonly Quota<ClientId> _openingsHeld;
+    private readonly Quota<ReplicaId> _hurries;
     private bool _areTurnsWasted; // turns went to requests that can no longer be executed; our leader may have more of them
     private Instant _sweptAt;
 
@@ -41,7 +42,7 @@ internal sealed partial class Replica
 
         if (_pending.Contains(request.Id))
         {
-            if (IsPrimary && passedOnBy is { } backup && _pending.NotePassedOn(request.Id, backup) && _hurries.TryUse(backup, _now)) (_hurried ??= []).Add(request.Id);
+            if (IsPrimary && passedOnBy is { } backup && _pending.NotePassedOn(request.Id, backup) && _hurries.TryUse(backup, _now)) (_hurried ??= []).Add((request.Id, backup));
             Ignore(IgnoreReason.AlreadyPending, default, outbox);
             return;
         }
@@ -73,19 +74,21 @@ internal sealed partial class Replica
             Forget(inTheWay.Id);
         }
 
-        _pending.Add(request, _now, _idle, _log.HighestOpen, roomOf: hasOwnRoom ? passedOnBy : null);
+        _pending.Add(request, _now, _idle, openedBy: _state.IsYetToOpen(request.Id) ? _log.HighestOpen : null, roomOf: hasOwnRoom ? passedOnBy : null);
         PassOn(request, outbox);
     }
 
     /// <summary>Returns true when a request may open a session. The primary accepts only some openings from each replica. So a backup holds only one of each
-    /// client: otherwise it would blame the primary for those that this one ignores. A newer opening replaces it. So does any other
+    /// client, and takes few of them in a row: otherwise it would blame the primary for those that this one ignores. A newer opening replaces it. So does any other
     /// opening if the one held would be refused. A faulty primary may have repeated an old one to keep the client out.</summary>
     private bool MayOpen(RequestId id, ReplicaId? passedOnBy, out Request? held)
     {
         held = null;
         if (passedOnBy is { } peer) return IsPrimary && _openingsTaken.TryUse(peer, _now);
-        if (IsPrimary || (held = _pending.OpeningOf(id.Client)) is null) return true;
-        return _state.IsNew(id) && (!_state.IsNew(held.Id) || SessionNonce.IsNewer(id.Number, held.Id.Number, WallTime));
+        if (IsPrimary) return true;
+        held = _pending.OpeningOf(id.Client);
+        var hasPlace = held is null || (_state.IsNew(id) && (!_state.IsNew(held.Id) || SessionNonce.IsNewer(id.Number, held.Id.Number, WallTime)));
+        return hasPlace && _openingsHeld.TryUse(id.Client, _now);
     }
 
     private void RefuseBusy(Request request, Outbox outbox)
@@ -137,11 +140,10 @@ internal sealed partial class Replica
         if (_pending.Remove(id) && IsPrimary && !IsLearner) (_forgotten ??= []).Add(id);
     }
 
-    /// <summary>Returns true when a request names a session that is still not open, though everything is executed that was proposed
-    /// when the request came.</summary>
-    /// <remarks>No correct client names a session before it is open. Batches refuse such a request, but the state does not record that, so each copy
-    /// of it would wait here again.</remarks>
-    private bool NamesNoSession(RequestId id) => _state.IsYetToOpen(id) && _pending.OpenBefore(id) <= LastExecuted;
+    /// <summary>Returns true when a request named a session that was not open here when it came, and everything is executed that was proposed by then.</summary>
+    /// <remarks>Until then the request shows that this backup may be stuck. It is never passed on: the client may be faulty, and the primary would keep in
+    /// our room what we have long dropped. If we were only behind, the client asks again.</remarks>
+    private bool NamesNoSession(RequestId id) => _pending.OpenedBy(id) <= LastExecuted;
 
     /// <summary>Returns true when a primary that is correct, but busy, may have let this request wait so long (ADR 0015).</summary>
     /// <remarks>Such a primary gives every client its turns, always has something proposed, and its proposals are executed. A request may wait
@@ -162,11 +164,12 @@ internal sealed partial class Replica
         _isActive && _pending.Count > 0 && !IsWindowFull && _log.Find(LastExecuted.Next) is not ({ Proposal: not null } or { Candidate: not null });
 
     /// <summary>Counts the time since the last input. Nothing changed here meanwhile.</summary>
-    /// <remarks>After each batch, a correct primary may wait for <see cref="ProtocolOptions.BatchDelayMax"/> while requests stream in. That is not idleness.</remarks>
+    /// <remarks>After each batch, a correct primary may wait for <see cref="ProtocolOptions.BatchDelayMax"/> while requests stream in. That time counts as two
+    /// thirds idle, which is what a correct primary is otherwise. If it counted as busy, it would excuse three times as much.</remarks>
     private void CountIdleTime()
     {
-        var since = Math.Max(_idleCountedAt.Microseconds, _orderedAt.Plus(_options.BatchDelayMax).Microseconds);
-        if (_idles) _idle += Math.Max(0, _now.Microseconds - since);
+        var excused = Math.Max(0, Earliest(_now, _orderedAt.Plus(_options.BatchDelayMax)).Microseconds - _idleCountedAt.Microseconds);
+        if (_idles) _idle += _now.Microseconds - _idleCountedAt.Microseconds - (excused / 3);
         _idleCountedAt = _now;
     }
 
@@ -186,6 +189,8 @@ internal sealed partial class Replica
     /// <summary>Passes a request on to the primary, or to our own leader. If no view is active, the next primary learns of it when its view begins.</summary>
     private void PassOn(Request request, Outbox outbox)
     {
-        if (_isActive) outbox.Add(IsPrimary ? Effect.Order(request) : Effect.Relay(_cluster.PrimaryOf(_view), request));
+        if (!_isActive) return;
+        if (IsPrimary) outbox.Add(Effect.Order(request));
+        else if (_pending.OpenedBy(request.Id) is null) outbox.Add(Effect.Relay(_cluster.PrimaryOf(_view), request));
     }
 }

@@ -42,6 +42,7 @@ internal sealed partial class Replica
         _viewsHeard = new View[_cluster.Replicas];
         _batchesServed = new(options, times: 16);
         _openingsTaken = new(options, times: 16);
+        _openingsHeld = new(options, times: 4); // well below what the primary takes from us, even if our intervals are not its own
         _hurries = new(options, times: 64);
         _chunksServed = new(options, times: 2 * AskedMax);
         _asks = new Ask?[_cluster.Replicas];
@@ -168,7 +169,7 @@ internal sealed partial class Replica
         var leads = IsPrimary && _isActive && !_abdicated && !IsLearner;
         var next = leads ? _leadsFrom : SequenceNumber.Zero;
         outbox.Add(Effect.InformLeader(new(_view, leads, next, LastExecuted, StableCheckpoint, NewestTimestamp()) { Forgotten = _forgotten, Hurried = _hurried }));
-        _forgotten = _hurried = null;
+        (_forgotten, _hurried) = (null, null);
     }
 
     /// <summary>The newest time that was agreed or proposed. A new leader continues from it.</summary>

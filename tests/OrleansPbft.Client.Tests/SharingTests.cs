@@ -94,6 +94,21 @@ public sealed class SharingTests : IAsyncDisposable
         Assert.True(failure.MayHaveExecuted || sent.Operations is ["b"]); // it may have ended during an attempt to send
     }
 
+    /// <summary>If the request were given up instead, neighbours that end one after another could keep a call from ever leaving.</summary>
+    [Fact]
+    public void A_request_that_is_not_sealed_yet_leaves_without_the_calls_that_have_ended()
+    {
+        PendingCall[] calls = [.. "abc".Select(name => new PendingCall(_test.Client, [ClientUnderTest.Bytes($"{name}")], default, Timeout.InfiniteTimeSpan, activity: null))];
+        var request = new OpenRequest(session: null!, number: 1, ReplicaSet.Empty, calls);
+        calls[1].SetCanceled(TestContext.Current.CancellationToken);
+        request.Waiting--;
+
+        request.Close();
+
+        Assert.Equal([calls[0], calls[2]], request.Calls);
+        Assert.Equal("ac"u8.ToArray(), request.Operations.Select(static one => one.Span[0]));
+    }
+
     /// <summary>Each of the large results needs most of a request. One is too large for any.</summary>
     [Fact]
     public async Task Every_call_has_the_whole_room_for_its_result_and_is_done_once()

@@ -45,7 +45,11 @@ public sealed class MaintenanceTraceTests : IDisposable
     public async Task A_view_change_has_one_trace_at_all_replicas_that_links_to_the_request_it_delayed()
     {
         var counted = new ConcurrentDictionary<string, long>();
-        await using var silo = await TestSilo.StartAsync(configure: static options => options.Protocol = options.Protocol with { RequestTimeout = TimeSpan.FromSeconds(1) });
+        await using var silo = await TestSilo.StartAsync(configure: static options => options.Protocol = options.Protocol with
+        {
+            RequestTimeout = TimeSpan.FromSeconds(1),
+            SilenceTimeout = TimeSpan.FromHours(1),
+        });
         using var meters = Count(silo, counted);
         var session = silo.Connect();
         await session.OpenAsync();

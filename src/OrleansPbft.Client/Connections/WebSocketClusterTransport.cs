@@ -142,12 +142,18 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
 
     private async Task RunAsync()
     {
-        var (wait, untried) = (_options.ReconnectAfter, _silos.Length - 1);
+        var (wait, patience, untried) = (_options.ReconnectAfter, _options.NextSiloAfter, _silos.Length - 1);
         while (true)
         {
             using (var socket = new ClientWebSocket())
             {
-                if (await TryConnectAsync(socket) && await ServeAsync(socket)) (wait, untried) = (_options.ReconnectAfter, _silos.Length - 1);
+                var began = _time.GetTimestamp();
+                var isOpen = await TryConnectAsync(socket, patience);
+                if (isOpen && await ServeAsync(socket)) wait = _options.ReconnectAfter;
+
+                // A connection that ends soon may only be slow: its ping waits behind a large request.
+                if (isOpen && _time.GetElapsedTime(began) > _options.ReconnectAfterMax + patience) (patience, untried) = (_options.NextSiloAfter, _silos.Length - 1);
+                else if (isOpen) patience = 2 * patience < _options.SilenceMax ? 2 * patience : _options.SilenceMax;
             }
 
             _turn = (_turn + 1) % _silos.Length;
@@ -191,13 +197,13 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         }
     }
 
-    private async Task<bool> TryConnectAsync(ClientWebSocket socket)
+    private async Task<bool> TryConnectAsync(ClientWebSocket socket, TimeSpan patience)
     {
         socket.Options.AddSubProtocol(LinkFrame.SubprotocolWithTraces);
         socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
         socket.Options.CollectHttpResponseDetails = true;
-        socket.Options.KeepAliveInterval = _silos.Length > 1 ? _options.NextSiloAfter / 3 : _options.SilenceMax;
-        socket.Options.KeepAliveTimeout = _silos.Length > 1 ? _options.NextSiloAfter * 2 / 3 : _options.SilenceMax;
+        socket.Options.KeepAliveInterval = _silos.Length > 1 ? patience / 3 : _options.SilenceMax;
+        socket.Options.KeepAliveTimeout = _silos.Length > 1 ? patience * 2 / 3 : _options.SilenceMax;
         if (Address.IsLoopback) socket.Options.Proxy = null;
         using var late = new CancellationTokenSource(_options.ConnectTimeout, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(late.Token, _stop.Token);

@@ -9,7 +9,7 @@ public sealed record WebSocketTransportOptions
     public IReadOnlyList<Uri> OtherSilos { get; init; } = [];
 
     /// <summary>With <see cref="OtherSilos"/>: how long a silo may send nothing, not even the answer to a ping, before the next one is tried.</summary>
-    /// <value>600 ms by default. Two thirds of it must be more than a round trip.</value>
+    /// <value>600 ms by default. It doubles after each connection that ends soon, up to <see cref="SilenceMax"/>.</value>
     public TimeSpan NextSiloAfter { get; init; } = TimeSpan.FromMilliseconds(600);
 
     /// <summary>How long one attempt to connect may take.</summary>

@@ -52,12 +52,13 @@ internal sealed class OpenRequest(SessionInUse session, long number, ReplicaSet 
     public ReplicaSet To { get; set; } = to;
 
     /// <summary>Its calls, in the order of its operations. Some may have ended.</summary>
-    public PendingCall[] Calls => calls;
+    public PendingCall[] Calls { get; private set; } = calls;
 
     /// <summary>How many of its calls wait for the answer. At 0 it is never sent again.</summary>
     public int Waiting { get; set; } = calls.Length;
 
-    public ReadOnlyMemory<byte>[] Operations { get; } = calls is [var only] ? only.Operations : Array.ConvertAll(calls, static call => call.Operations[0]);
+    /// <summary>What it carries; none until <see cref="Close"/>.</summary>
+    public ReadOnlyMemory<byte>[] Operations { get; private set; } = [];
 
     /// <summary>The trace context to send along: that of its first call that is recorded. Null if none is.</summary>
     public string? TraceParent { get; } = Spans.TraceParentOf(Array.Find(calls, static call => call.Activity?.Recorded == true)?.Activity);
@@ -75,7 +76,14 @@ internal sealed class OpenRequest(SessionInUse session, long number, ReplicaSet 
     /// <summary>How long to wait, as advised by f + 1 replicas that were too busy; zero if they were not.</summary>
     public TimeSpan RetryAfter { get; set; }
 
-    void IThreadPoolWorkItem.Execute() => calls[0].Client.SealAndSend(this);
+    /// <summary>Fixes what the request will carry: the calls that still wait, of which there is at least one.</summary>
+    public void Close()
+    {
+        if (Waiting < Calls.Length) Calls = Array.FindAll(Calls, static call => !call.Task.IsCompleted);
+        Operations = Calls is [var only] ? only.Operations : Array.ConvertAll(Calls, static call => call.Operations[0]);
+    }
+
+    void IThreadPoolWorkItem.Execute() => Calls[0].Client.SealAndSend(this);
 }
 
 /// <summary>One read under way, guarded by the lock of its client. The task's result is null if the operations must be ordered instead.</summary>

@@ -137,7 +137,7 @@ internal sealed class ClientSession
 
         if (agreed.Count < cluster.WeakQuorum) return;
         _typical += (now.Since(request.Began) - _typical) / 8;
-        Complete(reply.Request.Number, new(reply, agreed), effects);
+        Complete(now, reply.Request.Number, new(reply, agreed), effects);
     }
 
     /// <summary>Sends again what has waited long enough: requests go to all replicas, or only to the primary if that was busy.</summary>
@@ -233,7 +233,7 @@ internal sealed class ClientSession
         WakeBy(request.NextDue, effects);
     }
 
-    private void Complete(long number, AcceptedReply accepted, ICollection<ClientEffect> effects)
+    private void Complete(Instant now, long number, AcceptedReply accepted, ICollection<ClientEffect> effects)
     {
         _inFlight.Remove(number);
         switch (accepted.Reply.Status)
@@ -247,11 +247,23 @@ internal sealed class ClientSession
                 break;
             case ReplyStatus.Executed or ReplyStatus.ResultDropped:
                 _highest = Math.Max(_highest, number);
+                CatchUp(number, now, effects);
                 break;
         }
 
         Slide();
         effects.Add(new(ClientEffectKind.Complete, number, accepted.Agreed, accepted, default));
+    }
+
+    /// <summary>The cluster works again, so earlier requests need not sit out a wait that doubled. Later calls may be waiting for them (C-10).</summary>
+    private void CatchUp(long answered, Instant now, ICollection<ClientEffect> effects)
+    {
+        for (var number = _oldest; number < answered; number++)
+        {
+            if (!_inFlight.TryGetValue(number, out var earlier) || !earlier.WentToAll || earlier.Due <= now.Plus(FirstWait)) continue;
+            earlier.Due = now.Plus(FirstWait);
+            WakeBy(earlier.Due, effects);
+        }
     }
 
     private void Slide()

@@ -41,8 +41,8 @@ internal sealed class PendingRequest(Request request, PendingClient client, Inst
     /// <summary>At the primary: the backups that have passed it on.</summary>
     public ReplicaSet PassedOnBy { get; set; }
 
-    /// <summary>The highest sequence number with a proposal when it arrived.</summary>
-    public SequenceNumber OpenBefore { get; init; }
+    /// <summary>If its session was not open when it arrived: the highest sequence number with a proposal then. Otherwise null.</summary>
+    public SequenceNumber? OpenedBy { get; init; }
 
     /// <summary>True when no earlier request of its client waited as its timer was started.</summary>
     public bool WasNext { get; set; }

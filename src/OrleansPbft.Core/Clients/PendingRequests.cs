@@ -39,8 +39,8 @@ internal sealed class PendingRequests(ProtocolOptions options)
 
     public bool Contains(RequestId id) => _byId.ContainsKey(id);
 
-    /// <summary>The highest sequence number with a proposal when a waiting request arrived.</summary>
-    public SequenceNumber OpenBefore(RequestId id) => _byId[id].OpenBefore;
+    /// <inheritdoc cref="PendingRequest.OpenedBy"/>
+    public SequenceNumber? OpenedBy(RequestId id) => _byId[id].OpenedBy;
 
     /// <summary>Returns true when there is room for one more request of a client.</summary>
     /// <remarks>A client may have as many requests waiting as there are free places. Each of its sessions may have as many as the client may still
@@ -99,9 +99,9 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// <param name="request">The request.</param>
     /// <param name="now">The time.</param>
     /// <param name="idle">The primary's idle time so far, in microseconds.</param>
-    /// <param name="open">The highest sequence number with a proposal.</param>
+    /// <param name="openedBy">See <see cref="PendingRequest.OpenedBy"/>.</param>
     /// <param name="roomOf">The backup whose room it takes; null for this replica's own.</param>
-    public void Add(Request request, Instant now, long idle, SequenceNumber open = default, ReplicaId? roomOf = null)
+    public void Add(Request request, Instant now, long idle, SequenceNumber? openedBy = null, ReplicaId? roomOf = null)
     {
         if (!_byClient.TryGetValue(request.Id.Client, out var client))
         {
@@ -114,9 +114,9 @@ internal sealed class PendingRequests(ProtocolOptions options)
         {
             IdleBefore = idle,
             WasNext = client.Count == 0,
+            OpenedBy = openedBy,
             RoomOf = roomOf,
             PassedOnBy = roomOf is { } backup ? ReplicaSet.Empty.With(backup) : ReplicaSet.Empty,
-            OpenBefore = open,
         };
         _byId.Add(request.Id, pending);
         pending.Place = client.Waiting.AddLast(pending);

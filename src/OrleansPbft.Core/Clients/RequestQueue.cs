@@ -168,8 +168,9 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         }
     }
 
-    /// <summary>Gives a waiting request its client's next turn.</summary>
-    public void Hurry(RequestId id) => _byClient.GetValueOrDefault(id.Client)?.Hurry(id);
+    /// <summary>Gives a waiting request one of its client's next turns.</summary>
+    /// <remarks>A backup can hurry one request of a client at a time, and hurried requests get every second turn. So a faulty one holds up nobody.</remarks>
+    public void Hurry(RequestId id, ReplicaId backup) => _byClient.GetValueOrDefault(id.Client)?.Hurry(id, backup);
 
     public void Clear()
     {
@@ -223,7 +224,8 @@ internal sealed class RequestQueue(TimeSpan debtMax)
     {
         private readonly Dictionary<SessionId, LinkedListNode<LinkedList<Queued>>> _bySession = [];
         private readonly LinkedList<LinkedList<Queued>> _turns = [];
-        private readonly LinkedList<Queued> _hurried = []; // these go first
+        private readonly LinkedList<Queued> _hurried = [];
+        private bool _tookHurried; // in the last turn
         private readonly LinkedList<Queued> _byArrival = new();
 
         public ClientId Client => client;
@@ -270,12 +272,13 @@ internal sealed class RequestQueue(TimeSpan debtMax)
             Bytes += BytesOf(queued.Request);
         }
 
-        public Queued Peek() => (_hurried.First ?? _turns.First!.Value.First!).Value;
+        public Queued Peek() => ((_tookHurried ? null : _hurried.First) ?? _turns.First?.Value.First ?? _hurried.First!).Value;
 
         public Queued Take()
         {
             var queued = Peek();
-            if (_hurried.Count == 0 && _turns.First is { } turn)
+            _tookHurried = queued.HurriedBy is not null;
+            if (!_tookHurried && _turns.First is { } turn)
             {
                 _turns.Remove(turn);
                 _turns.AddLast(turn);
@@ -286,9 +289,11 @@ internal sealed class RequestQueue(TimeSpan debtMax)
             return queued;
         }
 
-        public void Hurry(RequestId id)
+        public void Hurry(RequestId id, ReplicaId backup)
         {
-            if (_byArrival.FirstOrDefault(queued => queued.Request.Id == id) is not { } late || late.InLine.List == _hurried) return;
+            if (_hurried.Any(queued => queued.HurriedBy == backup)) return;
+            if (_byArrival.FirstOrDefault(queued => queued.Request.Id == id) is not { HurriedBy: null } late) return;
+            late.HurriedBy = backup;
             LeaveLine(late);
             _hurried.AddLast(late.InLine);
         }
@@ -334,6 +339,8 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         public Request Request { get; }
 
         public Instant Arrived { get; }
+
+        public ReplicaId? HurriedBy { get; set; }
 
         /// <summary>Its place among all that waits of its client.</summary>
         public LinkedListNode<Queued> Place { get; }

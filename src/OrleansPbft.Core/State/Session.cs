@@ -108,7 +108,7 @@ internal sealed class Session
 
         _kept[number % _kept.Length] = new(number, sequence, results);
         _keptBytes += results.Length;
-        DropOldest(bytesMax, except: number);
+        DropOldest(bytesMax);
         IsDirty = true;
     }
 
@@ -152,12 +152,13 @@ internal sealed class Session
         _kept[index] = null;
     }
 
-    private void DropOldest(int bytesMax, long except)
+    /// <summary>Drops results from the lowest number on, also that of a request that was executed late. So a client can rely on the newest being kept (C-10).</summary>
+    private void DropOldest(int bytesMax)
     {
         for (var number = Math.Max(1, Highest - _kept.Length + 1); _keptBytes > bytesMax && number <= Highest; number++)
         {
             ref var kept = ref _kept[number % _kept.Length];
-            if (kept?.Number != number || number == except || kept.Results is not { } results) continue;
+            if (kept?.Number != number || kept.Results is not { } results) continue;
             _keptBytes -= results.Length;
             kept = kept.WithoutResults();
         }

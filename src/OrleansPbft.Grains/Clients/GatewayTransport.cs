@@ -12,6 +12,9 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
     private static readonly TimeSpan PatienceMin = 2.2 * GatewayMailboxes.Mailbox.WaitMax;
     private static readonly TimeSpan PatienceMax = TimeSpan.FromSeconds(8);
 
+    // How often the pause after an error doubles, from 22 ms to 3 s.
+    private const int DoublingsMax = 7;
+
     private int _gateway;
 
     public TransportState State => TransportState.Connected;
@@ -43,7 +46,7 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
     private async Task PollAsync(ClientId client, GuardedReceiver receiver, CancellationToken ended)
     {
         var listener = Guid.NewGuid();
-        var patience = PatienceMin;
+        var (patience, failures) = (PatienceMin, 0);
         while (!ended.IsCancellationRequested)
         {
             var gateway = Volatile.Read(ref _gateway);
@@ -52,6 +55,7 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
                 var began = time.GetTimestamp();
                 var replies = await Gateway.Receive(client.Value, listener).WaitAsync(patience, time, ended);
                 patience = Limited(Math.Max(2 * time.GetElapsedTime(began).Ticks, patience.Ticks * 7 / 8));
+                failures = 0;
                 foreach (var reply in replies) receiver.OnEnvelope(reply);
             }
             catch (OperationCanceledException) when (ended.IsCancellationRequested)
@@ -62,7 +66,7 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
             {
                 Interlocked.CompareExchange(ref _gateway, gateway + 1, gateway);
                 if (failure is TimeoutException) patience = Limited(2 * patience.Ticks);
-                else await Task.Delay(PatienceMin / 10, time, CancellationToken.None);
+                else await Task.Delay(PatienceMin / 10 * (1 << Math.Min(failures++, DoublingsMax)), time, CancellationToken.None);
                 receiver.OnConnected(all);
             }
         }

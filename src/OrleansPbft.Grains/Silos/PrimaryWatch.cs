@@ -16,7 +16,7 @@ internal sealed class PrimaryWatch(PbftCluster cluster, IServiceProvider service
 
     private static readonly TimeSpan DialTimeout = TimeSpan.FromSeconds(1);
 
-    private int _isDialling;
+    private int _ends; // of connections, that are yet to be looked into
 
     /// <summary>Watches the connections between silos, in one direction.</summary>
     public static void Watch(IConnectionBuilder connections) => connections.Use(next => async connection =>
@@ -46,23 +46,24 @@ internal sealed class PrimaryWatch(PbftCluster cluster, IServiceProvider service
         }
     }
 
+    /// <summary>Looks once at a time, and again if more connections ended meanwhile.</summary>
     private async Task OnEndedAsync()
     {
-        if (cluster.Elsewhere.IsEmpty) return;
+        if (cluster.Elsewhere.IsEmpty || Interlocked.Increment(ref _ends) > 1) return;
+        for (var ends = 1; ends > 0; ends = Interlocked.Add(ref _ends, -ends))
+        {
+            await LookAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // it fails while this silo starts or stops, and then silence tells (VC-13)
+        }
+    }
+
+    private async Task LookAsync()
+    {
         var replica = services.GetRequiredService<MachineHosts>().Replica(cluster.Hosted[0].Index);
         var primary = replica.Primary;
         if (primary == replica.Id || ReplicaPlacement.TryFind(primary, cluster.Id, services.GetRequiredService<IClusterMembershipService>()) is not { } silo) return;
-        if (Interlocked.Exchange(ref _isDialling, 1) == 1) return;
-        try
-        {
-            var call = services.GetRequiredService<IGrainFactory>().GetGrain<IReplicaGrain>(primary.Index).DeliverAll(replica.Id.Index, []);
-            call.Ignore(); // only the dial says why it failed
-            await Task.Delay(CallTimeout);
-            if (!call.IsCompletedSuccessfully && await DialAsync(silo.Endpoint, CancellationToken.None) == SocketError.ConnectionRefused) replica.OnGone(primary);
-        }
-        finally
-        {
-            Volatile.Write(ref _isDialling, 0);
-        }
+        var call = services.GetRequiredService<IGrainFactory>().GetGrain<IReplicaGrain>(primary.Index).DeliverAll(replica.Id.Index, []);
+        call.Ignore(); // only the dial says why it failed
+        await Task.Delay(CallTimeout);
+        if (!call.IsCompletedSuccessfully && await DialAsync(silo.Endpoint, CancellationToken.None) == SocketError.ConnectionRefused) replica.OnGone(primary);
     }
 }

@@ -126,6 +126,20 @@ public sealed class BusyClientTests
         Assert.Equal([Options.Cluster.All], Sent);
     }
 
+    /// <summary>C-10: other calls may be waiting for the earlier request, whose wait has doubled to 8 s.</summary>
+    [Fact]
+    public void An_answer_shortens_the_wait_of_earlier_requests()
+    {
+        Begin();
+        for (var i = 0; i < 4; i++) Tick(TimeSpan.FromSeconds(8));
+        var later = Begin();
+
+        for (var sender = 1; sender < 3; sender++) _session.OnReply(_now, new(View.Initial, Make.Id(later, session: 3), new(3), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
+        Tick(TimeSpan.FromSeconds(1));
+
+        Assert.Equal([Options.Cluster.All], Sent);
+    }
+
     /// <summary>C-8: what waits goes to all replicas when the primary is lost, once. So do new requests, until it is reached again.</summary>
     [Fact]
     public void Requests_go_to_all_replicas_while_the_primary_cannot_be_reached()

@@ -12,7 +12,7 @@ public sealed class BusyPrimaryTests
 
     public BusyPrimaryTests()
     {
-        _backup = new ReplicaUnderTest(configure: static o => o with { OrderingDelayMax = o.RequestTimeout, CheckpointInterval = 256, LogWindow = 512 });
+        _backup = new ReplicaUnderTest(configure: static o => o with { OrderingDelayMax = o.RequestTimeout, CheckpointInterval = 256, LogWindow = 512, BatchDelayMax = default });
         _backup.Execute(Make.PrePrepare(1, [.. Enumerable.Range(7, 999).Select(static nonce => Make.Open(client: 1, nonce))]));
         _backup.Step(_open);
     }

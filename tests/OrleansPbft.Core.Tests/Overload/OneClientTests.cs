@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>C-9: one faulty client cannot have a correct primary replaced by telling the backups other things than the primary (ADR 0031).</summary>
+/// <summary>C-9: one faulty client or backup cannot have a correct primary replaced by what the backups pass on (ADR 0031).</summary>
 public sealed class OneClientTests
 {
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
@@ -50,4 +50,55 @@ public sealed class OneClientTests
 
         Assert.Equal(10, primary.Replica.Pending);
     }
+
+    /// <summary>The primary takes only 16 openings from a backup in an interval. Both backups blamed it for the next one.</summary>
+    [Fact]
+    public void Openings_one_after_another_depose_nobody()
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Step / 5 };
+
+        for (var nonce = 1; nonce <= 2 * 17; nonce++)
+        {
+            cluster.Submit(Make.Open(1, nonce), to: 1 + (nonce % 2));
+            if (nonce % 2 == 0) cluster.Pass(TimeSpan.FromMilliseconds(13), step: Step / 5);
+        }
+
+        Assert.False(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[3].Replica.View != View.Initial, Step));
+    }
+
+    /// <summary>Backups drop a request for a session that is not open, and the primary keeps it. So such requests filled the backups' rooms there.</summary>
+    [Fact]
+    public void Requests_for_sessions_that_are_not_open_fill_no_room_at_the_primary()
+    {
+        var cluster = new ClusterUnderTest(configure: static o => Usual(o) with { PendingMax = 512 }) { Latency = 2 * Step };
+        for (var client = 1; client <= 11; client++) cluster.Open(client, 2 * Step);
+        var others = new HonestClients(cluster, first: 2, 10);
+        cluster.Forget();
+        others.Ask();
+
+        for (var i = 0; i < 3000; i++)
+        {
+            for (var to = 1; to <= 2; to++) cluster.Submit(i == 1000 ? Make.Request(1) : Make.Request(1, session: 1_000_000 + (2 * i) + to), to);
+            cluster.Pass(2 * Step, step: 2 * Step);
+            others.AskAgain();
+        }
+
+        Assert.Equal((View.Initial, true), (cluster[3].Replica.View, cluster[0].Replica.Pending <= 10));
+    }
+
+    /// <summary>A liar hurried a client's old openings, one after another. They took all its turns, and its real request starved.</summary>
+    [Fact]
+    public void Hurried_requests_get_every_second_turn_and_each_backup_hurries_one_at_a_time()
+    {
+        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(1));
+        for (var number = 1; number <= 9; number++) queue.Add(Make.Request(number), Make.Noon);
+
+        queue.Hurry(Make.Id(7), backup: new(3));
+        queue.Hurry(Make.Id(8), backup: new(3));
+        queue.Hurry(Make.Id(9), backup: new(2));
+
+        Assert.Equal([7, 1, 9, 2, 3], Enumerable.Range(0, 5).Select(_ => queue.Take().Id.Number));
+    }
+
+    private static ProtocolOptions Usual(ProtocolOptions options) => options with { CheckpointInterval = 128, LogWindow = 256 };
 }

@@ -124,6 +124,26 @@ public sealed class AbsenceTests
         Assert.InRange(TimeToReplace(cluster), TimeSpan.Zero, TimeSpan.FromMilliseconds(760));
     }
 
+    /// <summary>One that has just started may have had no connection, and one that led has only heard itself.</summary>
+    [Fact]
+    public void A_replica_learns_nothing_from_the_time_before_it_first_heard_a_primary_other_than_itself()
+    {
+        var cluster = new ClusterUnderTest(down: 0);
+        cluster.Pass(TimeSpan.FromSeconds(1.5), step: Step);
+        cluster.Cut.Clear();
+        cluster.Submit(Make.Open());
+        cluster.Pass(TimeSpan.FromSeconds(1.5), step: Step);
+        cluster.Submit(Make.Request(1));
+        Assert.InRange(TimeToReplace(cluster, number: 2), TimeSpan.Zero, TimeSpan.FromMilliseconds(760));
+
+        cluster.Pass(TimeSpan.FromSeconds(3), step: Step);
+        cluster.Cut.Clear();
+        cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
+        TimeToReplace(cluster, number: 3);
+
+        Assert.Contains(cluster.BroadcastBy<Suspect>(0), static suspect => suspect.View == new View(1));
+    }
+
     [Fact]
     public void After_a_false_alarm_the_next_primary_has_more_time()
     {

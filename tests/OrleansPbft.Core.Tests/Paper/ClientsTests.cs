@@ -392,4 +392,15 @@ public sealed class ClientsTests
         Assert.True(OperationResults.TryRead(Assert.Single(backup.Replies).Results, out var results));
         Assert.Equal([OperationStatus.Done, OperationStatus.ResultTooLarge], results.Select(static result => result.Status));
     }
+
+    /// <summary>C-10: a request that its callers gave up may be executed late. It must not push out the result of a newer one.</summary>
+    [Fact]
+    public void A_session_keeps_the_results_of_its_two_highest_numbers()
+    {
+        var session = new Session(new(1), default, nonce: 1, openedAt: new(1), window: 64);
+
+        foreach (var number in new[] { 2, 3, 1 }) session.Keep(number, new(7), new byte[1000], bytesMax: 2000);
+
+        Assert.Equal([false, true, true], Enumerable.Range(1, 3).Select(number => session.ReplyOf(number).Results is not null));
+    }
 }

@@ -127,7 +127,7 @@ public sealed class LeftBehindTests
     [Fact]
     public void A_replica_that_has_caught_up_does_not_blame_the_primary_for_earlier_delays()
     {
-        var behind = new ReplicaUnderTest(self: 3);
+        var behind = new ReplicaUnderTest(self: 3).WithSession();
         behind.Step(Make.Request(Far));
         Announce(behind, Donors(), at: Far);
         List<(int, FetchChunks)> fetches = [.. Fetches(behind)];
@@ -146,7 +146,7 @@ public sealed class LeftBehindTests
     public void Fetching_the_base_of_a_new_view_gives_waiting_requests_their_full_time()
     {
         var donors = Donors();
-        var behind = new ReplicaUnderTest(self: 3);
+        var behind = new ReplicaUnderTest(self: 3).WithSession();
         HeldCheckpoint held = new(new(Far), donors[0].State.ComputeDigest());
         behind.Step(Make.Request(Far));
         behind.Step(ViewChangeTests.NewView(behind, 1, [.. Enumerable.Range(0, 3).Select(i => Claims.Of(i, view: 1, stable: Far, held: held))]));

@@ -46,7 +46,7 @@ public sealed class SilentLiarTests
     [Fact]
     public void The_cluster_continues_after_only_one_replica_received_a_new_view()
     {
-        var cluster = new ClusterUnderTest();
+        var cluster = new ClusterUnderTest(configure: static o => o with { BatchDelayMax = TimeSpan.FromMilliseconds(10) });
         cluster.Cut.Add(3); // the liar; this test sends its messages below
         static bool IsCommit(Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
         cluster.Loses = static (_, to, input) => (IsCommit(input) && to != 2) || input.Kind is InputKind.Status or InputKind.NewView;

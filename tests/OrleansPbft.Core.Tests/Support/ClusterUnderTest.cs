@@ -84,6 +84,16 @@ internal sealed class ClusterUnderTest
     /// <summary>A client sends a request to one replica.</summary>
     public void Submit(Request request, int to) => Deliver(-1, to, Input.Of(request));
 
+    /// <summary>A client opens a session, while time passes in steps of <paramref name="step"/>. Returns its number.</summary>
+    public long Open(int client, TimeSpan step, long nonce = 7)
+    {
+        var open = Make.Open(client, nonce);
+        Submit(open, to: 0);
+        Assert.True(Pass(TimeSpan.FromSeconds(1), () => AnswerTo(open.Id) is not null, step));
+        Pass(2 * step, step: step);
+        return AnswerTo(open.Id)!.Session.Value;
+    }
+
     /// <summary>Each client opens a session, and uses it. There are not so many at a time that they end one another's. Messages take 1 ms.</summary>
     public void OpenAndUse(Request[] openings)
     {
