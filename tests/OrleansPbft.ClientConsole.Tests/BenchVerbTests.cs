@@ -1,3 +1,4 @@
+using System.Text.Json;
 using OrleansPbft.ClientConsole.Tests.Support;
 
 namespace OrleansPbft.ClientConsole.Tests;
@@ -20,6 +21,21 @@ public sealed class BenchVerbTests(TestCluster cluster) : IClassFixture<TestClus
         Assert.Equal(4, report.GetProperty("replicas").GetArrayLength());
         Assert.Single(report.GetProperty("replicas").EnumerateArray().Select(static replica => replica.GetProperty("stateDigest").GetString()).Distinct());
         Assert.True(report.GetProperty("digestsAgree").GetBoolean());
+    }
+
+    [Fact]
+    public async Task Many_callers_of_one_client_need_fewer_batches_than_calls()
+    {
+        var before = (await ConsoleRun.OfAsync("status", "--endpoint", cluster.Address, "--json")).Json;
+
+        var run = await ConsoleRun.OfAsync("bench", "--endpoint", cluster.Address, "--concurrency", "64", "--operations", "640", "--warmup", "0", "--json");
+
+        Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
+        int Number(string name) => run.Json.GetProperty(name).GetInt32();
+        Assert.Equal((1, 64, 1, 640), (Number("clients"), Number("concurrency"), Number("bundle"), Number("operations")));
+        Assert.InRange(Executed(run.Json) - Executed(before), 1, 639);
+
+        static long Executed(JsonElement report) => report.GetProperty("replicas").EnumerateArray().Max(static replica => replica.GetProperty("lastExecuted").GetInt64());
     }
 
     [Fact]

@@ -7,8 +7,6 @@ namespace OrleansPbft.EndToEnd;
 [Trait("Category", "Long")]
 public sealed class DurabilityTests : IDisposable
 {
-    private const int Kill = 9;
-
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-durability-");
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
@@ -34,7 +32,7 @@ public sealed class DurabilityTests : IDisposable
                 Assert.Equal(++acknowledged, answer.Result.Version); // each was executed exactly once
             }
 
-            silo.Process.Signal(Kill);
+            silo.Process.Signal(ProgramProcess.Kill);
             await silo.Process.ExitAsync();
         }
 

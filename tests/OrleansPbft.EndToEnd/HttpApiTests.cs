@@ -252,6 +252,15 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
+    public async Task A_silo_without_grains_says_so_to_a_caller_of_one()
+    {
+        var (status, problem) = await Silo.SendAsync(HttpMethod.Post, "/v1/grains", """{"grain":"Account","key":"alice","call":"Balance","args":[]}""");
+
+        Assert.Equal(400, status);
+        Assert.Contains("There is no grain 'Account' here", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Status_shows_every_replica_and_they_have_the_same_state()
     {
         await Silo.SendAsync(HttpMethod.Put, "/v1/kv/status", """{"value":"x"}""");

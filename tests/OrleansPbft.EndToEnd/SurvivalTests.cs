@@ -11,7 +11,6 @@ namespace OrleansPbft.EndToEnd;
 [Trait("Category", "Long")]
 public sealed class SurvivalTests : IDisposable
 {
-    private const int Kill = 9;
     private const int Clients = 8;
     private const int Kills = 3;
     private const int CallsBetween = 40;
@@ -41,7 +40,7 @@ public sealed class SurvivalTests : IDisposable
             for (var kill = 0; kill < Kills; kill++)
             {
                 await AnswersAsync(calls);
-                silo.Process.Signal(Kill);
+                silo.Process.Signal(ProgramProcess.Kill);
                 await silo.Process.ExitAsync();
                 await silo.DisposeAsync();
                 silo = await StartAsync(address.GetLeftPart(UriPartial.Authority));

@@ -18,11 +18,12 @@ internal static class GrainsApi
             .WithSummary("Lists the replicated grains of this silo, and their methods.");
     }
 
-    private static async Task<IResult> CallAsync(GrainCall call, GrainClasses classes, GrainClient client, PbftCluster cluster, CancellationToken cancelled)
+    private static async Task<IResult> CallAsync(GrainCall call, GrainClasses classes, HttpContext http, PbftCluster cluster, CancellationToken cancelled)
     {
         var grain = classes.Find(call.Grain) ?? throw new BadHttpRequestException($"There is no grain '{call.Grain}' here. GET /v1/grains lists all.");
         var method = grain.Find(call.Call) ?? throw new BadHttpRequestException($"The grain {call.Grain} has no method '{call.Call}'. GET /v1/grains lists all.");
         if (OperationsApi.FindTooLarge(ReplicatedGrainService.Encode(call).Length, cluster) is { } tooLarge) return tooLarge;
+        var client = http.RequestServices.GetRequiredService<GrainClient>(); // only now, because it needs a cluster with grains
         var answer = await client.AskAsync(call, method.IsReadOnly, cancelled);
         return TypedResults.Ok(new OperationAnswer
         {

@@ -10,6 +10,7 @@ namespace OrleansPbft.EndToEnd;
 internal sealed partial class ProgramProcess : IAsyncDisposable
 {
     public const int Interrupt = 2;
+    public const int Kill = 9;
     public const int Terminate = 15;
     public const int Continue = 18;
     public const int Stop = 19;
@@ -117,7 +118,7 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         _process.StandardInput.Close();
     }
 
-    public void Signal(int signal) => Assert.Equal(0, Kill(_process.Id, signal));
+    public void Signal(int signal) => Assert.Equal(0, Send(_process.Id, signal));
 
     /// <summary>Waits until it ends.</summary>
     /// <returns>Its exit code.</returns>
@@ -177,5 +178,5 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     private static partial nint Handle(int signal, nint handler);
 
     [LibraryImport("libc", EntryPoint = "kill")]
-    private static partial int Kill(int pid, int signal);
+    private static partial int Send(int pid, int signal);
 }

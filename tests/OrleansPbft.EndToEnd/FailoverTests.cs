@@ -1,0 +1,39 @@
+namespace OrleansPbft.EndToEnd;
+
+/// <summary>A primary that is absent is replaced without waiting for a request's time-out (VC-11 to VC-13).</summary>
+/// <remarks>Nothing is timed. The time-outs that would replace it anyway are an hour long, and so the load goes on only if the rule under test works.</remarks>
+[Trait("Category", "Long")]
+public sealed class FailoverTests
+{
+    private const string Never = "01:00:00";
+
+    private static readonly string[] Patient = [$"--Pbft:RequestTimeout={Never}", $"--Pbft:OrderingDelayMax={Never}"];
+
+    [Theory]
+    [InlineData(false, ProgramProcess.Terminate, "PrimaryResigned")]
+    [InlineData(true, ProgramProcess.Terminate, "PrimaryResigned")]
+    [InlineData(false, ProgramProcess.Kill, "PrimaryGone")]
+    [InlineData(true, ProgramProcess.Kill, "PrimaryGone")]
+    [InlineData(false, ProgramProcess.Stop, "PrimarySilent")]
+    [InlineData(true, ProgramProcess.Stop, "PrimarySilent")]
+    public async Task The_others_go_on_and_say_why(bool isOneOrleansCluster, int signal, string cause)
+    {
+        string[] settings = signal == ProgramProcess.Stop ? Patient : [.. Patient, $"--Pbft:SilenceTimeout={Never}"];
+        await using var silos = await Federation.CreateAsync(settings: settings, isOneOrleansCluster: isOneOrleansCluster);
+        await silos.StartAllAsync();
+        await using var load = silos.BeginLoad();
+        await load.GoesOnAsync(100);
+        var view = (await silos.StatusAsync()).Replicas.Max(static replica => replica.View);
+        var primary = (int)(view % Federation.Replicas);
+
+        silos[primary].Signal(signal);
+
+        var backups = Enumerable.Range(0, Federation.Replicas).Where(i => i != primary);
+        await await Task.WhenAny(backups.Select(i => silos[i].SaidAsync($"suspects v{view},", cause)));
+        await load.GoesOnAsync(100);
+        await silos.KillAsync(primary);
+        await silos.StartAsync(primary);
+        await silos.CaughtUpAsync(primary);
+        await silos.EndAsync(load);
+    }
+}
