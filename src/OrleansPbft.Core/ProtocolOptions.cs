@@ -26,7 +26,7 @@ public sealed record ProtocolOptions
     /// <value>1 MiB by default; at least <see cref="RequestBytesMax"/>.</value>
     public int BatchBytesMax { get; init; } = 1 << 20;
 
-    /// <summary>How long a request waits, at most, for its batch to fill (rule N-7). It also never waits longer than the last batch took.</summary>
+    /// <summary>How long the primary waits, at most, for a batch to fill (rule N-7). It waits that long only while the requests of many clients stream in.</summary>
     /// <value>25 ms by default; 0 .. 1 s.</value>
     public TimeSpan BatchDelayMax { get; init; } = TimeSpan.FromMilliseconds(25);
 
