@@ -12,7 +12,7 @@ internal sealed partial class Replica
     private List<RequestId>? _forgotten; // requests that we have yet to tell our leader to drop
     private List<(RequestId, ReplicaId)>? _hurried; // requests that we have yet to tell our leader to propose next
     private readonly Quota<ReplicaId> _openingsTaken;
-    private readonly Quota<ClientId> _openingsHeld;
+    private readonly Quota<(ClientId, bool IsNew)> _openingsHeld; // refused ones that a faulty primary repeats must not use up the client's
     private readonly Quota<ReplicaId> _hurries;
     private bool _areTurnsWasted; // turns went to requests that can no longer be executed; our leader may have more of them
     private Instant _sweptAt;
@@ -88,7 +88,7 @@ internal sealed partial class Replica
         if (IsPrimary) return true;
         held = _pending.OpeningOf(id.Client);
         var hasPlace = held is null || (_state.IsNew(id) && (!_state.IsNew(held.Id) || SessionNonce.IsNewer(id.Number, held.Id.Number, WallTime)));
-        return hasPlace && _openingsHeld.TryUse(id.Client, _now);
+        return hasPlace && _openingsHeld.TryUse((id.Client, _state.IsNew(id)), _now);
     }
 
     private void RefuseBusy(Request request, Outbox outbox)
@@ -109,7 +109,7 @@ internal sealed partial class Replica
             ProtocolEventKind.RequestOverdue, _view, default, amount: _now.Microseconds - overdue.Arrived.Microseconds));
 
         // The network or the leader may have lost it. If not, the primary now gives it the client's next turn.
-        if (IsPrimary || overdue.WasNext || overdue.IsBlamed) PassOn(overdue.Request, outbox);
+        if (IsPrimary || overdue.HurriedAt is not null || overdue.IsBlamed) PassOn(overdue.Request, outbox);
     }
 
     /// <summary>Answers waiting requests that no future batch will execute. The primary has refused them too, and is to blame for nothing.</summary>
@@ -125,7 +125,7 @@ internal sealed partial class Replica
     /// <remarks>A client that was removed gets no answer. The primary no longer takes its requests, and is not to blame for that.</remarks>
     private bool IsSettled(Request waiting, Outbox outbox)
     {
-        var answer = _state.Answer(waiting, _viewOfReplies, _self);
+        var answer = _state.Answer(waiting, _viewOfReplies, _self) ?? RefuseUnawaited(waiting);
         var mayBeOpened = IsPrimary || !NamesNoSession(waiting.Id); // until then all replicas refuse it in the same batch
         if (answer is null && mayBeOpened && _state.Allows(waiting.Id.Client)) return false;
         Forget(waiting.Id);
@@ -133,6 +133,10 @@ internal sealed partial class Replica
         if (answer is not null) Answer(answer, outbox);
         return true;
     }
+
+    /// <summary>At the primary, refuses an opening that would find no room now, unless a backup waits for it. Many of them would take all their client's turns.</summary>
+    private Reply? RefuseUnawaited(Request waiting) =>
+        IsPrimary && waiting.OpensSession && !_pending.WasPassedOn(waiting.Id) && !_state.IsNew(waiting.Id) ? _state.RefuseOpening(waiting, _viewOfReplies, _self) : null;
 
     /// <summary>Removes a waiting request, and has our leader drop it too. There it would waste its client's turns (VC-10) and the leader's room (C-6).</summary>
     private void Forget(RequestId id)
@@ -148,10 +152,10 @@ internal sealed partial class Replica
     /// <summary>Returns true when a primary that is correct, but busy, may have let this request wait so long (ADR 0015).</summary>
     /// <remarks>Such a primary gives every client its turns, always has something proposed, and its proposals are executed. A request may wait
     /// behind many others of its client. But the primary must not withhold a single request for ever. So after <see cref="ExpiriesMax"/> timers
-    /// this is no excuse, unless the client's earlier requests are still not executed.</remarks>
+    /// this is no excuse, once the request was hurried and has had its turn. Every backup may hurry one, and those get every second turn.</remarks>
     private bool IsForBusyness(PendingRequest overdue) =>
         overdue.Client.ServedAt > overdue.Started && _orderedAt > overdue.Started && !WasIdleFor(overdue)
-        && (overdue.Expiries < ExpiriesMax || !overdue.WasNext);
+        && (overdue.Expiries < ExpiriesMax || overdue.HurriedAt is not { } hurriedAt || overdue.Client.Turns - hurriedAt < (2 * _cluster.Replicas) + _options.Pipeline);
 
     /// <summary>Returns true when the primary was idle for three quarters of the time that the request has waited.</summary>
     /// <remarks>A correct primary may wait for more requests as long as the last batch took (N-7). From here it then looks idle for two thirds of the
@@ -176,13 +180,13 @@ internal sealed partial class Replica
     /// <summary>Notes that requests were proposed, so their clients have had their turns. An old request that is proposed again serves nobody.</summary>
     /// <remarks>A request that opens a session serves nobody either, if its client waits for something else. Once that session has ended, nobody can
     /// tell an old opening from a new one.</remarks>
-    private void NoteServed(Batch batch)
+    private void NoteServed(SequenceNumber sequence, Batch batch)
     {
         if (_pending.Count == 0) return;
         foreach (var request in batch.Requests)
         {
             if (!_state.IsNew(request.Id)) _areTurnsWasted = true;
-            else if (!request.OpensSession || _pending.OnlyOpens(request.Id.Client)) _pending.Serve(request.Id.Client, _now);
+            else if (!request.OpensSession || _pending.OnlyOpens(request.Id.Client)) _pending.Serve(request.Id.Client, _now, sequence);
         }
     }
 

@@ -44,8 +44,8 @@ internal sealed class PendingRequest(Request request, PendingClient client, Inst
     /// <summary>If its session was not open when it arrived: the highest sequence number with a proposal then. Otherwise null.</summary>
     public SequenceNumber? OpenedBy { get; init; }
 
-    /// <summary>True when no earlier request of its client waited as its timer was started.</summary>
-    public bool WasNext { get; set; }
+    /// <summary><see cref="PendingClient.Turns"/> when its timer first expired with no earlier request of its client waiting. From then on it is hurried.</summary>
+    public long? HurriedAt { get; set; }
 
     /// <summary>Its place in <see cref="PendingClient.Waiting"/>.</summary>
     public LinkedListNode<PendingRequest>? Place { get; set; }
@@ -78,6 +78,12 @@ internal sealed class PendingClient
 
     /// <summary>When one of its requests was last proposed. Before all times if none was since it has something waiting.</summary>
     public Instant ServedAt { get; set; } = new(long.MinValue);
+
+    /// <summary>How many batches have served it since it has something waiting.</summary>
+    public long Turns { get; set; }
+
+    /// <summary>The last of those batches.</summary>
+    public SequenceNumber LastTurn { get; set; }
 
     /// <summary>True when the client was given the time of a pause since then. It gets that only once.</summary>
     public bool WasHeld { get; set; }

@@ -70,6 +70,9 @@ internal sealed class PendingRequests(ProtocolOptions options)
         return isRepeated;
     }
 
+    /// <summary>Returns true when a backup has passed on a request that waits here.</summary>
+    public bool WasPassedOn(RequestId id) => _byId[id].PassedOnBy.Count > 0;
+
     /// <summary>Finds the request that makes room for the first one of a client, which is always admitted: the last request of the client with the
     /// most. If all have one each, the client that has waited longest is spared, because its wait exposes a primary that censors it.</summary>
     /// <remarks>A waiting request that opens a session does not count. A faulty primary can repeat an old one, and then the client's real request
@@ -113,7 +116,6 @@ internal sealed class PendingRequests(ProtocolOptions options)
         var pending = new PendingRequest(request, client, now, now.Plus(_timeout))
         {
             IdleBefore = idle,
-            WasNext = client.Count == 0,
             OpenedBy = openedBy,
             RoomOf = roomOf,
             PassedOnBy = roomOf is { } backup ? ReplicaSet.Empty.With(backup) : ReplicaSet.Empty,
@@ -157,7 +159,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
     {
         _byId.Remove(held, out var pending);
         Use(pending!, 0, opening.Envelope.Length - pending!.Request.Envelope.Length);
-        pending.Request = opening;
+        (pending.Request, pending.HurriedAt) = (opening, null);
         _byId.Add(opening.Id, pending);
     }
 
@@ -165,9 +167,10 @@ internal sealed class PendingRequests(ProtocolOptions options)
     public void CountProposal() => _proposals++;
 
     /// <summary>Notes that a request of the client was proposed. The client has had its turn, and waits for the next one.</summary>
-    public void Serve(ClientId id, Instant now)
+    public void Serve(ClientId id, Instant now, SequenceNumber batch = default)
     {
         if (!_byClient.TryGetValue(id, out var client)) return;
+        if (batch > client.LastTurn) (client.Turns, client.LastTurn) = (client.Turns + 1, batch);
         client.ServedAt = client.WaitsSince = now;
         client.WasHeld = false;
         client.ProposalsBefore = _proposals;
@@ -186,7 +189,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
         pending.Expiries++;
         pending.Started = now;
         pending.WasHeld = false;
-        pending.WasNext = pending.Place!.Previous is null;
+        if (pending.Place!.Previous is null) pending.HurriedAt ??= pending.Client.Turns;
         pending.Due = now.Plus(_timeout);
         Append(pending);
     }
@@ -246,7 +249,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
             pending.WasHeld = false;
             Blame(pending, isBlamed: false);
             pending.IdleBefore = idle;
-            pending.WasNext = pending.Place!.Previous is null;
+            pending.HurriedAt = null;
         }
 
         foreach (var client in _unserved) (client.WaitsSince, client.ProposalsBefore, client.WasHeld) = (now, _proposals, false);

@@ -3,7 +3,8 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>C-9: one faulty client or backup cannot have a correct primary replaced by what the backups pass on (ADR 0031).</summary>
 public sealed class OneClientTests
 {
-    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan Step = 5 * Ms;
 
     /// <summary>The client's share of the primary's room is full for a moment, just when the backups pass on another request.</summary>
     [Fact]
@@ -99,6 +100,126 @@ public sealed class OneClientTests
 
         Assert.Equal([7, 1, 9, 2, 3], Enumerable.Range(0, 5).Select(_ => queue.Take().Id.Number));
     }
+
+    /// <summary>The client fills the table of sessions, and queues openings at the primary that will be refused. They took all its turns.</summary>
+    [Fact]
+    public void Refused_openings_at_the_primary_depose_nobody()
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Ms };
+        var others = TenOthers(cluster);
+        for (var i = 1; i <= 1100; i++) cluster.Submit(Make.Open(1, i), to: 0);
+        cluster.PassUnrecorded(0.5, Ms);
+        cluster.Latency = Step;
+        others.Ask();
+        cluster.Pass(300 * Ms, others.AskAgain, Ms);
+
+        for (var i = 1; i <= 190; i++) cluster.Submit(Opening(cluster.Now, minutesAhead: 60, 10_000 + i), to: 0);
+        cluster.Pass(Step, others.AskAgain, Ms);
+        cluster.SubmitToBackups(Make.Open(1, 1_000_000));
+
+        Assert.False(IsDeposedWithin(10, cluster, others, Ms));
+    }
+
+    /// <summary>The client replaces its opening at the backups just after each expiry. So the primary always hurried one that they no longer waited for.</summary>
+    [Fact]
+    public void Replaced_openings_depose_nobody()
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = 2 * Step };
+        var others = TenOthers(cluster);
+        cluster.Forget();
+        others.Ask();
+        cluster.Pass(300 * Ms, others.AskAgain, Ms);
+        var (bits, minutes, began) = (1000, 10, cluster.Now);
+
+        for (var i = 0; i < 190; i++) cluster.Submit(Opening(began, 0, ++bits), to: 0);
+        cluster.SubmitToBackups(Opening(began, minutes, ++bits));
+        for (var t = 1; t < 22_000; t++)
+        {
+            if (t % 10 == 0 && cluster[0].Replica.Pending < 200) cluster.Submit(Opening(began, 0, ++bits), to: 0);
+            if (t % 2000 == 1 && t > 1 && minutes > 0) cluster.SubmitToBackups(Opening(began, --minutes, ++bits));
+            cluster.Pass(Ms, step: Ms);
+            others.AskAgain();
+        }
+
+        Assert.Equal(View.Initial, cluster[1].Replica.View);
+    }
+
+    /// <summary>The client has much waiting at the primary, and gives each backup other requests. All hurry one at once, which takes long on slow links.</summary>
+    [Theory]
+    [InlineData(4, 100)]
+    [InlineData(7, 40)]
+    public void Different_requests_for_each_backup_depose_nobody(int replicas, int latency)
+    {
+        var cluster = new ClusterUnderTest(replicas, Usual) { Latency = 2 * Step };
+        var others = TenOthers(cluster);
+        var sessions = Enumerable.Range(1, 24).Select(nonce => cluster.Open(1, 2 * Step, nonce)).ToArray();
+        cluster.Latency = latency * Ms;
+        cluster.Forget();
+        others.Ask();
+        cluster.Pass(TimeSpan.FromSeconds(1), others.AskAgain, 2 * Step);
+
+        foreach (var session in sessions)
+        {
+            for (var number = 1; number <= 50; number++) cluster.Submit(Make.Request(number, session), to: 0);
+        }
+
+        for (var to = 1; to < replicas; to++)
+        {
+            for (var number = 51; number <= 62; number++) cluster.Submit(Make.Request(number, sessions[to]), to);
+        }
+
+        Assert.False(IsDeposedWithin(40, cluster, others, 2 * Step));
+    }
+
+    /// <summary>Backups keep a request for an invented session until an open proposal is executed. The view change drops that proposal.</summary>
+    [Fact]
+    public void A_request_that_is_never_passed_on_deposes_no_later_primary()
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Ms };
+        cluster.Open(2, Ms);
+        for (var to = 2; to <= 3; to++) cluster.Send(0, to, Make.PrePrepare(500, Make.Batch(cluster.Now))); // beyond the window: kept, and never voted for
+        cluster.Pass(2 * Ms, step: Ms);
+        for (var to = 2; to <= 3; to++) cluster.Submit(Make.Request(1, session: 1_000_000), to);
+        cluster.Pass(2 * Ms, step: Ms);
+
+        cluster.Give(0, Input.Resign);
+        cluster.Pass(TimeSpan.FromSeconds(20), step: 2 * Step);
+
+        Assert.Equal(new View(1), cluster[1].Replica.View);
+    }
+
+    /// <summary>A faulty primary keeps a client out, and repeats a refused opening of it to the backups. They then had no quota left for the real one.</summary>
+    [Fact]
+    public void A_repeated_opening_does_not_use_up_the_quota_of_its_client()
+    {
+        var cluster = BlockedOpeningsTests.WithFewSessions();
+        BlockedOpeningsTests.IgnoreVictim(cluster);
+        cluster.Latency = Ms;
+        var (refused, real) = (Opening(cluster.Now, minutesAhead: 60, 1), Opening(cluster.Now, 0, 2));
+
+        for (var i = 0; i < 4; i++)
+        {
+            cluster.SubmitToBackups(refused);
+            cluster.Pass(2 * Ms, step: Ms);
+            cluster.Give(0, Input.Of(refused));
+            cluster.Pass(8 * Ms, step: Ms);
+        }
+
+        cluster.Submit(real);
+
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[1].Replica.View > View.Initial, Step));
+    }
+
+    private static Request Opening(Instant now, int minutesAhead, int bits) => Make.Open(1, SessionNonce.Draw(now.Plus(TimeSpan.FromMinutes(minutesAhead)), bits));
+
+    private static HonestClients TenOthers(ClusterUnderTest cluster)
+    {
+        for (var client = 2; client <= 11; client++) cluster.Open(client, cluster.Latency);
+        return new(cluster, first: 2, 10);
+    }
+
+    private static bool IsDeposedWithin(int seconds, ClusterUnderTest cluster, HonestClients others, TimeSpan step) =>
+        cluster.Pass(TimeSpan.FromSeconds(seconds), () => others.AskAgain() || cluster[1].Replica.View != View.Initial, step);
 
     private static ProtocolOptions Usual(ProtocolOptions options) => options with { CheckpointInterval = 128, LogWindow = 256 };
 }
