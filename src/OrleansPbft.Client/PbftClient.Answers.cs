@@ -323,7 +323,8 @@ public sealed partial class PbftClient
     }
 
     private string Say(int operation) =>
-        $"The replicas give different answers to operation {operation + 1} of this request, which other calls may share, and more of them differ than the {Cluster.Cluster.MaxFaulty} that may be faulty. "
+        $"The replicas give different answers to operation {operation + 1} of this request, which other calls may share, "
+        + $"and more of them differ than the {Cluster.Cluster.MaxFaulty} that may be faulty. "
         + "Probably the service is not deterministic: it may use only the command, its state and the context.";
 
     private static string FateOf(PendingCall pending) =>

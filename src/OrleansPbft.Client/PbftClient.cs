@@ -8,9 +8,9 @@ namespace OrleansPbft.Client;
 /// <summary>A client of a cluster. It has its own key, talks to all replicas, and accepts an answer when f + 1 of them give the same one (rule C-4).</summary>
 /// <remarks>
 /// <see cref="ClientSession"/> makes all decisions of the protocol. Concurrent calls share requests by themselves
-/// (<see cref="PbftClientOptions.SharesRequests"/>). A request is sent again until it is answered or its time is over, if necessary over new connections. It is executed only once, because its
-/// session and number stay the same. That holds even if the cluster restarts, provided that it keeps its state. If a session is lost, new requests get
-/// a new one. Thread-safe.
+/// (<see cref="PbftClientOptions.SharesRequests"/>). A request is sent again until it is answered or its time is over, if necessary over new connections.
+/// It is executed only once, because its session and number stay the same. That holds even if the cluster restarts, provided that it keeps its state.
+/// If a session is lost, new requests get a new one. Thread-safe.
 /// </remarks>
 public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
 {

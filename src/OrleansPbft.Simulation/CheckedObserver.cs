@@ -285,7 +285,11 @@ internal sealed class CheckedObserver : Observer
                 break;
             case ProtocolEventKind.Suspected: OnSuspected((SuspicionCause)what.Amount); break;
             case ProtocolEventKind.ViewChangeStarted when IsHonest(replica.Id):
-                if (_plan.Changes.IsCalm == true && !_plan.Faults.ContainsKey(replica.Id)) throw new SimulationFailedException($"False alarm: {replica.Id} left the view of a healthy primary.");
+                if (_plan.Changes.IsCalm == true && !_plan.Faults.ContainsKey(replica.Id))
+                {
+                    throw new SimulationFailedException($"False alarm: {replica.Id} left the view of a healthy primary.");
+                }
+
                 _wasLeft = true;
                 _report.Count(Occurrence.ViewsLeft);
                 break;

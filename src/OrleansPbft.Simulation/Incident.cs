@@ -52,7 +52,8 @@ internal sealed record PrimaryLost(TimeSpan At, TimeSpan For, bool GoesDown) : I
     public TimeSpan? Notice { get; init; }
 
     public override string ToString() =>
-        $"the primary {(Notice is { } notice ? $"resigns, and {notice.TotalMilliseconds} ms later " : "")}{(GoesDown ? "down" : "cut off")}{(IsNoticed ? ", refusing," : "")} {When}";
+        $"the primary {(Notice is { } notice ? $"resigns, and {notice.TotalMilliseconds} ms later " : "")}"
+        + $"{(GoesDown ? "down" : "cut off")}{(IsNoticed ? ", refusing," : "")} {When}";
 }
 
 /// <summary>The processes of some replicas are suspended, as on a machine that sleeps. Messages to them wait.</summary>

@@ -45,7 +45,6 @@ internal enum Occurrence
     /// <summary>Among the calls on a set of keys was one without a known answer.</summary>
     OpenCallsConsidered,
 
-    /// <summary>A client opened a session.</summary>
     SessionsOpened,
 
     /// <summary>A client was told that its session no longer exists.</summary>
@@ -60,7 +59,6 @@ internal enum Occurrence
     /// <summary>A later batch had a request that was executed before, and it was not executed again.</summary>
     OrderedTwiceExecutedOnce,
 
-    /// <summary>A replica refused a request as busy.</summary>
     RefusedBusy,
 
     /// <summary>A backup passed a request on to the primary.</summary>
@@ -78,7 +76,6 @@ internal enum Occurrence
     /// <summary>A duplicate vote, proposal or checkpoint was ignored.</summary>
     DuplicatesIgnored,
 
-    /// <summary>A message below the window was ignored.</summary>
     BelowWindowIgnored,
 
     /// <summary>A vote arrived before its proposal, and was kept.</summary>
@@ -108,7 +105,6 @@ internal enum Occurrence
     /// <summary>A replica suspected a view because its primary refused connections.</summary>
     SuspectedForRefusal,
 
-    /// <summary>A replica suspected a view because nothing came from its primary.</summary>
     SuspectedForSilence,
 
     /// <summary>An honest replica left a view.</summary>
@@ -129,7 +125,6 @@ internal enum Occurrence
     /// <summary>A new view began with choices carried over.</summary>
     ChoicesCarriedOver,
 
-    /// <summary>A null batch was executed.</summary>
     NullBatchesExecuted,
 
     /// <summary>A replica fetched a batch that a new view had chosen.</summary>
@@ -147,10 +142,8 @@ internal enum Occurrence
     /// <summary>A run in which a state transfer succeeded.</summary>
     RunsWithTransfer,
 
-    /// <summary>The network delivered a message.</summary>
     MessagesDelivered,
 
-    /// <summary>The network lost a message.</summary>
     MessagesDropped,
 
     /// <summary>The network delivered a message more than once.</summary>
@@ -198,7 +191,6 @@ internal enum Occurrence
     /// <summary>A liar voted for a wrong digest.</summary>
     ActedWrongVotes,
 
-    /// <summary>A liar sent a wrong CHECKPOINT.</summary>
     ActedWrongCheckpoints,
 
     /// <summary>A wrong replica sent a client a wrong result, or peers a wrong digest of its state.</summary>
@@ -219,7 +211,6 @@ internal enum Occurrence
     /// <summary>A liar sent an old message again.</summary>
     ActedReplay,
 
-    /// <summary>A faulty backup sent a proposal.</summary>
     ActedProposeAsBackup,
 
     /// <summary>A faulty replica sent a message in another's name.</summary>
@@ -395,7 +386,6 @@ internal enum Occurrence
     /// <summary>A run with envelopes in mode Macs. This and the following ones happen only in such runs.</summary>
     RunsWithMacs,
 
-    /// <summary>A node announced its session key.</summary>
     SessionKeysSaid,
 
     /// <summary>A message was dropped because its MAC used a session key that the receiver did not know.</summary>

@@ -28,7 +28,8 @@ internal static class PlanDrawing
     {
         var usual = new ProtocolOptions { Cluster = plan.Options.Cluster };
         var faults = plan.Faults.Where(fault => fault.Key.Index > 0 && plan.FaultyClients == 0).Take(1).ToDictionary();
-        var pauses = plan.Incidents.Where(static one => one.Incident is Pause).Select(one => (one.Number, (Incident)((Pause)one.Incident with { Replicas = usual.Cluster.All }))).ToArray();
+        var pauses = plan.Incidents.Where(static one => one.Incident is Pause)
+            .Select(one => (one.Number, (Incident)((Pause)one.Incident with { Replicas = usual.Cluster.All }))).ToArray();
         var sound = plan.Loops.Where((_, i) => !plan.Faults.ContainsKey(new(i))).First();
         return plan with
         {

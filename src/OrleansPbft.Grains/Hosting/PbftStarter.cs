@@ -9,7 +9,8 @@ namespace OrleansPbft.Grains;
 /// first request.</summary>
 /// <remarks>It depends on the machines, which open their journals. So a problem with a journal stops the start, and does not appear later in a grain.</remarks>
 internal sealed class PbftStarter(
-    PbftCluster cluster, MachineHosts machines, IGrainFactory grains, IOptions<PbftOptions> options, IHostEnvironment environment, ILogger<PbftStarter> log) : IHostedLifecycleService
+    PbftCluster cluster, MachineHosts machines, IGrainFactory grains, IOptions<PbftOptions> options, IHostEnvironment environment, ILogger<PbftStarter> log)
+    : IHostedLifecycleService
 {
     /// <summary>How long a primary goes on after it has resigned. It helps to begin the next view, and passes on the requests of clients that have yet to hear of it.</summary>
     private static readonly TimeSpan HandOver = TimeSpan.FromMilliseconds(500);

@@ -134,7 +134,11 @@ public sealed class BusyClientTests
         for (var i = 0; i < 4; i++) Tick(TimeSpan.FromSeconds(8));
         var later = Begin();
 
-        for (var sender = 1; sender < 3; sender++) _session.OnReply(_now, new(View.Initial, Make.Id(later, session: 3), new(3), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
+        for (var sender = 1; sender < 3; sender++)
+        {
+            _session.OnReply(_now, new(View.Initial, Make.Id(later, session: 3), new(3), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
+        }
+
         Tick(TimeSpan.FromSeconds(1));
 
         Assert.Equal([Options.Cluster.All], Sent);

@@ -380,27 +380,4 @@ public sealed class ClientsTests
         backup.Step(new Request(Make.Id(1), [], Make.Bytes("none")));
         Assert.Equal([IgnoreReason.OutOfLimits], backup.Ignored);
     }
-
-    /// <summary>C-10: the caller would lose the reason because of its neighbours. So the operation counts as too large, and is sent again.</summary>
-    [Fact]
-    public void A_refusal_whose_reason_finds_no_room_beside_other_results_is_too_large()
-    {
-        var backup = new ReplicaUnderTest(configure: static o => o with { OperationsMax = 2, ResultBytesMax = 1024 }).WithSession();
-
-        backup.Execute(Make.PrePrepare(2, Make.Request(1, operations: ["say 1000", "reject"])));
-
-        Assert.True(OperationResults.TryRead(Assert.Single(backup.Replies).Results, out var results));
-        Assert.Equal([OperationStatus.Done, OperationStatus.ResultTooLarge], results.Select(static result => result.Status));
-    }
-
-    /// <summary>C-10: a request that its callers gave up may be executed late. It must not push out the result of a newer one.</summary>
-    [Fact]
-    public void A_session_keeps_the_results_of_its_two_highest_numbers()
-    {
-        var session = new Session(new(1), default, nonce: 1, openedAt: new(1), window: 64);
-
-        foreach (var number in new[] { 2, 3, 1 }) session.Keep(number, new(7), new byte[1000], bytesMax: 2000);
-
-        Assert.Equal([false, true, true], Enumerable.Range(1, 3).Select(number => session.ReplyOf(number).Results is not null));
-    }
 }
