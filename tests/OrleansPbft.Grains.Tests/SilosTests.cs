@@ -70,8 +70,10 @@ public sealed class SilosTests : IAsyncLifetime
             Assert.Null((await next.SetFault(null)).Mode);
             var id = $"n{written.Sequence.Value}";
             var there = _orleans.Silos.Single(one => one.ServiceProvider.GetRequiredService<PbftCluster>().Hosts(new((hosted.Index + 1) % Replicas))).ServiceProvider;
-            await TestSilo.Eventually(async () => (await next.GetTrace(id))?.Complete == true);
-            Assert.Equal(ToJson(there.GetRequiredService<ProtocolHistory>().Find(id)), ToJson(await next.GetTrace(id))); // nothing is lost between silos
+
+            // Nothing of a trace is lost between silos. A complete one still grows by late votes, so two looks at it agree only once those have come.
+            var history = there.GetRequiredService<ProtocolHistory>();
+            await TestSilo.Eventually(async () => await next.GetTrace(id) is { Complete: true } trace && ToJson(trace) == ToJson(history.Find(id)));
             await Assert.ThrowsAsync<ArgumentException>(() => next.SetFault("nonsense"));
 
             Assert.Throws<ArgumentOutOfRangeException>(() => silo.GetRequiredService<MachineHosts>().Replica((hosted.Index + 1) % Replicas));
