@@ -40,9 +40,10 @@ internal sealed partial class Replica
             return;
         }
 
+        if (IsPrimary && request.OpensSession && passedOnBy is { } holder) _pending.NoteOnlyOpening(request.Id, holder);
         if (_pending.Contains(request.Id))
         {
-            if (IsPrimary && passedOnBy is { } backup && _pending.NotePassedOn(request.Id, backup) && _hurries.TryUse(backup, _now)) (_hurried ??= []).Add((request.Id, backup));
+            if (IsPrimary && passedOnBy is { } backup && _pending.NotePassedOn(request.Id, backup)) Hurry(request.Id, backup);
             Ignore(IgnoreReason.AlreadyPending, default, outbox);
             return;
         }
@@ -144,6 +145,12 @@ internal sealed partial class Replica
         if (_pending.Remove(id) && IsPrimary && !IsLearner) (_forgotten ??= []).Add(id);
     }
 
+    /// <summary>Has our leader propose a request next, because a backup has passed it on again (C-9). The leader of a learner may never be told, and proposes nothing.</summary>
+    private void Hurry(RequestId id, ReplicaId backup)
+    {
+        if (!IsLearner && _hurries.TryUse(backup, _now)) (_hurried ??= []).Add((id, backup));
+    }
+
     /// <summary>Returns true when a request named a session that was not open here when it came, and everything is executed that was proposed by then.</summary>
     /// <remarks>Until then the request shows that this backup may be stuck. It is never passed on: the client may be faulty, and the primary would keep in
     /// our room what we have long dropped. If we were only behind, the client asks again.</remarks>
@@ -179,14 +186,16 @@ internal sealed partial class Replica
 
     /// <summary>Notes that requests were proposed, so their clients have had their turns. An old request that is proposed again serves nobody.</summary>
     /// <remarks>A request that opens a session serves nobody either, if its client waits for something else. Once that session has ended, nobody can
-    /// tell an old opening from a new one.</remarks>
+    /// tell an old opening from a new one. A request that waits here and will be refused does serve: otherwise its client's next one would inherit its wait.</remarks>
     private void NoteServed(SequenceNumber sequence, Batch batch)
     {
         if (_pending.Count == 0) return;
         foreach (var request in batch.Requests)
         {
-            if (!_state.IsNew(request.Id)) _areTurnsWasted = true;
-            else if (!request.OpensSession || _pending.OnlyOpens(request.Id.Client)) _pending.Serve(request.Id.Client, _now, sequence);
+            var isNew = _state.IsNew(request.Id);
+            if (!isNew) _areTurnsWasted = true;
+            var isTurn = request.OpensSession ? isNew && _pending.OnlyOpens(request.Id.Client) : isNew || _pending.Contains(request.Id);
+            if (isTurn) _pending.Serve(request.Id.Client, _now, sequence);
         }
     }
 

@@ -70,6 +70,16 @@ internal sealed class PendingRequests(ProtocolOptions options)
         return isRepeated;
     }
 
+    /// <summary>Notes that a backup waits for this opening. It holds only one of each client, so it no longer waits for the others.</summary>
+    public void NoteOnlyOpening(RequestId id, ReplicaId backup)
+    {
+        if (!_byClient.TryGetValue(id.Client, out var client) || !client.Sessions.ContainsKey(SessionId.None)) return;
+        foreach (var other in client.Waiting)
+        {
+            if (other.Request.OpensSession && other.Request.Id != id) other.PassedOnBy = other.PassedOnBy.Without(backup);
+        }
+    }
+
     /// <summary>Returns true when a backup has passed on a request that waits here.</summary>
     public bool WasPassedOn(RequestId id) => _byId[id].PassedOnBy.Count > 0;
 

@@ -18,6 +18,19 @@ public sealed class OpeningsToBackupsTests
         Assert.All(cluster.Members, static member => Assert.Equal(View.Initial, member.Replica.View));
     }
 
+    [Fact]
+    public void A_backup_holds_only_the_newest_opening_of_a_client()
+    {
+        var backup = new ReplicaUnderTest();
+        var (older, newer) = (Make.Open(1, SessionNonce.Draw(backup.Now.Plus(TimeSpan.FromMinutes(-2)), 1)), Make.Open(1, SessionNonce.Draw(backup.Now, 2)));
+        backup.Step(older);
+        Assert.Empty(backup.Replies);
+
+        backup.Step(newer);
+
+        Assert.Equal([(older.Id, ReplyStatus.Busy)], backup.Replies.Select(static reply => (reply.Request, reply.Status)));
+    }
+
     /// <summary>The client does the same again and again for ten minutes.</summary>
     [Fact]
     public void A_correct_primary_is_not_replaced_within_ten_minutes()
