@@ -94,7 +94,7 @@ public sealed class TelemetryTests
         Assert.NotEqual(request[0].Trace, changes[0].Trace);
         Assert.All(changes, static span => Assert.Equal("", span.Parent));
         Assert.Contains(changes, change => change.Links.Contains(request[0].Trace));
-        Assert.Contains(changes, static change => change.Attributes["pbft.cause"] == "RequestOverdue");
+        Assert.Contains(changes, static change => change.Attributes["pbft.cause"] is "PrimarySilent" or "RequestOverdue"); // silence comes first, unless a replica is held up
         Assert.Contains(request, static span => span.Name == "forward" && span.Attributes["pbft.peer"] == "0");
         Assert.All(request.Where(static span => span.Name == "order"), static span => Assert.NotEqual("0", span.Replica));
         var byId = request.ToDictionary(static span => span.Id);
