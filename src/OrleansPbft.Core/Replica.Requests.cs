@@ -69,7 +69,7 @@ internal sealed partial class Replica
         var hasOwnRoom = IsPrimary && passedOnBy is { } waiting && _pending.HasRoomFor(waiting, request.Envelope.Length);
         while (!hasOwnRoom && !_pending.Admits(request.Id, request.Envelope.Length))
         {
-            var inTheWay = _pending.InTheWayOf(request.Id, request.Envelope.Length);
+            var inTheWay = _pending.InTheWayOf(request.Id, request.Envelope.Length, IsPrimary);
             RefuseBusy(inTheWay ?? request, outbox);
             if (inTheWay is null) return;
             Forget(inTheWay.Id);

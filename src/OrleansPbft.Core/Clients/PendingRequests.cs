@@ -88,18 +88,19 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// <remarks>A waiting request that opens a session does not count. A faulty primary can repeat an old one, and then the client's real request
     /// would not be its first.</remarks>
     /// <returns>Null if the client has something waiting, or nobody has more than it asks for.</returns>
-    public Request? InTheWayOf(RequestId id, int bytes)
+    public Request? InTheWayOf(RequestId id, int bytes, bool isPrimary)
     {
-        if (_byClient.TryGetValue(id.Client, out var own)) return id.Session == SessionId.None || !OnlyOpens(id.Client) ? null : LastOf(own);
+        if (_byClient.TryGetValue(id.Client, out var own)) return id.Session == SessionId.None || !OnlyOpens(id.Client) ? null : LastOf(own, isPrimary);
         var isFull = _own.Count >= options.PendingMax;
         var first = _unserved.First?.Value;
         var most = _unserved.Reverse().Where(client => isFull ? client.Count > 1 : client.Bytes > bytes && (client.Count > 1 || client != first))
             .MaxBy(client => isFull ? client.Count : client.Bytes);
-        return most is null ? null : LastOf(most);
+        return most is null ? null : LastOf(most, isPrimary);
     }
 
-    /// <summary>The client's last request in this replica's own room. What a backup waits for does not make way.</summary>
-    private static Request? LastOf(PendingClient client) => LastOf(client, static pending => pending.RoomOf is null && pending.PassedOnBy.Count == 0);
+    /// <summary>The client's last request that may make way. At a primary, what a backup waits for does not. At a former primary it must, or nobody else would get in.</summary>
+    private static Request? LastOf(PendingClient client, bool isPrimary) =>
+        LastOf(client, pending => !isPrimary || (pending.RoomOf is null && pending.PassedOnBy.Count == 0));
 
     private static Request? LastOf(PendingClient client, Func<PendingRequest, bool> matches)
     {
