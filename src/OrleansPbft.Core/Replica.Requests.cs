@@ -6,6 +6,9 @@ internal sealed partial class Replica
     /// <summary>After this many expired timers of one request, the primary is suspected even if it serves the request's client (ADR 0015).</summary>
     private const int ExpiriesMax = 8;
 
+    /// <summary>After this many expired timers of a client's oldest request, no turns are waited for. A faulty primary has ways to keep their count low (ADR 0031).</summary>
+    private const int ExpiriesAsFirstMax = 32;
+
     private long _idle; // microseconds in which the primary had requests to propose, and nothing to wait for
     private Instant _idleCountedAt;
     private bool _idles; // whether it was idle at that time, and so since then
@@ -162,6 +165,7 @@ internal sealed partial class Replica
     /// this is no excuse, once the request was hurried and has had its turn. Every backup may hurry one, and those get every second turn.</remarks>
     private bool IsForBusyness(PendingRequest overdue) =>
         overdue.Client.ServedAt > overdue.Started && _orderedAt > overdue.Started && !WasIdleFor(overdue)
+        && overdue.ExpiriesAsFirst < ExpiriesAsFirstMax
         && (overdue.Expiries < ExpiriesMax || overdue.HurriedAt is not { } hurriedAt || overdue.Client.Turns - hurriedAt < (2 * _cluster.Replicas) + _options.Pipeline);
 
     /// <summary>Returns true when the primary was idle for three quarters of the time that the request has waited.</summary>

@@ -29,6 +29,9 @@ internal sealed class PendingRequest(Request request, PendingClient client, Inst
     /// <summary>How often its timer has expired in the current view.</summary>
     public int Expiries { get; set; }
 
+    /// <summary>How often of those no earlier request of its client was waiting.</summary>
+    public int ExpiriesAsFirst { get; set; }
+
     /// <summary>True while it waits longer than a correct primary would let it.</summary>
     public bool IsBlamed { get; set; }
 

@@ -200,7 +200,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
         pending.Expiries++;
         pending.Started = now;
         pending.WasHeld = false;
-        if (pending.Place!.Previous is null) pending.HurriedAt ??= pending.Client.Turns;
+        if (pending.Place!.Previous is null) (pending.HurriedAt, pending.ExpiriesAsFirst) = (pending.HurriedAt ?? pending.Client.Turns, pending.ExpiriesAsFirst + 1);
         pending.Due = now.Plus(_timeout);
         Append(pending);
     }
@@ -256,7 +256,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
             pending.WasFetchedFor = isOnce;
             pending.Since = pending.Started = now;
             pending.Due = now.Plus(timeout);
-            pending.Expiries = 0;
+            pending.Expiries = pending.ExpiriesAsFirst = 0;
             pending.WasHeld = false;
             Blame(pending, isBlamed: false);
             pending.IdleBefore = idle;

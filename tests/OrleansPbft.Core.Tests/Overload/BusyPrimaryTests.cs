@@ -103,6 +103,23 @@ public sealed class BusyPrimaryTests
         Assert.Equal(SuspicionCause.RequestOverdue, Cause());
     }
 
+    /// <summary>C-5: each newer opening is owed its turns afresh. A censor that gives the client few turns must not be excused by that for ever.</summary>
+    [Fact]
+    public void A_primary_that_withholds_one_opening_after_another_is_suspected_after_33_timers()
+    {
+        var (began, checkpointed) = (_backup.Now, default(Digest));
+        for (var i = 0; i < 800 && !_backup.Effects.Any(IsSuspected); i++)
+        {
+            if (i % 80 == 0) _backup.Step(Make.Open(client: 1, SessionNonce.Draw(_backup.Now.Plus(TimeSpan.FromMinutes(9 - (i / 80))), i)));
+            if (i == 300) _backup.StepAll(Enumerable.Range(0, 4).Select(from => new Checkpoint(new(256), checkpointed, new(from))));
+            Serve(client: i % 15 == 0 ? 1 : 3);
+            if (_backup.Replica.LastExecuted.Value == 256) checkpointed = _backup.State.ComputeDigest();
+        }
+
+        Assert.Equal(SuspicionCause.RequestOverdue, Cause());
+        Assert.Equal(33 * _backup.Options.RequestTimeout, _backup.Now.Since(began));
+    }
+
     /// <summary>C-5, C-6, ADR 0017: a request that waits behind many others of its client is not withheld until those had their turns. Once it is
     /// next, the primary has one more timer.</summary>
     [Fact]
