@@ -6,6 +6,19 @@ public sealed class SweptTooEarlyTests
     private const int Others = 10; // honest; each has one request at a time
     private const int Sessions = 60;
 
+    [Theory]
+    [InlineData(0, 1)]
+    [InlineData(1, 0)]
+    public void Only_the_primary_keeps_an_overdue_request_for_a_session_that_is_not_open(int self, int kept)
+    {
+        var replica = new ReplicaUnderTest(self: self);
+        replica.Step(Make.Request(1, session: 99));
+
+        replica.Tick(replica.Options.RequestTimeout);
+
+        Assert.Equal(kept, replica.Replica.Pending);
+    }
+
     /// <summary>VC-10: one client is faulty, and no replica is.</summary>
     /// <param name="isEarly">True if the client names its last session before it is open. Otherwise it opens the session first (control).</param>
     [Theory]
