@@ -46,6 +46,25 @@ public sealed class StrainTests
         Assert.Equal(1000, MillisecondsUntilSuspected());
     }
 
+    /// <summary>Where little else is asked, a busy primary may have ordered its last batch long before it is blamed. One client could otherwise have each primary replaced as
+    /// quickly as the first.</summary>
+    [Fact]
+    public void A_primary_that_ordered_anything_while_the_request_waited_counts_as_slow()
+    {
+        _backup.Step(Make.Request(1));
+        MillisecondsUntilSuspected();
+        Enter(1);
+        var early = TimeSpan.FromMilliseconds(100);
+        _backup.Tick(early);
+        Order(Make.Open((int)_next));
+        _backup.Tick(_backup.Options.RequestTimeout - early);
+        Assert.NotEmpty(_backup.Broadcast<Suspect>());
+
+        Enter(2);
+
+        Assert.Equal(4000, MillisecondsUntilSuspected());
+    }
+
     /// <summary>Each time a view works for as long as the longest patience, one doubling is taken back, until none is left. The final measurement counts too.</summary>
     [Theory]
     [InlineData(5_500, 4000)]
