@@ -63,7 +63,7 @@ internal sealed partial class Replica
         if (replaced is not null)
         {
             RefuseBusy(replaced, outbox);
-            _pending.Replace(replaced.Id, request);
+            _pending.Replace(replaced.Id, request, isRefused: !_state.IsNew(replaced.Id));
             PassOn(request, outbox);
             return;
         }
@@ -72,13 +72,13 @@ internal sealed partial class Replica
         var hasOwnRoom = IsPrimary && passedOnBy is { } waiting && _pending.HasRoomFor(waiting, request.Envelope.Length);
         while (!hasOwnRoom && !_pending.Admits(request.Id, request.Envelope.Length))
         {
-            var inTheWay = _pending.InTheWayOf(request.Id, request.Envelope.Length, IsPrimary);
+            var inTheWay = _pending.InTheWayOf(request.Id, request.Envelope.Length);
             RefuseBusy(inTheWay ?? request, outbox);
             if (inTheWay is null) return;
             Forget(inTheWay.Id);
         }
 
-        _pending.Add(request, _now, _idle, openedBy: _state.IsYetToOpen(request.Id) ? _log.HighestOpen : null, roomOf: hasOwnRoom ? passedOnBy : null);
+        _pending.Add(request, _now, _idle, openedBy: _state.IsYetToOpen(request.Id) ? _log.HighestOpen : null, roomOf: hasOwnRoom ? passedOnBy : null, IsPrimary);
         PassOn(request, outbox);
     }
 

@@ -41,6 +41,9 @@ internal sealed class PendingRequest(Request request, PendingClient client, Inst
     /// <summary>At the primary: the backup in whose room it waits. Null if it waits in the replica's own.</summary>
     public ReplicaId? RoomOf { get; init; }
 
+    /// <summary>True when only a primary would have taken it: it is in a backup's room, or one of any number of openings.</summary>
+    public bool NeedsPrimary { get; init; }
+
     /// <summary>At the primary: the backups that have passed it on.</summary>
     public ReplicaSet PassedOnBy { get; set; }
 

@@ -88,19 +88,18 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// <remarks>A waiting request that opens a session does not count. A faulty primary can repeat an old one, and then the client's real request
     /// would not be its first.</remarks>
     /// <returns>Null if the client has something waiting, or nobody has more than it asks for.</returns>
-    public Request? InTheWayOf(RequestId id, int bytes, bool isPrimary)
+    public Request? InTheWayOf(RequestId id, int bytes)
     {
-        if (_byClient.TryGetValue(id.Client, out var own)) return id.Session == SessionId.None || !OnlyOpens(id.Client) ? null : LastOf(own, isPrimary);
+        if (_byClient.TryGetValue(id.Client, out var own)) return id.Session == SessionId.None || !OnlyOpens(id.Client) ? null : LastOf(own);
         var isFull = _own.Count >= options.PendingMax;
         var first = _unserved.First?.Value;
         var most = _unserved.Reverse().Where(client => isFull ? client.Count > 1 : client.Bytes > bytes && (client.Count > 1 || client != first))
             .MaxBy(client => isFull ? client.Count : client.Bytes);
-        return most is null ? null : LastOf(most, isPrimary);
+        return most is null ? null : LastOf(most);
     }
 
-    /// <summary>The client's last request that may make way. At a primary, what a backup waits for does not. At a former primary it must, or nobody else would get in.</summary>
-    private static Request? LastOf(PendingClient client, bool isPrimary) =>
-        LastOf(client, pending => !isPrimary || (pending.RoomOf is null && pending.PassedOnBy.Count == 0));
+    /// <summary>The client's last request that may make way. What a backup waits for does not.</summary>
+    private static Request? LastOf(PendingClient client) => LastOf(client, static pending => pending.RoomOf is null && pending.PassedOnBy.Count == 0);
 
     private static Request? LastOf(PendingClient client, Func<PendingRequest, bool> matches)
     {
@@ -115,7 +114,8 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// <param name="idle">The primary's idle time so far, in microseconds.</param>
     /// <param name="openedBy">See <see cref="PendingRequest.OpenedBy"/>.</param>
     /// <param name="roomOf">The backup whose room it takes; null for this replica's own.</param>
-    public void Add(Request request, Instant now, long idle, SequenceNumber? openedBy = null, ReplicaId? roomOf = null)
+    /// <param name="isPrimary">True if this replica is the primary.</param>
+    public void Add(Request request, Instant now, long idle, SequenceNumber? openedBy = null, ReplicaId? roomOf = null, bool isPrimary = false)
     {
         if (!_byClient.TryGetValue(request.Id.Client, out var client))
         {
@@ -129,6 +129,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
             IdleBefore = idle,
             OpenedBy = openedBy,
             RoomOf = roomOf,
+            NeedsPrimary = roomOf is not null || (isPrimary && request.OpensSession),
             PassedOnBy = roomOf is { } backup ? ReplicaSet.Empty.With(backup) : ReplicaSet.Empty,
         };
         _byId.Add(request.Id, pending);
@@ -156,6 +157,17 @@ internal sealed class PendingRequests(ProtocolOptions options)
         return true;
     }
 
+    /// <summary>Leaves only what a backup may hold. The rest is sent to the new primary by the backups that wait for it, or by its clients.</summary>
+    /// <remarks>A backup with more would blame the primary for what that one need not take, and would have no room for the victim of a censor.</remarks>
+    public void BecomeBackup()
+    {
+        foreach (var pending in _byId.Values.ToArray())
+        {
+            pending.PassedOnBy = ReplicaSet.Empty;
+            if (pending.NeedsPrimary) Remove(pending.Request.Id);
+        }
+    }
+
     /// <summary>Returns true when everything that a client has waiting opens sessions.</summary>
     public bool OnlyOpens(ClientId id) => _byClient.TryGetValue(id, out var client) && client.Sessions.GetValueOrDefault(SessionId.None) == client.Count;
 
@@ -166,11 +178,16 @@ internal sealed class PendingRequests(ProtocolOptions options)
             : null;
 
     /// <summary>Puts another opening of the same client in the place of one. Its timer goes on: otherwise a faulty primary could replace each one before it expires.</summary>
-    public void Replace(RequestId held, Request opening)
+    /// <param name="held">The opening that goes.</param>
+    /// <param name="opening">The one that takes its place.</param>
+    /// <param name="isRefused">True if the one that goes would be refused. A client can cause that without end, so the time so far is not held against the primary. A faulty
+    /// one gains nothing: it could have had that opening ordered, and refused.</param>
+    public void Replace(RequestId held, Request opening, bool isRefused)
     {
         _byId.Remove(held, out var pending);
         Use(pending!, 0, opening.Envelope.Length - pending!.Request.Envelope.Length);
         (pending.Request, pending.HurriedAt) = (opening, null);
+        if (isRefused) pending.ExpiriesAsFirst = 0;
         _byId.Add(opening.Id, pending);
     }
 

@@ -70,9 +70,69 @@ public sealed class LeftoverTests
         Assert.Null(hurried);
     }
 
+    /// <summary>A client can replace an opening that would be refused without end, each time just before its turn.</summary>
+    [Fact]
+    [Trait("Category", "Long")]
+    public void Openings_that_are_replaced_for_a_minute_depose_nobody()
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Ms };
+        for (var client = 2; client <= 11; client++) cluster.Open(client, Ms);
+        var others = new HonestClients(cluster, first: 2, 10);
+        var (began, next, lowest) = (cluster.Now, 0, 1);
+        Request Opening(int bits) => Make.Open(1, SessionNonce.Draw(began, bits));
+        while (next < 1100) cluster.Submit(Opening(10 * ++next), to: 0);
+        cluster.PassUnrecorded(0.5, Ms);
+        cluster.Latency = 10 * Ms;
+        others.Ask();
+        cluster.Pass(1000 * Ms, others.AskAgain, 5 * Ms);
+        for (var i = 0; i < 190; i++) cluster.Submit(Opening(10 * ++next), to: 0);
+
+        for (var t = 0; t < 80_000; t += 5)
+        {
+            if (t % 10 == 0 && t > 0 && cluster[0].Replica.Pending < 200) cluster.Submit(Opening(10 * ++next), to: 0);
+            if (t == 0 || (t > 5 && t % 2000 == 5))
+            {
+                while (!cluster[1].State.IsNew(Opening((10 * lowest) + 5).Id)) lowest++; // the client knows that from its replies
+                cluster.SubmitToBackups(Opening((10 * (lowest + 10)) + 5)); // finds room now, but not ten openings later
+            }
+
+            cluster.Pass(5 * Ms, step: 5 * Ms);
+            Assert.Empty(cluster.Events(1, ProtocolEventKind.Suspected));
+            others.AskAgain();
+        }
+    }
+
+    /// <summary>A primary takes any number of openings from clients, and only a few from each backup. So a former primary must not keep them.</summary>
+    [Theory]
+    [InlineData(1)]
+    [InlineData(400)]
+    public void Openings_at_former_primaries_depose_nobody(int clients)
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = 5 * Ms };
+        var session = cluster.Open(2, 5 * Ms);
+        var bits = 1000;
+        for (var primary = 0; primary < 2; primary++) // two short outages, ten seconds apart
+        {
+            cluster.Cut.Add(primary);
+            for (var i = 0; i < 400; i++) cluster.Give(primary, Input.Of(Make.Open(3 + (i % clients), SessionNonce.Draw(cluster.Now, ++bits))));
+            cluster.Submit(Make.Request(1 + primary, session, 2));
+            Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[3].Replica.View.Number == primary + 1 && cluster[3].Replica.IsActive, 5 * Ms));
+            cluster.Cut.Clear();
+            if (primary == 1) break;
+            cluster.PassUnrecorded(10, 5 * Ms);
+            Assert.Equal(new View(1), cluster[3].Replica.View);
+        }
+
+        cluster.PassUnrecorded(30, 5 * Ms); // all are healthy, and the client sends nothing more
+
+        Assert.True(cluster[3].Replica.View.Number == 2, cluster.ToString());
+    }
+
+    private static ProtocolOptions Usual(ProtocolOptions options) => options with { CheckpointInterval = 128, LogWindow = 256 };
+
     private static (ClusterUnderTest Cluster, HonestClients Others) Busy(int openings)
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = Ms };
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Ms };
         for (var client = 2; client <= 11; client++) cluster.Open(client, Ms);
         var others = new HonestClients(cluster, first: 2, 10);
         for (var i = 1; i <= openings; i++) cluster.Submit(Make.Open(1, 10 * i), to: 0);

@@ -28,6 +28,7 @@ public sealed class ForgottenProofTests
         cluster.Cut.Add(1);
         cluster.Loses = static (_, _, input) => input.Kind is InputKind.Status or InputKind.Vote;
         Assert.True(cluster.Pass(TimeSpan.FromMinutes(10), () => new[] { 0, 2 }.All(i => cluster[i].Replica is { IsActive: true, View.Number: 6 })), cluster.ToString());
+        cluster.Submit(Make.Open()); // the client asks again: 0 took its opening as a primary, and has dropped it
         cluster.Pass(TimeSpan.FromMilliseconds(100));
 
         // 1 is back, and hears that the others leave for view 7. It does not hear the earlier NEW-VIEWs.
