@@ -58,6 +58,9 @@ internal static partial class Log
     [LoggerMessage(3004, LogLevel.Warning, "{Replica} is healed. It is no longer faulty on purpose")]
     public static partial void Healed(this ILogger log, ReplicaId replica);
 
+    [LoggerMessage(3005, LogLevel.Debug, "A connection between silos ended, and this silo could not check whether the primary is still there")]
+    public static partial void PrimaryNotChecked(this ILogger log, Exception reason);
+
     [LoggerMessage(3101, LogLevel.Error, "{Machine} of {Replica} sends nothing: {Reason}")]
     public static partial void OutOfSpace(this ILogger log, ReplicaId replica, string machine, string reason);
 

@@ -66,8 +66,8 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
             {
                 Interlocked.CompareExchange(ref _gateway, gateway + 1, gateway);
                 if (failure is TimeoutException) patience = Limited(2 * patience.Ticks);
-                else await Task.Delay(PatienceMin / 10 * (1 << Math.Min(failures++, DoublingsMax)), time, CancellationToken.None);
-                receiver.OnConnected(all);
+                else await Task.Delay(PatienceMin / 10 * (1 << Math.Min(failures++, DoublingsMax)), time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (!ended.IsCancellationRequested) receiver.OnConnected(all);
             }
         }
     }

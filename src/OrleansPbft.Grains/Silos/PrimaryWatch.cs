@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using OrleansPbft.Grains.Hosts;
 
 namespace OrleansPbft.Grains.Silos;
@@ -9,7 +10,7 @@ namespace OrleansPbft.Grains.Silos;
 /// <summary>In an Orleans cluster of several silos, tells this silo's replica when the primary's process is gone (VC-12). Orleans itself needs many seconds to say so.</summary>
 /// <remarks>A connection does not say which silo is at its other end. So whenever one ends, the primary is called. If it does not answer at once, its silo is
 /// dialled. A silo that runs logs a warning for that.</remarks>
-internal sealed class PrimaryWatch(PbftCluster cluster, IServiceProvider services)
+internal sealed class PrimaryWatch(PbftCluster cluster, IServiceProvider services, ILogger<PrimaryWatch> log)
 {
     /// <summary>How long the call may take. By then a process that was killed has also closed the port where it listened.</summary>
     private static readonly TimeSpan CallTimeout = TimeSpan.FromMilliseconds(20);
@@ -52,7 +53,14 @@ internal sealed class PrimaryWatch(PbftCluster cluster, IServiceProvider service
         if (cluster.Elsewhere.IsEmpty || Interlocked.Increment(ref _ends) > 1) return;
         for (var ends = 1; ends > 0; ends = Interlocked.Add(ref _ends, -ends))
         {
-            await LookAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // it fails while this silo starts or stops, and then silence tells (VC-13)
+            try
+            {
+                await LookAsync();
+            }
+            catch (Exception failure) // usual while this silo starts or stops, and then silence tells (VC-13)
+            {
+                log.PrimaryNotChecked(failure);
+            }
         }
     }
 
