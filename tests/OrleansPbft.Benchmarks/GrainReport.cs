@@ -9,36 +9,41 @@ namespace OrleansPbft.Benchmarks;
 /// <summary>Compares deposits into a replicated grain with increments in the key-value store of the same cluster.</summary>
 internal static class GrainReport
 {
-    private static readonly TimeSpan Window = TimeSpan.FromSeconds(5);
+    private const int WarmUpPairs = 15; // they go to compilation
+
+    // Many short turns, because the speed of a machine changes within seconds.
+    private static readonly TimeSpan Window = TimeSpan.FromSeconds(1);
 
     public static async Task<int> RunAsync(ClusterTarget target, int clients, int pairs)
     {
         using var shared = target.CreateKeys();
         await using var connection = target.Connect(await target.DescribeAsync(CancellationToken.None), shared);
-        var ratios = new List<double>();
-        Console.WriteLine($"{clients} clients, each with one operation in flight, at {target.Name}\n| store, op/s | grain, op/s | ratio |\n|---|---|---|");
-        for (var pair = -1; pair < pairs; pair++) // the first pair goes to compilation
+        var keys = Enumerable.Range(0, clients).Select(static _ => KeyPair.Create()).ToArray();
+        var all = keys.Select(one => connection.CreateClient(one)).ToArray();
+        var rounds = new List<(double Store, double Grain)>();
+        for (var pair = -WarmUpPairs; pair < pairs; pair++)
         {
-            var store = await CountAsync(connection, clients, nameof(KeyValueStore), static key => KeyValueOperation.Increment(key, 1));
-            var grain = await CountAsync(
-                connection, clients, GrainCall.Service, static key => StateMachine<GrainCall, JsonElement>.Encode(new("Account", key, "Deposit", [JsonElement.Parse("1")])));
-            if (pair < 0) continue;
-            ratios.Add(grain / store);
-            Console.WriteLine($"| {store:0} | {grain:0} | {grain / store:0.00} |");
+            var store = await CountAsync(all, nameof(KeyValueStore), static key => KeyValueOperation.Increment(key, 1));
+            var grain = await CountAsync(all, GrainCall.Service, static key => StateMachine<GrainCall, JsonElement>.Encode(new("Account", key, "Deposit", [JsonElement.Parse("1")])));
+            if (pair >= 0) rounds.Add((store, grain));
         }
 
-        Console.WriteLine($"median ratio {ratios.Order().ElementAt(ratios.Count / 2):0.00}");
+        foreach (var client in all) await client.DisposeAsync();
+        foreach (var one in keys) one.Dispose();
+        var ratios = rounds.Select(static one => one.Grain / one.Store).Order().ToArray();
+        var (stores, grains) = (rounds.Average(static one => one.Store), rounds.Average(static one => one.Grain));
+        Console.WriteLine($"{clients} clients, each with one operation in flight, at {target.Name}; {pairs} pairs of {Window.TotalSeconds} s");
+        Console.WriteLine($"store {stores:0} op/s, grain {grains:0} op/s, ratio {grains / stores:0.000}");
+        Console.WriteLine($"median of the pairs {ratios[pairs / 2]:0.000}; half of them are between {ratios[pairs / 4]:0.00} and {ratios[3 * pairs / 4]:0.00}");
         return 0;
     }
 
     /// <summary>How many operations the cluster answers in a second.</summary>
-    private static async Task<double> CountAsync(ClusterConnection connection, int clients, string service, Func<string, byte[]> operation)
+    private static async Task<double> CountAsync(IPbftClient[] clients, string service, Func<string, byte[]> operation)
     {
         var watch = Stopwatch.StartNew();
-        var counts = await Task.WhenAll(Enumerable.Range(0, clients).Select(i => Task.Run(async () =>
+        var counts = await Task.WhenAll(clients.Select((client, i) => Task.Run(async () =>
         {
-            using var keys = KeyPair.Create();
-            await using var client = connection.CreateClient(keys);
             var mine = client.For(service);
             var count = 0L;
             for (; watch.Elapsed < Window; count++) PbftOperationException.ThrowUnlessDone((await mine.SubmitAsync([operation($"bench-{i}")])).Results[0]);

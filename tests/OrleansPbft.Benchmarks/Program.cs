@@ -54,7 +54,7 @@ if (args is ["overload" or "flood", .. var what])
 if (args is ["grains", .. var from])
 {
     return await GrainReport.RunAsync(
-        Find(from.Length > 0 ? from[0] : "http://127.0.0.1:5080"), clients: from.Length > 1 ? int.Parse(from[1]) : 64, pairs: from.Length > 2 ? int.Parse(from[2]) : 5);
+        Find(from.Length > 0 ? from[0] : "http://127.0.0.1:5080"), clients: from.Length > 1 ? int.Parse(from[1]) : 64, pairs: from.Length > 2 ? int.Parse(from[2]) : 60);
 }
 
 if (args is ["telemetry", .. var how])
