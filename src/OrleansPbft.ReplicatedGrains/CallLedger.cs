@@ -19,10 +19,9 @@ internal sealed class CallLedger(ServiceState state, OperationContext context)
 
     /// <summary>Executes a call, unless this client made it before with the same id. Then it returns the first result.</summary>
     /// <exception cref="OperationRejectedException">The id was given to another call, or the client has named too many.</exception>
-    public JsonElement Once(GrainCall call, Func<JsonElement> execute)
+    public JsonElement Once(GrainCall call, Func<GrainCall, OperationContext, JsonElement> execute)
     {
-        if (call.Id is not { } id) return execute();
-        if (id.Length is 0 or > IdCharsMax) throw new OperationRejectedException($"The id of a call has 1 to {IdCharsMax} characters.");
+        if (call.Id is not { Length: > 0 and <= IdCharsMax } id) throw new OperationRejectedException($"The id of a call has 1 to {IdCharsMax} characters.");
         ForgetOld();
         var key = $"~call/{context.Client}/{id}";
         var digest = Digest.Of(StateMachine<GrainCall, JsonElement>.Encode(call)).ToString();
@@ -33,7 +32,7 @@ internal sealed class CallLedger(ServiceState state, OperationContext context)
                 : throw new OperationRejectedException($"This client has given the id {id} to another call. Choose a new one.");
         }
 
-        var result = execute();
+        var result = execute(call, context);
         var text = result.GetRawText();
         var bytes = text.Length + OverheadBytes;
         var room = string.Create(CultureInfo.InvariantCulture, $"~room/{context.Client}/{context.Timestamp.Microseconds / DayUs}"); // so that it is empty the next day

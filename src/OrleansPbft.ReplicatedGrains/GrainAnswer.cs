@@ -37,7 +37,7 @@ internal abstract class GrainAnswer
     /// <exception cref="OperationRejectedException">It is too large.</exception>
     public static JsonElement WriteElement<T>(T value, string what)
     {
-        var json = LimitedJson.Write(value, GrainClient.Json, ServiceState.BytesMax, what);
+        var json = LimitedJson.Write(value, GrainClient.Json, what);
         GrainMeter.Convert(json.Length); // both count only inside a call
         GrainMeter.Allocate(json.Length);
         return JsonElement.Parse(json.Span);

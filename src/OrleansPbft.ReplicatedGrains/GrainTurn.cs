@@ -12,7 +12,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal readonly record struct GrainId(string Name, string Key)
 {
     /// <summary>Where its state is.</summary>
-    public override string ToString() => $"{Name}/{Key}";
+    public string Path { get; } = $"{Name}/{Key}";
 }
 
 /// <summary>One transaction at one replica: the grains that it called, and their calls to each other, all on one thread.</summary>
@@ -25,7 +25,7 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
     private const int StepsOfReminder = 1000; // it changes four entries of the state
 
     private readonly GrainClasses _classes;
-    private readonly Dictionary<GrainId, ReplicatedGrain> _grains = [];
+    private readonly Dictionary<string, ReplicatedGrain> _grains = new(StringComparer.Ordinal); // by their paths
     private readonly List<Action<Reminders>> _reminders = [];
     private readonly GrainCount _count;
     private readonly GrainCount? _countedBefore;
@@ -69,7 +69,7 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
         var arguments = method.Read(call.Args);
         var active = Activate(grain, new(call.Grain, call.Key));
         active.MayChange |= !method.IsReadOnly;
-        var answer = method.Answer.Write(Run($"{call.Grain}.{call.Call}", active, one => method.Invoke(one, arguments)));
+        var answer = method.Answer.Write(Run(active, call.Call, method, arguments));
         return _depth > 0 || _problem is null ? answer : throw Refusal("The call", _problem);
     }
 
@@ -80,7 +80,7 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
         var grain = _classes.Find(id.Name) ?? throw new OperationRejectedException($"There is no grain {id.Name} any more.");
         var active = Activate(grain, id);
         active.MayChange = true;
-        Run($"{id.Name}.{reminder}", active, one => one.Remind(reminder).AsTask());
+        Run(active, reminder, method: null, []);
     }
 
     /// <summary>Changes a reminder when the call has succeeded. It counts now, because <see cref="Save"/> must not fail after its first write.</summary>
@@ -92,18 +92,26 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
 
     /// <summary>Writes the states of all grains that were called, or nothing at all. Returns true if reminders have changed.</summary>
     /// <exception cref="OperationRejectedException">One of the calls failed, or a state is too large.</exception>
-    public bool Save(Reminders reminders)
+    public bool Save()
     {
         if (_problem is not null) throw Refusal("The call", _problem);
-        var changes = _grains.Where(static one => one.Value.MayChange).OrderBy(static one => one.Key.ToString(), StringComparer.Ordinal)
-            .Select(one => (Key: one.Key.ToString(), Json: one.Value.Save(State))).ToArray();
-        foreach (var (key, json) in changes)
+        var changes = new (ReplicatedGrain Grain, ReadOnlyMemory<byte>? Json)[_grains.Count];
+        var count = 0;
+        foreach (var grain in _grains.Values)
         {
-            if (json is { IsEmpty: true }) State.Delete(key);
-            else if (json is { } bytes) State.PutJson(key, bytes.Span);
+            if (grain.MayChange) changes[count++].Grain = grain;
         }
 
-        foreach (var change in _reminders) change(reminders);
+        var changed = changes.AsSpan(0, count);
+        changed.Sort(static (one, other) => string.CompareOrdinal(one.Grain.Id.Path, other.Grain.Id.Path));
+        foreach (ref var change in changed) change.Json = change.Grain.Save(State);
+        foreach (var (grain, json) in changed)
+        {
+            if (json is { IsEmpty: true }) State.Delete(grain.Id.Path);
+            else if (json is { } bytes) State.PutJson(grain.Id.Path, bytes.Span);
+        }
+
+        foreach (var change in _reminders) change(new(State));
         return _reminders.Count > 0;
     }
 
@@ -132,7 +140,8 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
         }
     }
 
-    private Task Run(string what, ReplicatedGrain grain, Func<ReplicatedGrain, Task> run)
+    /// <summary>Runs a method, or else the reminder that is called <paramref name="name"/>.</summary>
+    private Task Run(ReplicatedGrain grain, string name, GrainMethod? method, object?[] arguments)
     {
         if (_depth == DepthMax) throw new OperationRejectedException($"Grains called each other {DepthMax} times deep.");
         _depth++;
@@ -141,15 +150,15 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
         var context = SynchronizationContext.Current;
         try
         {
-            var answer = run(grain);
-            if (!answer.IsCompleted) throw new OperationRejectedException($"{what} waits for something outside. A replicated grain may only wait for other replicated grains.");
+            var answer = method is null ? grain.Remind(name).AsTask() : method.Invoke(grain, arguments);
+            if (!answer.IsCompleted) throw new OperationRejectedException($"{What()} waits for something outside. A replicated grain may only wait for other replicated grains.");
             answer.GetAwaiter().GetResult(); // does not wait: it is complete, and this throws its exception
             return _count.Problem is null ? answer : throw _count.Problem; // the grain may have caught it
         }
         catch (Exception problem)
         {
             _problem ??= problem; // a grain may catch it, but half a call must not stay
-            throw Refusal(what, problem);
+            throw Refusal(What(), problem);
         }
         finally
         {
@@ -158,6 +167,8 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
             GrainMeter.Use(before);
             SynchronizationContext.SetSynchronizationContext(context); // a logger that threw may have left another one
         }
+
+        string What() => $"{grain.Id.Name}.{name}";
     }
 
     /// <summary>Makes the same answer of an exception at every replica. A library may word its messages differently in each version.</summary>
@@ -173,11 +184,11 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
 
     private ReplicatedGrain Activate(GrainClass grain, GrainId id)
     {
-        if (_grains.TryGetValue(id, out var active)) return active;
+        if (_grains.TryGetValue(id.Path, out var active)) return active;
         if (id.Key.Length > KeyCharsMax) throw new OperationRejectedException($"The key of a grain has at most {KeyCharsMax} characters.");
         active = grain.Create();
         (active.Id, active.Turn) = (id, this);
-        _grains.Add(id, active);
+        _grains.Add(id.Path, active);
         return active;
     }
 

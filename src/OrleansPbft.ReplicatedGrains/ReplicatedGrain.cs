@@ -129,7 +129,7 @@ public abstract class ReplicatedGrain<TState> : ReplicatedGrain
     private TState? Load()
     {
         var state = Turn!.State;
-        if (state.FindJson(Id.ToString()) is not { } json) return null;
+        if (state.FindJson(Id.Path) is not { } json) return null;
         GrainMeter.Convert(json.Length);
         return state.FromJson<TState>(json);
     }
@@ -140,7 +140,7 @@ public abstract class ReplicatedGrain<TState> : ReplicatedGrain
     internal override ReadOnlyMemory<byte>? Save(ServiceState state)
     {
         if (_state is null) return _isCleared ? ReadOnlyMemory<byte>.Empty : default(ReadOnlyMemory<byte>?); // with null here, this would always be the former
-        var json = state.ToJson(Id.ToString(), _state);
+        var json = state.ToJson(Id.Path, _state);
         GrainMeter.Convert(json.Length);
         return json;
     }

@@ -32,9 +32,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     protected override JsonElement Apply(GrainCall command, ServiceState state, in OperationContext context)
     {
-        var reminders = new Reminders(state);
         _tellClock = null;
-        if (command.Grain.Length == 0 && command.Call == nameof(GrainCall.Remind)) return JsonSerializer.SerializeToElement(Remind(reminders, state, context), Json);
+        if (command.Grain.Length == 0 && command.Call == nameof(GrainCall.Remind)) return JsonSerializer.SerializeToElement(Remind(state, context), Json);
         if (command is { Grain: "", Call: nameof(GrainCall.Describe) })
         {
             // An ordered result becomes part of the state, and this one differs while the silos are replaced.
@@ -42,17 +41,15 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
 
         if (IsReadOnly(command)) return Query(command, state); // the replicas did not agree on the read in time, so it was ordered
-        var what = context; // a lambda cannot use the parameter
-        return new CallLedger(state, context).Once(command, () =>
-        {
-            return Run(state, what, what.Client, turn =>
-            {
-                var result = turn.Run(command);
-                if (turn.Save(reminders)) _tellClock = () => clock?.Follow(reminders.First);
-                return result;
-            });
-        });
+        return command.Id is null ? Execute(command, context) : new CallLedger(state, context).Once(command, Execute);
     }
+
+    private JsonElement Execute(GrainCall call, OperationContext context) => Run(Values, context, context.Client, turn =>
+    {
+        var result = turn.Run(call);
+        if (turn.Save()) _tellClock = () => clock?.Follow(new Reminders(Values).First);
+        return result;
+    });
 
     protected override JsonElement Query(GrainCall command, ServiceState state)
     {
@@ -87,8 +84,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     private bool IsReadOnly(GrainCall call) => call.Grain.Length == 0 || classes.Find(call.Grain)?.Find(call.Call)?.IsReadOnly == true;
 
-    private ReminderAnswer Remind(Reminders reminders, ServiceState state, in OperationContext context)
+    private ReminderAnswer Remind(ServiceState state, in OperationContext context)
     {
+        var reminders = new Reminders(state);
         string? problem = null;
         var isDue = reminders.First?.Due <= context.Timestamp.Microseconds;
         if (isDue && reminders.First is { } due)
@@ -100,7 +98,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                 Run(state, context, caller: null, turn =>
                 {
                     turn.Remind(new(due.Grain, due.Key), due.Name);
-                    return turn.Save(reminders);
+                    return turn.Save();
                 });
             }
             catch (Exception failure) when (failure is not ResultTooLargeException && !ReplicatedState.IsOfThisMachine(failure)) // otherwise it stays due

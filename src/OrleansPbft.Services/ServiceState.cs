@@ -51,7 +51,7 @@ public sealed class ServiceState
     internal ReadOnlyMemory<byte> ToJson<T>(string key, T value)
     {
         if (Encoding.UTF8.GetByteCount(key) > KeyBytesMax) throw new OperationRejectedException($"A key has more than {KeyBytesMax} bytes.");
-        return LimitedJson.Write(value, _json, BytesMax, $"The value at {key}");
+        return LimitedJson.Write(value, _json, "The value at ", key);
     }
 
     /// <summary>The value at <paramref name="key"/> as it is stored; null if there is none.</summary>

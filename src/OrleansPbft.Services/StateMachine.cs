@@ -40,7 +40,7 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     {
         AllowDuplicateProperties = false,
         Converters = { new JsonStringEnumConverter(), new OffsetRequired() },
-        MaxDepth = 32,
+        MaxDepth = LimitedJson.DepthMax,
         NumberHandling = JsonNumberHandling.Strict,
         PropertyNameCaseInsensitive = false,
         RespectNullableAnnotations = true,

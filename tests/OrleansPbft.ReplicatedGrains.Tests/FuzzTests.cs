@@ -1,7 +1,11 @@
 using System.Buffers;
 using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -54,6 +58,54 @@ public sealed class FuzzTests
         Assert.True(new ReplicatedGrainService(new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider())).Restore(service.State.Fork()));
     }
 
+    /// <summary>Calls have their own reader and writer. The serializer's are the reference, because the digest of a call is part of the state.</summary>
+    [Fact]
+    public void A_call_is_read_and_written_as_the_serializer_would()
+    {
+        string[] odd =
+        [
+            """{"id":null,"args":[null,{"a":[]}],"c\u0061ll":"<é>","key":"","grain":"A"}""",
+            """{"grain":"A","key":"k","call":"C","args":[{"a":1,"a":2}]}""",
+            """{"grain":"A","key":"k","call":"C","args":[],"id":null,"id":"a"}""",
+            """{"grain":null,"grain":"A","key":"k","call":"C","args":[]}""",
+            """{"grain":"A","key":"k","key":"k","call":"C","args":[]}""",
+            """{"grain":"A","key":"k","call":"C","args":null}""",
+            """{"grain":"A","call":"C","args":[]}""",
+        ];
+        var random = new Random(1);
+        var all = Calls.Concat(odd).Select(Encoding.UTF8.GetBytes).ToArray();
+        var accepted = 0;
+        foreach (var call in all.Concat(Enumerable.Range(0, 20_000).Select(_ => Change(random.GetItems(all, 1)[0], random))))
+        {
+            var expected = Again<PlainCall>(call);
+            Assert.Equal(expected, Again<GrainCall>(call));
+            if (expected.StartsWith('{')) accepted++;
+        }
+
+        Assert.InRange(accepted, 100, 19_000);
+    }
+
+    private static string Again<TCall>(byte[] call)
+        where TCall : notnull
+    {
+        try
+        {
+            var read = StateMachine<TCall, JsonElement>.Read(call);
+            try
+            {
+                return Encoding.UTF8.GetString(StateMachine<TCall, JsonElement>.Encode(read));
+            }
+            catch (Exception problem) when (problem is JsonException or InvalidOperationException) // an argument has a text that is not Unicode
+            {
+                return problem.GetType().Name;
+            }
+        }
+        catch (OperationRejectedException refusal)
+        {
+            return refusal.Message;
+        }
+    }
+
     private static byte[] Change(byte[] call, Random random)
     {
         List<byte> bytes = [.. call];
@@ -72,4 +124,7 @@ public sealed class FuzzTests
 
         return [.. bytes];
     }
+
+    private sealed record PlainCall(
+        string Grain, string Key, string Call, JsonElement[] Args, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Id = null);
 }

@@ -9,12 +9,8 @@ namespace OrleansPbft.Client;
 /// <param name="Call">The method's name or alias.</param>
 /// <param name="Args">Its arguments.</param>
 /// <param name="Id">The client's name for this call. If the client repeats it within a day, it gets the first result again.</param>
-internal sealed record GrainCall(
-    string Grain,
-    string Key,
-    string Call,
-    JsonElement[] Args,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Id = null)
+[JsonConverter(typeof(GrainCallJson))]
+internal sealed record GrainCall(string Grain, string Key, string Call, JsonElement[] Args, string? Id = null)
 {
     /// <summary>The name of the service that runs replicated grains.</summary>
     public const string Service = "Grains";

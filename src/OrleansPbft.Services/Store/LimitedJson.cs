@@ -1,37 +1,44 @@
 using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Writes JSON that may have so many bytes, and stops as soon as it has more.</summary>
+/// <summary>Writes JSON that may be as large as a value of the state, and stops as soon as it has more.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "Disposing the writer would only write the rest of a value that was stopped.")]
 internal sealed class LimitedJson : IBufferWriter<byte>
 {
+    /// <summary>How deep all JSON of services may be.</summary>
+    public const int DepthMax = 32;
     private const int RoomMin = 256;
 
-    private readonly ArrayBufferWriter<byte> _written = new();
-    private readonly int _most;
-    private readonly string _what;
+    // One that nobody uses, and that never grew. So where a value is stopped does not depend on what was written before: a grain's getters count as steps.
+    [ThreadStatic]
+    private static LimitedJson? _spare;
 
-    private LimitedJson(int most, string what) => (_most, _what) = (most, what);
+    private readonly ArrayBufferWriter<byte> _written = new(RoomMin);
+    private readonly Utf8JsonWriter _writer;
+    private (string What, string Key) _name;
+
+    private LimitedJson() => _writer = new(this, new() { MaxDepth = DepthMax, SkipValidation = true });
+
+    private string What => _name.What + _name.Key;
 
     /// <exception cref="OperationRejectedException">It is too large, or two names in it are equal.</exception>
-    public static ReadOnlyMemory<byte> Write<T>(T value, JsonSerializerOptions options, int most, string what)
+    public static ReadOnlyMemory<byte> Write<T>(T value, JsonSerializerOptions options, string what, string key = "")
     {
-        var output = new LimitedJson(most, what);
-        using var writer = new Utf8JsonWriter(output, new() { MaxDepth = options.MaxDepth, SkipValidation = true });
-        try
-        {
-            JsonSerializer.Serialize(writer, value, options);
-        }
-        catch
-        {
-            writer.Reset(); // or it would write the rest when it is disposed
-            throw;
-        }
-
-        if (output._written.WrittenSpan.IndexOf("\\uFFFD"u8) >= 0) RequireReadable(output._written.WrittenSpan, what);
-        return output._written.WrittenMemory;
+        var output = _spare ?? new();
+        (_spare, output._name) = (null, (what, key)); // a getter may write other JSON meanwhile
+        JsonSerializer.Serialize(output._writer, value, options);
+        var json = output._written.WrittenMemory;
+        if (json.Span.IndexOf("\\uFFFD"u8) >= 0) RequireReadable(json.Span, output.What);
+        if (output._written.Capacity > RoomMin) return json;
+        json = json.ToArray();
+        output._writer.Reset();
+        output._written.ResetWrittenCount();
+        _spare = output;
+        return json;
     }
 
     // Two names that were cut inside an emoji become the same one, and then nobody could read the value again.
@@ -58,7 +65,7 @@ internal sealed class LimitedJson : IBufferWriter<byte>
     public Span<byte> GetSpan(int sizeHint = 0) => _written.GetSpan(Require(sizeHint));
 
     // A text may take six bytes for each character, and is written only if there is room for that.
-    private int Require(int bytes) => _written.WrittenCount <= _most && bytes <= Math.Max(RoomMin, 6L * _most)
+    private int Require(int bytes) => _written.WrittenCount <= ServiceState.BytesMax && bytes <= 6L * ServiceState.BytesMax
         ? Math.Max(bytes, RoomMin)
-        : throw new OperationRejectedException($"{_what} takes more than {_most} bytes.");
+        : throw new OperationRejectedException($"{What} takes more than {ServiceState.BytesMax} bytes.");
 }
