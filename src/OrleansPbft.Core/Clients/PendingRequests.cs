@@ -180,15 +180,18 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// <summary>Puts another opening of the same client in the place of one. Its timer goes on: otherwise a faulty primary could replace each one before it expires.</summary>
     /// <param name="held">The opening that goes.</param>
     /// <param name="opening">The one that takes its place.</param>
-    /// <param name="isRefused">True if the one that goes would be refused. A client can cause that without end, so the time so far is not held against the primary. A faulty
-    /// one gains nothing: it could have had that opening ordered, and refused.</param>
+    /// <param name="isRefused">True if the one that goes would be refused. A client can cause that without end, and so can a faulty primary. So the new one is not its
+    /// client's oldest request, or only from now on: it neither gets a correct primary blamed, nor shields a censor.</param>
     public void Replace(RequestId held, Request opening, bool isRefused)
     {
         _byId.Remove(held, out var pending);
         Use(pending!, 0, opening.Envelope.Length - pending!.Request.Envelope.Length);
         (pending.Request, pending.HurriedAt) = (opening, null);
-        if (isRefused) pending.ExpiriesAsFirst = 0;
         _byId.Add(opening.Id, pending);
+        if (!isRefused) return;
+        pending.ExpiriesAsFirst = 0;
+        pending.Client.Waiting.Remove(pending.Place!);
+        pending.Client.Waiting.AddLast(pending.Place!);
     }
 
     /// <summary>Notes that a batch was proposed.</summary>
