@@ -24,7 +24,7 @@ internal sealed class CallLedger(ServiceState state, OperationContext context)
         if (call.Id is not { Length: > 0 and <= IdCharsMax } id) throw new OperationRejectedException($"The id of a call has 1 to {IdCharsMax} characters.");
         ForgetOld();
         var key = $"~call/{context.Client}/{id}";
-        var digest = Digest.Of(StateMachine<GrainCall, JsonElement>.Encode(call)).ToString();
+        var digest = DigestOf(call);
         if (state.Get<KeptCall>(key) is { } kept)
         {
             return kept.Call == digest
@@ -44,6 +44,18 @@ internal sealed class CallLedger(ServiceState state, OperationContext context)
             string.Create(CultureInfo.InvariantCulture, $"{ByTime}{context.Timestamp.Microseconds:D20}/{context.Position:D10}"),
             new OldCall(context.Timestamp.Microseconds, key, room, bytes));
         return result;
+    }
+
+    private static string DigestOf(GrainCall call)
+    {
+        try
+        {
+            return Digest.Of(StateMachine<GrainCall, JsonElement>.Encode(call)).ToString();
+        }
+        catch (JsonException)
+        {
+            throw new OperationRejectedException("An argument has a text that is not Unicode, perhaps because an emoji in it was cut.");
+        }
     }
 
     // Two for each new one, so that none stays for long, and no call takes long.

@@ -69,6 +69,7 @@ internal static class SameBytes
         foreach (var property in json.Properties)
         {
             if (property is { Get: null, Set: null }) continue; // [JsonIgnore]
+            if (property.CustomConverter is not null) throw new NotSupportedException($"{path}.{property.Name} has a converter, which may write anything. Remove it.");
             if (IsLost(property)) throw new NotSupportedException($"{path}.{property.Name} is written, but cannot be read again. Give it a public setter, or [JsonIgnore].");
             Check(property.PropertyType, $"{path}.{property.Name}", seen);
         }

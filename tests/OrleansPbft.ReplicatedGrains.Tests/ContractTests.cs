@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -11,6 +12,7 @@ public sealed class ContractTests
     [InlineData(typeof(Grain<Deep>), "Box.State.inner[].any is of the type Object, which replicas could write differently")]
     [InlineData(typeof(Grain<Hashed>), "Box.State.set is of the type ImmutableHashSet<String>, which replicas could write differently")]
     [InlineData(typeof(Grain<Lost>), "Box.State.names is written, but cannot be read again. Give it a public setter, or [JsonIgnore].")]
+    [InlineData(typeof(Grain<Converted>), "Box.State.day has a converter, which may write anything. Remove it.")]
     [InlineData(typeof(Grain<Open>), "Box.State.Count is a field, which is not written. Make it a property.")]
     [InlineData(typeof(Grain<Ordered>), "Box.State.prices is of the type IReadOnlyDictionary<String, Int32>, which replicas could write differently")]
     [InlineData(typeof(Grain<Parent>), "Box.State.entries[] can be a Child, of which only the Entry would be written. Add [JsonDerivedType] to Entry, or seal it.")]
@@ -100,6 +102,12 @@ public sealed class ContractTests
     public record Entry(long At);
 
     public sealed record Child(long At, long Cents) : Entry(At);
+
+    public sealed class Converted
+    {
+        [JsonConverter(typeof(JsonNumberEnumConverter<DayOfWeek>))]
+        public DayOfWeek Day { get; set; }
+    }
 
     public sealed class Fine;
 

@@ -21,6 +21,8 @@ public sealed class FuzzTests
         """{"grain":"","key":"","call":"Describe","args":[]}""",
     ];
 
+    private static readonly byte[] CutEmoji = """{"grain":"Account","key":"a","call":"Deposit","args":["\ud800"],"id":"a"}"""u8.ToArray();
+
     private static readonly string[] Pieces =
         ["{", "}", "[", "]", ",", ":", "\"", "\\", "null", "1e999", "-0", "99999999999999999999", "\"\\ud800\"", "\"~call/\"", "\"$type\":\"x\",", "\u0000", "\"id\":\"a\","];
 
@@ -35,7 +37,7 @@ public sealed class FuzzTests
         var done = 0;
         for (var i = 0; i < 10_000; i++)
         {
-            var call = Change(Encoding.UTF8.GetBytes(Calls[random.Next(Calls.Length)]), random);
+            var call = i == 0 ? CutEmoji : Change(Encoding.UTF8.GetBytes(Calls[random.Next(Calls.Length)]), random);
             try
             {
                 service.Apply(call, new(new(1), new(i + 1), new(i + 1), 0, 0), new ArrayBufferWriter<byte>());

@@ -35,7 +35,7 @@ internal sealed class LimitedJson : IBufferWriter<byte>
         if (json.Span.IndexOf("\\uFFFD"u8) >= 0) RequireReadable(json.Span, output.What);
         if (output._written.Capacity > RoomMin) return json;
         json = json.ToArray();
-        output._writer.Reset();
+        output._writer.Reset(output);
         output._written.ResetWrittenCount();
         _spare = output;
         return json;
