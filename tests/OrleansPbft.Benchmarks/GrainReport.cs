@@ -24,7 +24,8 @@ internal static class GrainReport
         for (var pair = -WarmUpPairs; pair < pairs; pair++)
         {
             var store = await CountAsync(all, nameof(KeyValueStore), static key => KeyValueOperation.Increment(key, 1));
-            var grain = await CountAsync(all, GrainCall.Service, static key => StateMachine<GrainCall, JsonElement>.Encode(new("Account", key, "Deposit", [JsonElement.Parse("1")])));
+            var grain = await CountAsync(
+                all, GrainCall.Service, static key => StateMachine<GrainCall, JsonElement>.Encode(new("Account", key, "Deposit", [JsonElement.Parse("1")])));
             if (pair >= 0) rounds.Add((store, grain));
         }
 

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Reads and writes a <see cref="GrainCall"/> as strictly as the serializer would. Every replica reads every call, and the serializer takes twice as long.</summary>
+/// <summary>Reads and writes a <see cref="GrainCall"/> as strictly as the serializer would. Every replica reads every call, and the serializer allocates twice as much.</summary>
 internal sealed class GrainCallJson : JsonConverter<GrainCall>
 {
     public override GrainCall Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
