@@ -269,6 +269,22 @@ public sealed class CheckerTests
         Fails("Replies", () => Check(new(new(0), Open.Id, new(2), new(1), ReplyStatus.SessionOpened, default, R1), history));
     }
 
+    /// <summary>An opening from a clock that is ahead finds no room among unused sessions, and need not be ordered for that (seed 297408781659).</summary>
+    [Fact]
+    public void Replies_fails_when_an_opening_was_refused_that_would_always_have_found_room()
+    {
+        List<Batch> history = [BatchOf([.. Enumerable.Range(1, 2).Select(static one => new Request(Opening(one, minutesAhead: 0), [], Bytes("open")))])];
+
+        Check(Refusal(minutesAhead: 20), history, sessionsMax: 2);
+        Fails("Replies", () => Check(Refusal(minutesAhead: 20), history, sessionsMax: 3));
+        Fails("Replies", () => Check(Refusal(minutesAhead: 0), history, sessionsMax: 2));
+
+        static RequestId Opening(int client, int minutesAhead) =>
+            new(new((ulong)client), SessionId.None, SessionNonce.Draw(VirtualTime.Start.Plus(TimeSpan.FromMinutes(minutesAhead)), 1));
+
+        static Reply Refusal(int minutesAhead) => new(new(0), Opening(3, minutesAhead), SessionId.None, default, ReplyStatus.SessionUnknown, default, R1);
+    }
+
     private static Request Open => new(new(Id1.Client, SessionId.None, 1), [], Bytes("open"));
 
     private static List<Batch> History() =>
@@ -277,11 +293,11 @@ public sealed class CheckerTests
         BatchOf(new Request(Id1, [KeyValueOperation.Increment("k")], Bytes("increment"))),
     ];
 
-    private void Check(Reply reply, List<Batch> history)
+    private void Check(Reply reply, List<Batch> history, int sessionsMax = 1024)
     {
         var checker = new ReplyChecker(_report);
         checker.Accepted(new(reply.Request, [], default), new(reply, ReplicaSet.Empty));
-        checker.Check(history, new() { Cluster = new(4) });
+        checker.Check(history, new() { Cluster = new(4), SessionsMax = sessionsMax });
     }
 
     private static Reply Executed(RequestId id, long sequence, string[] values)

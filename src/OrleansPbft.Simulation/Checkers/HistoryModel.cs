@@ -40,6 +40,12 @@ internal sealed class HistoryModel(int sessionsMax, int window)
         }
     }
 
+    /// <summary>Notes whether an opening would find no room now. Replicas may then refuse it without ordering it (C-9).</summary>
+    public void Offer(RequestId opening)
+    {
+        if (_sessions.Count == sessionsMax && NextToEnd(opening) is null) _refused.Add(opening);
+    }
+
     private void Open(long sequence, RequestId request)
     {
         if (_sessions.Exists(session => session.OpenedBy == request)) return;

@@ -18,7 +18,13 @@ internal sealed class ReplyChecker(SimulationReport report)
     public void Check(IReadOnlyList<Batch> history, ProtocolOptions options)
     {
         var model = new HistoryModel(options.SessionsMax, options.SessionWindow);
-        for (var i = 0; i < history.Count; i++) model.Execute(i + 1, history[i]);
+        var refused = _accepted.Where(static one => one.Key.Session == SessionId.None && one.Value.Status == ReplyStatus.SessionUnknown)
+            .Select(static one => one.Key).ToArray();
+        for (var i = 0; i < history.Count; i++)
+        {
+            model.Execute(i + 1, history[i]);
+            foreach (var opening in refused) model.Offer(opening);
+        }
 
         foreach (var (request, reply) in _accepted)
         {
