@@ -14,8 +14,6 @@ internal sealed partial class Replica
     private bool _idles; // whether it was idle at that time, and so since then
     private List<RequestId>? _forgotten; // requests that we have yet to tell our leader to drop
     private List<(RequestId, ReplicaId)>? _hurried; // requests that we have yet to tell our leader to propose next
-    private readonly Quota<ReplicaId> _openingsTaken;
-    private readonly Quota<(ClientId, bool IsNew)> _openingsHeld; // refused ones that a faulty primary repeats must not use up the client's
     private readonly Quota<ReplicaId> _hurries;
     private bool _areTurnsWasted; // turns went to requests that can no longer be executed; our leader may have more of them
     private Instant _sweptAt;
@@ -24,8 +22,7 @@ internal sealed partial class Replica
     /// <remarks>A request that was executed is answered from the cache, without a timer (LESSONS B19, B20). A new one is ordered if we are the
     /// primary; a backup passes it on to the primary and starts a timer. If there is no room, it is refused and gets no timer (B21).
     /// A faulty replica can repeat whatever clients once sent. So what a replica passes on is not answered from the cache: that would take up the
-    /// client's connection, and a client that lacks an answer asks all replicas itself. And only the
-    /// primary accepts openings from other replicas, and only a few at a time. Many together would end new sessions before their clients can use them.</remarks>
+    /// client's connection, and a client that lacks an answer asks all replicas itself.</remarks>
     private void OnRequest(Request request, ReplicaId? passedOnBy, Outbox outbox)
     {
         if (_diverged) return; // K-3: neither votes nor replies
@@ -51,23 +48,14 @@ internal sealed partial class Replica
             return;
         }
 
-        Request? replaced = null;
-        if (request.OpensSession && !MayOpen(request.Id, passedOnBy, out replaced))
-        {
-            if (passedOnBy is { } peer) Ignore(IgnoreReason.TooSoon, peer, outbox);
-            else if (_state.IsNew(request.Id)) RefuseBusy(request, outbox);
-            else Answer(_state.RefuseOpening(request, _viewOfReplies, _self), outbox);
-            return;
-        }
+        if (request.OpensSession && passedOnBy is { } peer && !(IsPrimary && _openingsTaken.TryUse(peer, _now))) Ignore(IgnoreReason.TooSoon, peer, outbox);
+        else if (request.OpensSession && !IsPrimary) LineUp(request, outbox);
+        else Take(request, passedOnBy, outbox);
+    }
 
-        if (replaced is not null)
-        {
-            RefuseBusy(replaced, outbox);
-            _pending.Replace(replaced.Id, request, isRefused: !_state.IsNew(replaced.Id));
-            PassOn(request, outbox);
-            return;
-        }
-
+    /// <summary>Begins to wait for a new request and passes it on, if there is room.</summary>
+    private void Take(Request request, ReplicaId? passedOnBy, Outbox outbox)
+    {
         // A primary never refuses what a correct backup waits for: the backup would blame it for that.
         var hasOwnRoom = IsPrimary && passedOnBy is { } waiting && _pending.HasRoomFor(waiting, request.Envelope.Length);
         while (!hasOwnRoom && !_pending.Admits(request.Id, request.Envelope.Length))
@@ -78,21 +66,8 @@ internal sealed partial class Replica
             Forget(inTheWay.Id);
         }
 
-        _pending.Add(request, _now, _idle, openedBy: _state.IsYetToOpen(request.Id) ? _log.HighestOpen : null, roomOf: hasOwnRoom ? passedOnBy : null, IsPrimary);
+        _pending.Add(request, _now, _idle, openedBy: _state.IsYetToOpen(request.Id) ? _log.HighestOpen : null, roomOf: hasOwnRoom ? passedOnBy : null);
         PassOn(request, outbox);
-    }
-
-    /// <summary>Returns true when a request may open a session. The primary accepts only some openings from each replica. So a backup holds only one of each
-    /// client, and takes few of them in a row: otherwise it would blame the primary for those that this one ignores. A newer opening replaces it. So does any other
-    /// opening if the one held would be refused. A faulty primary may have repeated an old one to keep the client out.</summary>
-    private bool MayOpen(RequestId id, ReplicaId? passedOnBy, out Request? held)
-    {
-        held = null;
-        if (passedOnBy is { } peer) return IsPrimary && _openingsTaken.TryUse(peer, _now);
-        if (IsPrimary) return true;
-        held = _pending.OpeningOf(id.Client);
-        var hasPlace = held is null || (_state.IsNew(id) && (!_state.IsNew(held.Id) || SessionNonce.IsNewer(id.Number, held.Id.Number, WallTime)));
-        return hasPlace && _openingsHeld.TryUse((id.Client, _state.IsNew(id)), _now);
     }
 
     private void RefuseBusy(Request request, Outbox outbox)

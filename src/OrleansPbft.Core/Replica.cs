@@ -41,8 +41,8 @@ internal sealed partial class Replica
         _viewChanges = new ViewChange?[_cluster.Replicas];
         _viewsHeard = new View[_cluster.Replicas];
         _batchesServed = new(options, times: 16);
-        _openingsTaken = new(options, times: 16);
-        _openingsHeld = new(options, times: 3); // of each kind. That is below what the primary takes from us, even if our intervals are not its own
+        _openingsTaken = new(options, OpeningsTakenMax);
+        _openingsPassedOn = new(options, OpeningsPassedOnMax);
         _hurries = new(options, times: 64);
         _chunksServed = new(options, times: 2 * AskedMax);
         _asks = new Ask?[_cluster.Replicas];

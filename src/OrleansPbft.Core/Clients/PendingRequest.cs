@@ -3,7 +3,7 @@ namespace OrleansPbft.Core;
 /// <summary>A request that waits to be executed, and its timer.</summary>
 internal sealed class PendingRequest(Request request, PendingClient client, Instant arrived, Instant due)
 {
-    public Request Request { get; set; } = request;
+    public Request Request { get; } = request;
 
     /// <summary>The client, with everything of it that waits.</summary>
     public PendingClient Client { get; } = client;
@@ -40,9 +40,6 @@ internal sealed class PendingRequest(Request request, PendingClient client, Inst
 
     /// <summary>At the primary: the backup in whose room it waits. Null if it waits in the replica's own.</summary>
     public ReplicaId? RoomOf { get; init; }
-
-    /// <summary>True when only a primary would have taken it: it is in a backup's room, or one of any number of openings.</summary>
-    public bool NeedsPrimary { get; init; }
 
     /// <summary>At the primary: the backups that have passed it on.</summary>
     public ReplicaSet PassedOnBy { get; set; }

@@ -73,8 +73,8 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// <summary>Notes that a backup waits for this opening. It holds only one of each client, so it no longer waits for the others.</summary>
     public void NoteOnlyOpening(RequestId id, ReplicaId backup)
     {
-        if (!_byClient.TryGetValue(id.Client, out var client) || !client.Sessions.ContainsKey(SessionId.None)) return;
-        foreach (var other in client.Waiting)
+        if (!HasOpeningOf(id.Client)) return;
+        foreach (var other in _byClient[id.Client].Waiting)
         {
             if (other.Request.OpensSession && other.Request.Id != id) other.PassedOnBy = other.PassedOnBy.Without(backup);
         }
@@ -99,12 +99,10 @@ internal sealed class PendingRequests(ProtocolOptions options)
     }
 
     /// <summary>The client's last request that may make way. What a backup waits for does not.</summary>
-    private static Request? LastOf(PendingClient client) => LastOf(client, static pending => pending.RoomOf is null && pending.PassedOnBy.Count == 0);
-
-    private static Request? LastOf(PendingClient client, Func<PendingRequest, bool> matches)
+    private static Request? LastOf(PendingClient client)
     {
         var last = client.Waiting.Last;
-        while (last is not null && !matches(last.Value)) last = last.Previous;
+        while (last is not null && (last.Value.RoomOf is not null || last.Value.PassedOnBy.Count > 0)) last = last.Previous;
         return last?.Value.Request;
     }
 
@@ -114,8 +112,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// <param name="idle">The primary's idle time so far, in microseconds.</param>
     /// <param name="openedBy">See <see cref="PendingRequest.OpenedBy"/>.</param>
     /// <param name="roomOf">The backup whose room it takes; null for this replica's own.</param>
-    /// <param name="isPrimary">True if this replica is the primary.</param>
-    public void Add(Request request, Instant now, long idle, SequenceNumber? openedBy = null, ReplicaId? roomOf = null, bool isPrimary = false)
+    public void Add(Request request, Instant now, long idle, SequenceNumber? openedBy = null, ReplicaId? roomOf = null)
     {
         if (!_byClient.TryGetValue(request.Id.Client, out var client))
         {
@@ -129,7 +126,6 @@ internal sealed class PendingRequests(ProtocolOptions options)
             IdleBefore = idle,
             OpenedBy = openedBy,
             RoomOf = roomOf,
-            NeedsPrimary = roomOf is not null || (isPrimary && request.OpensSession),
             PassedOnBy = roomOf is { } backup ? ReplicaSet.Empty.With(backup) : ReplicaSet.Empty,
         };
         _byId.Add(request.Id, pending);
@@ -157,42 +153,22 @@ internal sealed class PendingRequests(ProtocolOptions options)
         return true;
     }
 
-    /// <summary>Leaves only what a backup may hold. The rest is sent to the new primary by the backups that wait for it, or by its clients.</summary>
+    /// <summary>Empties the rooms for backups. They pass these requests on to the new primary themselves.</summary>
     /// <remarks>A backup with more would blame the primary for what that one need not take, and would have no room for the victim of a censor.</remarks>
     public void BecomeBackup()
     {
         foreach (var pending in _byId.Values.ToArray())
         {
             pending.PassedOnBy = ReplicaSet.Empty;
-            if (pending.NeedsPrimary) Remove(pending.Request.Id);
+            if (pending.RoomOf is not null) Remove(pending.Request.Id);
         }
     }
 
     /// <summary>Returns true when everything that a client has waiting opens sessions.</summary>
     public bool OnlyOpens(ClientId id) => _byClient.TryGetValue(id, out var client) && client.Sessions.GetValueOrDefault(SessionId.None) == client.Count;
 
-    /// <summary>The last request with which a client waits for a session; null if there is none.</summary>
-    public Request? OpeningOf(ClientId id) =>
-        _byClient.TryGetValue(id, out var client) && client.Sessions.GetValueOrDefault(SessionId.None) > 0
-            ? LastOf(client, static pending => pending.Request.OpensSession)
-            : null;
-
-    /// <summary>Puts another opening of the same client in the place of one. Its timer goes on: otherwise a faulty primary could replace each one before it expires.</summary>
-    /// <param name="held">The opening that goes.</param>
-    /// <param name="opening">The one that takes its place.</param>
-    /// <param name="isRefused">True if the one that goes would be refused. A client can cause that without end, and so can a faulty primary. So the new one is not its
-    /// client's oldest request, or only from now on: it neither gets a correct primary blamed, nor shields a censor.</param>
-    public void Replace(RequestId held, Request opening, bool isRefused)
-    {
-        _byId.Remove(held, out var pending);
-        Use(pending!, 0, opening.Envelope.Length - pending!.Request.Envelope.Length);
-        (pending.Request, pending.HurriedAt) = (opening, null);
-        _byId.Add(opening.Id, pending);
-        if (!isRefused) return;
-        pending.ExpiriesAsFirst = 0;
-        pending.Client.Waiting.Remove(pending.Place!);
-        pending.Client.Waiting.AddLast(pending.Place!);
-    }
+    /// <summary>Returns true when a client waits for a session.</summary>
+    public bool HasOpeningOf(ClientId id) => _byClient.TryGetValue(id, out var client) && client.Sessions.ContainsKey(SessionId.None);
 
     /// <summary>Notes that a batch was proposed.</summary>
     public void CountProposal() => _proposals++;

@@ -103,16 +103,17 @@ public sealed class BusyPrimaryTests
         Assert.Equal(SuspicionCause.RequestOverdue, Cause());
     }
 
-    /// <summary>C-5: each newer opening is owed its turns afresh. A censor that gives the client few turns must not be excused by that for ever.</summary>
+    /// <summary>C-5: requests that settle without a turn make their client look served. A censor must not be excused by that for ever.</summary>
     [Fact]
-    public void A_primary_that_withholds_one_opening_after_another_is_suspected_after_33_timers()
+    public void A_primary_that_gives_a_client_too_few_turns_is_suspected_after_33_timers()
     {
         var (began, checkpointed) = (_backup.Now, default(Digest));
+        _backup.Step(Withheld);
         for (var i = 0; i < 800 && !_backup.Effects.Any(IsSuspected); i++)
         {
-            if (i % 80 == 0) _backup.Step(Make.Open(client: 1, SessionNonce.Draw(_backup.Now.Plus(TimeSpan.FromMinutes(9 - (i / 80))), i)));
+            if (i % 10 == 5) _backup.Step(Make.Request(1, session: 1_000_000 + i));
             if (i == 300) _backup.StepAll(Enumerable.Range(0, 4).Select(from => new Checkpoint(new(256), checkpointed, new(from))));
-            Serve(client: i % 15 == 0 ? 1 : 3);
+            Serve(client: i == 10 ? 1 : 3);
             if (_backup.Replica.LastExecuted.Value == 256) checkpointed = _backup.State.ComputeDigest();
         }
 

@@ -3,32 +3,83 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>A faulty client asks only the backups to open many sessions. They pass openings on, but the primary accepts only some of them.</summary>
 public sealed class OpeningsToBackupsTests
 {
+    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
+
     [Fact]
     public void A_correct_primary_is_not_replaced()
     {
-        var step = TimeSpan.FromMilliseconds(5);
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = step };
+        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = Step };
         cluster.Submit(Make.Open(client: 999));
-        cluster.Pass(TimeSpan.FromSeconds(1), step: step);
+        cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
         Assert.Equal(1, cluster[0].Replica.LastExecuted.Value);
 
         for (var i = 0; i < 100; i++) cluster.SubmitToBackups(Make.Open(client: 1, nonce: 100 + i));
-        cluster.Pass(TimeSpan.FromSeconds(10), step: step);
+        cluster.Pass(TimeSpan.FromSeconds(10), step: Step);
 
         Assert.All(cluster.Members, static member => Assert.Equal(View.Initial, member.Replica.View));
     }
 
+    /// <summary>The backup gives one correct backup more openings than the primary takes from it, and adds its own SUSPECT.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_backup_with_openings_of_many_clients_deposes_nobody(bool isPrimaryNew)
+    {
+        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = Step };
+        if (isPrimaryNew) cluster.Loses = static (_, to, input) => to == 0 && input.Kind == InputKind.Request; // so the backup waits for many when the view ends
+        for (var client = 1; client <= 200; client++) cluster.Submit(Make.Open(client), to: 2);
+        cluster.Pass(TimeSpan.FromSeconds(1.5), step: Step);
+        if (isPrimaryNew) cluster.Give(0, Input.Resign);
+
+        cluster.Pass(TimeSpan.FromSeconds(10), step: Step);
+
+        Assert.All(cluster.Events(2, ProtocolEventKind.Suspected), static one => Assert.Equal((long)SuspicionCause.PrimaryResigned, one.Amount));
+        Assert.Equal(200, cluster[2].Replica.Sessions);
+    }
+
     [Fact]
-    public void A_backup_holds_only_the_newest_opening_of_a_client()
+    public void A_client_behind_many_others_in_the_line_exposes_its_censor()
+    {
+        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = Step };
+        cluster.Loses = static (_, to, input) => to == 0 && input.Kind == InputKind.Request && input.Request.Id.Client == Make.Client(1);
+
+        for (var round = 1; round <= 100 && cluster[1].Replica.View == View.Initial; round++)
+        {
+            for (var client = 2; client <= 50; client++) cluster.SubmitToBackups(Make.Open(client, nonce: round));
+            if (round == 10) cluster.SubmitToBackups(Make.Open(client: 1));
+            cluster.Pass(20 * Step, step: Step);
+        }
+
+        Assert.Equal(new View(1), cluster[1].Replica.View);
+    }
+
+    [Fact]
+    public void A_backup_waits_for_one_opening_of_a_client_and_keeps_the_newest_other_one_in_line()
     {
         var backup = new ReplicaUnderTest();
-        var (older, newer) = (Make.Open(1, SessionNonce.Draw(backup.Now.Plus(TimeSpan.FromMinutes(-2)), 1)), Make.Open(1, SessionNonce.Draw(backup.Now, 2)));
+        var (first, older, newer) = (Opening(minutesAgo: 3), Opening(minutesAgo: 2), Opening(minutesAgo: 0));
+        backup.Step(first);
         backup.Step(older);
         Assert.Empty(backup.Replies);
 
         backup.Step(newer);
 
         Assert.Equal([(older.Id, ReplyStatus.Busy)], backup.Replies.Select(static reply => (reply.Request, reply.Status)));
+        Assert.Equal(1, backup.Replica.Pending);
+
+        Request Opening(int minutesAgo) => Make.Open(1, SessionNonce.Draw(backup.Now.Plus(TimeSpan.FromMinutes(-minutesAgo)), 1));
+    }
+
+    [Fact]
+    public void The_line_is_bounded()
+    {
+        var backup = new ReplicaUnderTest(configure: static o => o with { PendingMax = 8 });
+        for (var client = 1; client <= 6 + 8; client++) backup.Step(Make.Open(client));
+        Assert.Empty(backup.Replies);
+
+        backup.Step(Make.Open(client: 15));
+
+        Assert.Equal(ReplyStatus.Busy, Assert.Single(backup.Replies).Status);
     }
 
     /// <summary>The client does the same again and again for ten minutes.</summary>

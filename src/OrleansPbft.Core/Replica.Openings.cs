@@ -1,0 +1,82 @@
+namespace OrleansPbft.Core;
+
+/// <content>Requests that open a session (rules C-2, C-9). Anybody who saw one can repeat it, so replicas pass on only a few at a time.</content>
+/// <remarks>A backup waits only for openings that a correct primary takes from it: one of each client, and fewer than the primary's quota. The others stand in
+/// line without a timer. Each client has one place there, so the line delays a client but never keeps it out.</remarks>
+internal sealed partial class Replica
+{
+    /// <summary>How many openings a primary takes from each backup in a status interval. Many together would end new sessions before their clients can use them.</summary>
+    private const int OpeningsTakenMax = 16;
+
+    /// <summary>How many a backup passes on in one. Two of its intervals may fall into one of the primary's.</summary>
+    private const int OpeningsPassedOnMax = 6;
+
+    private readonly Quota<ReplicaId> _openingsTaken;
+    private readonly Quota<View> _openingsPassedOn;
+    private readonly Queue<ClientId> _line = [];
+    private readonly Dictionary<ClientId, Request> _inLine = [];
+    private Instant _lineDue = Instant.Never;
+
+    /// <summary>Gives an opening its client's place in the line. It takes that from an opening which is older or would be refused: a faulty primary may have
+    /// repeated that one to keep the client out.</summary>
+    private void LineUp(Request opening, Outbox outbox)
+    {
+        var id = opening.Id;
+        _lineDue = _now;
+        if (!_inLine.TryGetValue(id.Client, out var before))
+        {
+            if (_line.Count >= _options.PendingMax)
+            {
+                TurnAway(opening, outbox);
+                return;
+            }
+
+            _line.Enqueue(id.Client);
+            _inLine.Add(id.Client, opening);
+        }
+        else if (before.Id != id)
+        {
+            var isBetter = _state.IsNew(id) && (!_state.IsNew(before.Id) || SessionNonce.IsNewer(id.Number, before.Id.Number, WallTime));
+            if (isBetter) _inLine[id.Client] = opening;
+            TurnAway(isBetter ? before : opening, outbox);
+        }
+    }
+
+    /// <summary>Stops waiting for an opening, because a view begins. The new primary would not take all of them at once.</summary>
+    private void SendBackToLine(Request opening, Outbox outbox)
+    {
+        Forget(opening.Id);
+        LineUp(opening, outbox);
+    }
+
+    /// <summary>Tells a client to ask again. If its opening would be refused anyway, it is told the agreed time instead.</summary>
+    private void TurnAway(Request opening, Outbox outbox)
+    {
+        if (_state.IsNew(opening.Id)) RefuseBusy(opening, outbox);
+        else Answer(_state.Answer(opening, _viewOfReplies, _self) ?? _state.RefuseOpening(opening, _viewOfReplies, _self), outbox);
+    }
+
+    /// <summary>Begins to wait for the openings in line whose turn it is.</summary>
+    private void MoveLine(Outbox outbox)
+    {
+        if (_now < _lineDue) return;
+        for (var left = _line.Count; left > 0 && _isActive && !_diverged; left--)
+        {
+            var opening = _inLine[_line.Peek()];
+            var answer = _state.Answer(opening, _viewOfReplies, _self);
+            var needsQuota = answer is null && !IsPrimary;
+            if (needsQuota && _pending.HasOpeningOf(opening.Id.Client))
+            {
+                _line.Enqueue(_line.Dequeue());
+                continue;
+            }
+
+            if (needsQuota && !_openingsPassedOn.TryUse(_view, _now)) break;
+            _inLine.Remove(_line.Dequeue());
+            if (answer is not null) Answer(answer, outbox);
+            else if (!_pending.Contains(opening.Id)) Take(opening, passedOnBy: null, outbox);
+        }
+
+        _lineDue = _line.Count == 0 ? Instant.Never : _now.Plus(_options.StatusInterval / 2);
+    }
+}
