@@ -2,20 +2,23 @@ namespace OrleansPbft.Core;
 
 /// <content>Requests that open a session (rules C-2, C-9). Anybody who saw one can repeat it, so replicas pass on only a few at a time.</content>
 /// <remarks>A backup waits only for openings that a correct primary takes from it: one of each client, and fewer than the primary's quota. The others stand in
-/// line without a timer. Each client has one place there, so the line delays a client but never keeps it out.</remarks>
+/// line without a timer. Each client has one place there, so fewer than <see cref="ProtocolOptions.PendingMax"/> others can only delay it.</remarks>
 internal sealed partial class Replica
 {
     /// <summary>How many openings a primary takes from each backup in a status interval. Many together would end new sessions before their clients can use them.</summary>
     private const int OpeningsTakenMax = 16;
 
-    /// <summary>How many a backup passes on in one. Two of its intervals may fall into one of the primary's.</summary>
-    private const int OpeningsPassedOnMax = 6;
+    /// <summary>How many a backup passes on in one. Three of its intervals may touch one of the primary's.</summary>
+    private const int OpeningsPassedOnMax = 5;
 
     private readonly Quota<ReplicaId> _openingsTaken;
     private readonly Quota<View> _openingsPassedOn;
     private readonly Queue<ClientId> _line = [];
     private readonly Dictionary<ClientId, Request> _inLine = [];
+    private readonly Queue<(Request Opening, Instant Due)> _repeats = [];
     private Instant _lineDue = Instant.Never;
+
+    private Instant OpeningsDue => _repeats.TryPeek(out var next) ? Earliest(next.Due, _lineDue) : _lineDue;
 
     /// <summary>Gives an opening its client's place in the line. It takes that from an opening which is older or would be refused: a faulty primary may have
     /// repeated that one to keep the client out.</summary>
@@ -73,10 +76,22 @@ internal sealed partial class Replica
 
             if (needsQuota && !_openingsPassedOn.TryUse(_view, _now)) break;
             _inLine.Remove(_line.Dequeue());
+            if (needsQuota) _repeats.Enqueue((opening, _now.Plus(_options.OrderingDelayMax / 2)));
             if (answer is not null) Answer(answer, outbox);
             else if (!_pending.Contains(opening.Id)) Take(opening, passedOnBy: null, outbox);
         }
 
         _lineDue = _line.Count == 0 ? Instant.Never : _now.Plus(_options.StatusInterval / 2);
+    }
+
+    /// <summary>Passes each opening on once more, before the primary can be blamed for it.</summary>
+    /// <remarks>A correct primary may lack it. Too many came at once after a delay, or it came just before the primary executed and refused an earlier copy.</remarks>
+    private void RepeatOpenings(Outbox outbox)
+    {
+        while (_repeats.TryPeek(out var next) && next.Due <= _now)
+        {
+            _repeats.Dequeue();
+            if (_pending.Contains(next.Opening.Id)) PassOn(next.Opening, outbox);
+        }
     }
 }

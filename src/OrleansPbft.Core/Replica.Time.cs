@@ -29,6 +29,7 @@ internal sealed partial class Replica
         if (IsWindowFull) _pending.Hold(_now);
         else _orderedAt = Earliest(_now, _orderedAt.Plus(_pending.GoOn(_now)));
         while (_pending.FindExpired(_now) is { } overdue) OnOverdue(overdue, outbox);
+        RepeatOpenings(outbox);
         MoveLine(outbox);
         WatchView(outbox);
         WatchTransfer(outbox);
@@ -38,7 +39,7 @@ internal sealed partial class Replica
 
     private void AskToBeWoken(Outbox outbox)
     {
-        var due = Earliest(Earliest(Earliest(_pending.NextDue, _lineDue), Earliest(_statusDue, HeartbeatDue)), Earliest(SuspicionDue, TransferDue));
+        var due = Earliest(Earliest(Earliest(_pending.NextDue, OpeningsDue), Earliest(_statusDue, HeartbeatDue)), Earliest(SuspicionDue, TransferDue));
         if (due == Instant.Never) return;
         var at = new Instant(due.Microseconds + _told.Microseconds - _now.Microseconds);
         if (at >= _wakeAt) return; // woken early enough already; a tick that finds nothing due asks again

@@ -31,10 +31,46 @@ public sealed class OpeningsToBackupsTests
         cluster.Pass(TimeSpan.FromSeconds(1.5), step: Step);
         if (isPrimaryNew) cluster.Give(0, Input.Resign);
 
-        cluster.Pass(TimeSpan.FromSeconds(10), step: Step);
+        cluster.Pass(TimeSpan.FromSeconds(15), step: Step);
 
         Assert.All(cluster.Events(2, ProtocolEventKind.Suspected), static one => Assert.Equal((long)SuspicionCause.PrimaryResigned, one.Amount));
         Assert.Equal(200, cluster[2].Replica.Sessions);
+    }
+
+    /// <summary>The primary ignores the first copy, for a reason that the backup cannot see.</summary>
+    [Fact]
+    public void A_backup_repeats_an_opening_before_it_blames_the_primary()
+    {
+        var cluster = new ClusterUnderTest { Latency = Step };
+        var copies = 0;
+        cluster.Loses = (_, to, input) => to == 0 && input.Kind == InputKind.Request && ++copies == 1;
+
+        cluster.Submit(Make.Open(), to: 2);
+
+        Assert.True(cluster.Pass(0.9 * cluster[2].Options.OrderingDelayMax, () => cluster[2].Replica.Sessions == 1, Step));
+    }
+
+    [Fact]
+    public void The_next_opening_of_a_client_is_passed_on_as_soon_as_the_last_one_is_executed()
+    {
+        var cluster = new ClusterUnderTest { Latency = Step };
+
+        for (var nonce = 1; nonce <= 2; nonce++) cluster.Submit(Make.Open(client: 1, nonce), to: 2);
+
+        Assert.True(cluster.Pass(20 * Step, () => cluster[2].Replica.Sessions == 2, Step));
+    }
+
+    /// <summary>A faulty backup could keep any number waiting at the primary otherwise, and each would waste a turn of the client.</summary>
+    [Fact]
+    public void The_primary_keeps_only_the_last_opening_of_a_client_for_a_backup()
+    {
+        var pending = new PendingRequests(new() { Cluster = new(4) });
+        var (backup, first, second) = (new ReplicaId(3), Make.Open(1, 1), Make.Open(1, 2));
+        pending.Add(first, Make.Noon, idle: 0, roomOf: backup);
+
+        pending.NoteOnlyOpening(second.Id, backup);
+
+        Assert.False(pending.WasPassedOn(first.Id));
     }
 
     [Fact]
@@ -74,10 +110,10 @@ public sealed class OpeningsToBackupsTests
     public void The_line_is_bounded()
     {
         var backup = new ReplicaUnderTest(configure: static o => o with { PendingMax = 8 });
-        for (var client = 1; client <= 6 + 8; client++) backup.Step(Make.Open(client));
+        for (var client = 1; client <= 5 + 8; client++) backup.Step(Make.Open(client));
         Assert.Empty(backup.Replies);
 
-        backup.Step(Make.Open(client: 15));
+        backup.Step(Make.Open(client: 14));
 
         Assert.Equal(ReplyStatus.Busy, Assert.Single(backup.Replies).Status);
     }
