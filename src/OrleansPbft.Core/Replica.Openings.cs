@@ -2,7 +2,7 @@ namespace OrleansPbft.Core;
 
 /// <content>Requests that open a session (rules C-2, C-9). Anybody who saw one can repeat it, so replicas pass on only a few at a time.</content>
 /// <remarks>A backup waits only for openings that a correct primary takes from it: one of each client, and fewer than the primary's quota. The others stand in
-/// line without a timer. Each client has one place there, so fewer than <see cref="ProtocolOptions.PendingMax"/> others can only delay it.</remarks>
+/// line without a timer. Each client has one place there.</remarks>
 internal sealed partial class Replica
 {
     /// <summary>How many openings a primary takes from each backup in a status interval. Many together would end new sessions before their clients can use them.</summary>
@@ -15,7 +15,7 @@ internal sealed partial class Replica
     private readonly Quota<View> _openingsPassedOn;
     private readonly Queue<ClientId> _line = [];
     private readonly Dictionary<ClientId, Request> _inLine = [];
-    private readonly Queue<(Request Opening, Instant Due)> _repeats = [];
+    private readonly Queue<(PendingRequest Opening, Instant Due)> _repeats = [];
     private Instant _lineDue = Instant.Never;
 
     private Instant OpeningsDue => _repeats.TryPeek(out var next) ? Earliest(next.Due, _lineDue) : _lineDue;
@@ -76,22 +76,27 @@ internal sealed partial class Replica
 
             if (needsQuota && !_openingsPassedOn.TryUse(_view, _now)) break;
             _inLine.Remove(_line.Dequeue());
-            if (needsQuota) _repeats.Enqueue((opening, _now.Plus(_options.OrderingDelayMax / 2)));
             if (answer is not null) Answer(answer, outbox);
             else if (!_pending.Contains(opening.Id)) Take(opening, passedOnBy: null, outbox);
+            if (needsQuota && _pending.Find(opening.Id) is { } taken) RepeatLater(taken);
         }
 
         _lineDue = _line.Count == 0 ? Instant.Never : _now.Plus(_options.StatusInterval / 2);
     }
 
+    private void RepeatLater(PendingRequest opening) => _repeats.Enqueue((opening, _now.Plus(_options.OrderingDelayMax / 2)));
+
     /// <summary>Passes each opening on once more, before the primary can be blamed for it.</summary>
-    /// <remarks>A correct primary may lack it. Too many came at once after a delay, or it came just before the primary executed and refused an earlier copy.</remarks>
+    /// <remarks>A correct primary may lack it. Too many came at once after a delay, or it came just before the primary executed and refused an earlier copy.
+    /// If it has the opening, it hurries it, and it does that for one request of a client at a time. So the client's older requests go first.</remarks>
     private void RepeatOpenings(Outbox outbox)
     {
         while (_repeats.TryPeek(out var next) && next.Due <= _now)
         {
             _repeats.Dequeue();
-            if (_pending.Contains(next.Opening.Id)) PassOn(next.Opening, outbox);
+            if (next.Opening.Place is not { List: not null } place) continue; // it no longer waits
+            if (place.Previous is null) PassOn(next.Opening.Request, outbox);
+            else RepeatLater(next.Opening);
         }
     }
 }
