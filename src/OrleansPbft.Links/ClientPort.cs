@@ -12,7 +12,7 @@ namespace OrleansPbft.Links;
 /// <summary>Accepts clients from outside the process. Their authentic requests and reads go to the replicas, and the replies come back.</summary>
 /// <remarks>A client that misbehaves is disconnected and costs the others nothing: <see cref="ClientPortOptions"/> limits everything it can occupy.
 /// Whatever is refused is counted by reason.</remarks>
-internal sealed class ClientPort : IDisposable
+internal sealed class ClientPort : IHostedLifecycleService
 {
     private readonly IClientGateway _gateway;
     private readonly ClientPortOptions _options;
@@ -26,7 +26,6 @@ internal sealed class ClientPort : IDisposable
     private readonly TimeProvider _time;
     private readonly ILogger<ClientPort> _log;
     private readonly ConcurrentDictionary<ClientPortConnection, bool> _connections = new();
-    private readonly CancellationTokenRegistration _stopping;
     private volatile bool _isStopping;
 
     /// <summary>Makes a port. It closes all connections when the host stops.</summary>
@@ -34,13 +33,11 @@ internal sealed class ClientPort : IDisposable
         IClientGateway gateway,
         IOptions<ClientPortOptions> options,
         IMeterFactory meters,
-        IHostApplicationLifetime lifetime,
         TimeProvider time,
         ILogger<ClientPort> log)
     {
         ArgumentNullException.ThrowIfNull(gateway);
         ArgumentNullException.ThrowIfNull(options);
-        ArgumentNullException.ThrowIfNull(lifetime);
         _gateway = gateway;
         _options = options.Value;
         _metrics = new(meters);
@@ -52,8 +49,6 @@ internal sealed class ClientPort : IDisposable
         var limits = gateway.Opener.Limits;
         Require(nameof(_options.MessageBytesMax), _options.MessageBytesMax, limits.RequestBytesMax, nameof(ProtocolOptions.RequestBytesMax));
         Require(nameof(_options.ReplyBytesMax), _options.ReplyBytesMax, limits.ReplyBytesMax, nameof(ProtocolOptions.ResultBytesMax));
-
-        _stopping = lifetime.ApplicationStopping.Register(Stop);
     }
 
     private static void Require(string name, int value, int envelopeBytesMax, string because)
@@ -98,21 +93,29 @@ internal sealed class ClientPort : IDisposable
     }
 
     /// <summary>Accepts no more connections, and closes all that are open.</summary>
-    public void Stop()
+    public Task StoppingAsync(CancellationToken cancellationToken)
     {
         _isStopping = true;
         foreach (var connection in _connections.Keys) connection.BeginClose(CloseCause.Shutdown);
+        return Task.CompletedTask;
     }
 
-    /// <inheritdoc/>
-    public void Dispose() => _stopping.Dispose();
+    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     private async Task ServeAsync(string name, Caller caller, WebSocket socket)
     {
         using var connection = new ClientPortConnection(socket, caller, _gateway, _options, _rejects, _pace, _metrics, _time);
         _connections.TryAdd(connection, true);
         _log.ConnectionOpened(name, Connections);
-        if (_isStopping) connection.BeginClose(CloseCause.Shutdown); // Stop may have run before this connection was in the list
+        if (_isStopping) connection.BeginClose(CloseCause.Shutdown); // the port may have stopped before this connection was in the list
         var cause = CloseCause.Lost;
         try
         {

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 
@@ -21,6 +22,9 @@ internal static class ClientPortExtensions
         services.AddMetrics();
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton<ClientPort>();
+
+        // Services stop in reverse order. So the port stays open while a primary hands over, and its clients need not reconnect at the same time (VC-11).
+        services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(static provider => provider.GetRequiredService<ClientPort>()));
         return services;
     }
 

@@ -60,15 +60,6 @@ internal static partial class ProtocolLog
     [LoggerMessage(2007, LogLevel.Debug, "{Replica} no longer asks {Donor} for the state at {Sequence}")]
     private static partial void DonorDropped(this ILogger log, ReplicaId replica, ReplicaId donor, SequenceNumber sequence);
 
-    [LoggerMessage(2008, LogLevel.Warning, "{Replica} suspects {View}, whose primary is {Primary}: {Cause}")]
-    private static partial void Suspected(this ILogger log, ReplicaId replica, View view, ReplicaId primary, SuspicionCause cause);
-
-    [LoggerMessage(2009, LogLevel.Warning, "{Replica} changes to {View}")]
-    private static partial void ViewChangeStarted(this ILogger log, ReplicaId replica, View view);
-
-    [LoggerMessage(2010, LogLevel.Information, "{Replica} is in {View}, whose primary is {Primary}. It starts after {Base} and carries over {Choices} sequence numbers")]
-    private static partial void ViewEntered(this ILogger log, ReplicaId replica, View view, ReplicaId primary, SequenceNumber @base, long choices);
-
     [LoggerMessage(2012, LogLevel.Information, "{Replica} joins as a learner. Its journal does not tell what it sent before, so it stays silent and asks its peers (rule D-5)")]
     private static partial void LearnerJoined(this ILogger log, ReplicaId replica);
 
@@ -80,4 +71,26 @@ internal static partial class ProtocolLog
 
     [LoggerMessage(2015, LogLevel.Warning, "{Replica} takes part again beyond {Sequence}, from {View} on")]
     private static partial void TookPartAgain(this ILogger log, ReplicaId replica, SequenceNumber sequence, View view);
+
+    /// <summary>Says where a replica stands once it has read its journal.</summary>
+    public static void Began(this ILogger log, ReplicaId replica, View view, ReplicaId primary, SequenceNumber sequence) =>
+        log.OfView(new(2020, nameof(Began)), LogLevel.Information, "{Replica} begins in {View}, whose primary is {Primary}, after {Sequence}", replica, view, primary, sequence);
+
+    private static void Suspected(this ILogger log, ReplicaId replica, View view, ReplicaId primary, SuspicionCause cause) =>
+        log.OfView(new(2008, nameof(Suspected)), LogLevel.Warning, "{Replica} suspects {View}, whose primary is {Primary}: {Cause}", replica, view, primary, cause);
+
+    private static void ViewChangeStarted(this ILogger log, ReplicaId replica, View view) =>
+        log.OfView(new(2009, nameof(ViewChangeStarted)), LogLevel.Warning, "{Replica} changes to {View}", replica, view);
+
+    private static void ViewEntered(this ILogger log, ReplicaId replica, View view, ReplicaId primary, SequenceNumber @base, long choices) => log.OfView(
+        new(2010, nameof(ViewEntered)),
+        LogLevel.Information,
+        "{Replica} is in {View}, whose primary is {Primary}. It starts after {Base} and carries over {Choices} sequence numbers",
+        [replica, view, primary, @base, choices]);
+
+    /// <summary>Logs with code that all these messages share, and that <see cref="Began"/> has run before. Each generated message has 25 methods of its own. To compile
+    /// them took two fifths of a process's first view change, while clients waited (ADR 0031).</summary>
+#pragma warning disable CA1848, CA2254
+    private static void OfView(this ILogger log, EventId id, LogLevel level, string template, params object[] values) => log.Log(level, id, template, values);
+#pragma warning restore CA1848, CA2254
 }

@@ -20,6 +20,7 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     private readonly ReplicaId _id;
     private readonly Replica _machine;
+    private readonly ClusterSize _cluster;
     private readonly int _checkpointInterval;
     private readonly ActivitySource _source;
     private readonly ReplicaTimelines _timelines;
@@ -48,6 +49,7 @@ internal sealed class ReplicaObserver : ILoopObserver
     {
         _id = id;
         _machine = machine;
+        _cluster = options.Cluster;
         _checkpointInterval = options.CheckpointInterval;
         _source = PbftTelemetry.SourceOf(id);
         _timelines = history.TimelinesOf(id);
@@ -93,6 +95,7 @@ internal sealed class ReplicaObserver : ILoopObserver
         if (arrival.Input.Kind != InputKind.None && _machine.LastExecuted > _executedBefore) OnExecuted(_executedBefore, _machine.LastExecuted, now, _clock.Now);
         if (_recovered is not { } recovered) return;
         _recovered = null;
+        _log.Began(_id, _machine.View, _cluster.PrimaryOf(_machine.View), _machine.LastExecuted);
         if (_machine.LastExecuted > default(SequenceNumber)) _maintenance.OnRecovered(recovered.Began, recovered.Ended, _machine.LastExecuted, _machine.StableCheckpoint);
     }
 

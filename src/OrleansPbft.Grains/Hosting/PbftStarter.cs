@@ -2,6 +2,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Grains.Hosts;
+using OrleansPbft.Hosting;
 
 namespace OrleansPbft.Grains;
 
@@ -15,16 +16,23 @@ internal sealed class PbftStarter(
     /// <summary>How long a primary goes on after it has resigned. It helps to begin the next view, and passes on the requests of clients that have yet to hear of it.</summary>
     private static readonly TimeSpan HandOver = TimeSpan.FromMilliseconds(500);
 
-    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    /// <summary>True if the other replicas are in other processes, so that they go on when this one stops.</summary>
+    private bool HasPeers => cluster.Hosted.Length < cluster.Options.Cluster.Replicas;
+
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        if (HasPeers) Rehearsal.Run();
+        return Task.CompletedTask;
+    }
 
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <summary>Has a primary resign if the other replicas are in other processes, so that they need not find out that it is gone (VC-11).</summary>
+    /// <summary>Has a primary resign, so that its peers need not find out that it is gone (VC-11).</summary>
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
-        if (cluster.Hosted is not [var own] || cluster.Options.Cluster.Replicas == 1 || machines.Replica(own.Index).Primary != own) return;
+        if (!HasPeers || cluster.Hosted is not [var own] || machines.Replica(own.Index).Primary != own) return;
         machines.Replica(own.Index).Resign();
         await Task.Delay(HandOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
