@@ -11,11 +11,14 @@ internal sealed partial class Replica
     /// <summary>How many a backup passes on in one. Three of its intervals may touch one of the primary's.</summary>
     private const int OpeningsPassedOnMax = 5;
 
+    /// <summary>How often it repeats one before the primary can be blamed for it. Fewer are passed on in that time than the primary takes in three intervals.</summary>
+    private const int OpeningRepeats = 3;
+
     private readonly Quota<ReplicaId> _openingsTaken;
     private readonly Quota<View> _openingsPassedOn;
     private readonly Queue<ClientId> _line = [];
     private readonly Dictionary<ClientId, Request> _inLine = [];
-    private readonly Queue<(PendingRequest Opening, Instant Due)> _repeats = [];
+    private readonly Queue<(RequestId Opening, Instant Due, int Left)> _repeats = [];
     private Instant _lineDue = Instant.Never;
 
     private Instant OpeningsDue => _repeats.TryPeek(out var next) ? Earliest(next.Due, _lineDue) : _lineDue;
@@ -25,7 +28,6 @@ internal sealed partial class Replica
     private void LineUp(Request opening, Outbox outbox)
     {
         var id = opening.Id;
-        _lineDue = _now;
         if (!_inLine.TryGetValue(id.Client, out var before))
         {
             if (_line.Count >= _options.PendingMax)
@@ -36,6 +38,7 @@ internal sealed partial class Replica
 
             _line.Enqueue(id.Client);
             _inLine.Add(id.Client, opening);
+            _lineDue = _now;
         }
         else if (before.Id != id)
         {
@@ -78,25 +81,24 @@ internal sealed partial class Replica
             _inLine.Remove(_line.Dequeue());
             if (answer is not null) Answer(answer, outbox);
             else if (!_pending.Contains(opening.Id)) Take(opening, passedOnBy: null, outbox);
-            if (needsQuota && _pending.Find(opening.Id) is { } taken) RepeatLater(taken);
+            if (needsQuota) RepeatLater(opening.Id, OpeningRepeats);
         }
 
         _lineDue = _line.Count == 0 ? Instant.Never : _now.Plus(_options.StatusInterval / 2);
     }
 
-    private void RepeatLater(PendingRequest opening) => _repeats.Enqueue((opening, _now.Plus(_options.OrderingDelayMax / 2)));
+    private void RepeatLater(RequestId opening, int times) => _repeats.Enqueue((opening, _now.Plus(_options.OrderingDelayMax / (OpeningRepeats + 1)), times));
 
-    /// <summary>Passes each opening on once more, before the primary can be blamed for it.</summary>
-    /// <remarks>A correct primary may lack it. Too many came at once after a delay, or it came just before the primary executed and refused an earlier copy.
-    /// If it has the opening, it hurries it, and it does that for one request of a client at a time. So the client's older requests go first.</remarks>
+    /// <summary>Passes openings on again, because a correct primary may lack them. Too many came at once after a delay, or one came just before the primary executed and
+    /// refused an earlier copy.</summary>
     private void RepeatOpenings(Outbox outbox)
     {
         while (_repeats.TryPeek(out var next) && next.Due <= _now)
         {
             _repeats.Dequeue();
-            if (next.Opening.Place is not { List: not null } place) continue; // it no longer waits
-            if (place.Previous is null) PassOn(next.Opening.Request, outbox);
-            else RepeatLater(next.Opening);
+            if (_pending.Find(next.Opening) is not { } waiting) continue;
+            PassOn(waiting, outbox);
+            if (next.Left > 1) RepeatLater(next.Opening, next.Left - 1);
         }
     }
 }

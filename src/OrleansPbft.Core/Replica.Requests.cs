@@ -137,11 +137,11 @@ internal sealed partial class Replica
     /// <summary>Returns true when a primary that is correct, but busy, may have let this request wait so long (ADR 0015).</summary>
     /// <remarks>Such a primary gives every client its turns, always has something proposed, and its proposals are executed. A request may wait
     /// behind many others of its client. But the primary must not withhold a single request for ever. So after <see cref="ExpiriesMax"/> timers
-    /// this is no excuse, once the request was hurried and has had its turn. Every backup may hurry one, and those get every second turn.</remarks>
+    /// this is no excuse, once the request was hurried and has had its turn. Every backup may hurry one and an opening, and those get every second turn.</remarks>
     private bool IsForBusyness(PendingRequest overdue) =>
         overdue.Client.ServedAt > overdue.Started && _orderedAt > overdue.Started && !WasIdleFor(overdue)
         && overdue.ExpiriesAsFirst < ExpiriesAsFirstMax
-        && (overdue.Expiries < ExpiriesMax || overdue.HurriedAt is not { } hurriedAt || overdue.Client.Turns - hurriedAt < (2 * _cluster.Replicas) + _options.Pipeline);
+        && (overdue.Expiries < ExpiriesMax || overdue.HurriedAt is not { } hurriedAt || overdue.Client.Turns - hurriedAt < (4 * _cluster.Replicas) + _options.Pipeline);
 
     /// <summary>Returns true when the primary was idle for three quarters of the time that the request has waited.</summary>
     /// <remarks>A correct primary may wait for more requests as long as the last batch took (N-7). From here it then looks idle for two thirds of the

@@ -39,7 +39,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
 
     public bool Contains(RequestId id) => _byId.ContainsKey(id);
 
-    public PendingRequest? Find(RequestId id) => _byId.GetValueOrDefault(id);
+    public Request? Find(RequestId id) => _byId.GetValueOrDefault(id)?.Request;
 
     /// <inheritdoc cref="PendingRequest.OpenedBy"/>
     public SequenceNumber? OpenedBy(RequestId id) => _byId[id].OpenedBy;

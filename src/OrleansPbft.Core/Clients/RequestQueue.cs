@@ -169,7 +169,7 @@ internal sealed class RequestQueue(TimeSpan debtMax)
     }
 
     /// <summary>Gives a waiting request one of its client's next turns.</summary>
-    /// <remarks>A backup can hurry one request of a client at a time, and hurried requests get every second turn. So a faulty one holds up nobody.</remarks>
+    /// <remarks>A backup can hurry one request and one opening of a client at a time, and hurried requests get every second turn. So a faulty one holds up nobody.</remarks>
     public void Hurry(RequestId id, ReplicaId backup) => _byClient.GetValueOrDefault(id.Client)?.Hurry(id, backup);
 
     public void Clear()
@@ -291,7 +291,7 @@ internal sealed class RequestQueue(TimeSpan debtMax)
 
         public void Hurry(RequestId id, ReplicaId backup)
         {
-            if (_hurried.Any(queued => queued.HurriedBy == backup)) return;
+            if (_hurried.Any(queued => queued.HurriedBy == backup && queued.Request.OpensSession == (id.Session == SessionId.None))) return;
             if (_byArrival.FirstOrDefault(queued => queued.Request.Id == id) is not { HurriedBy: null } late) return;
             late.HurriedBy = backup;
             LeaveLine(late);

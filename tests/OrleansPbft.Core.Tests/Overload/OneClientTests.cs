@@ -101,6 +101,21 @@ public sealed class OneClientTests
         Assert.Equal([7, 1, 9, 2, 3], Enumerable.Range(0, 5).Select(_ => queue.Take().Id.Number));
     }
 
+    /// <summary>Backups repeat openings early. A client could have one take the place that its oldest request needs.</summary>
+    [Fact]
+    public void A_backup_hurries_a_request_beside_an_opening()
+    {
+        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(1));
+        for (var number = 1; number <= 9; number++) queue.Add(Make.Request(number), Make.Noon);
+        var opening = Make.Open();
+        queue.Add(opening, Make.Noon);
+
+        queue.Hurry(opening.Id, backup: new(3));
+        queue.Hurry(Make.Id(9), backup: new(3));
+
+        Assert.Equal([opening.Id.Number, 1, 9], Enumerable.Range(0, 3).Select(_ => queue.Take().Id.Number));
+    }
+
     /// <summary>The client fills the table of sessions, and queues openings at the primary that will be refused. They took all its turns.</summary>
     [Fact]
     public void Refused_openings_at_the_primary_depose_nobody()

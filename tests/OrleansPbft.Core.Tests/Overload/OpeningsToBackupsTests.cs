@@ -37,36 +37,17 @@ public sealed class OpeningsToBackupsTests
         Assert.Equal(200, cluster[2].Replica.Sessions);
     }
 
-    /// <summary>The primary ignores the first copy, for a reason that the backup cannot see.</summary>
+    /// <summary>The primary ignores the first three copies, for reasons that the backup cannot see.</summary>
     [Fact]
     public void A_backup_repeats_an_opening_before_it_blames_the_primary()
     {
         var cluster = new ClusterUnderTest { Latency = Step };
         var copies = 0;
-        cluster.Loses = (_, to, input) => to == 0 && input.Kind == InputKind.Request && ++copies == 1;
+        cluster.Loses = (_, to, input) => to == 0 && input.Kind == InputKind.Request && ++copies <= 3;
 
         cluster.Submit(Make.Open(), to: 2);
 
         Assert.True(cluster.Pass(0.9 * cluster[2].Options.OrderingDelayMax, () => cluster[2].Replica.Sessions == 1, Step));
-    }
-
-    /// <summary>The primary hurries one request of a client for each backup. A client could have an opening take that place whenever its oldest request needs it.</summary>
-    [Fact]
-    public void An_opening_is_not_repeated_before_the_older_requests_of_its_client_are_executed()
-    {
-        var cluster = new ClusterUnderTest { Latency = Step };
-        var older = Make.Request(1, cluster.Open(1, Step));
-        var copies = 0;
-        cluster.Loses = (from, _, input) => from == 2 && input.Kind == InputKind.Request && (!input.Request.OpensSession || ++copies == 1);
-        cluster.Submit(older, to: 2);
-        cluster.Submit(Make.Open(1, nonce: 2), to: 2);
-
-        cluster.Pass(0.9 * cluster[2].Options.OrderingDelayMax, step: Step);
-        Assert.Equal(1, copies);
-        cluster.Submit(older, to: 0);
-        cluster.Pass(0.5 * cluster[2].Options.OrderingDelayMax, step: Step);
-
-        Assert.Equal((2, 2), (copies, cluster[2].Replica.Sessions));
     }
 
     [Fact]
