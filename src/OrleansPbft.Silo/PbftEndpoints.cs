@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
 using OrleansPbft.Grains;
 using OrleansPbft.Grains.Silos;
 using OrleansPbft.Links;
@@ -14,6 +16,8 @@ namespace OrleansPbft.Silo;
 public static class PbftEndpoints
 {
     internal const string DefaultUrls = "http://127.0.0.1:5080";
+
+    private static readonly TimeSpan VisitFor = TimeSpan.FromSeconds(3);
 
     /// <summary>Serves the replicas that <c>AddPbft</c> added. The settings in <c>Pbft:Http</c> say who may change something.</summary>
     /// <param name="builder">The silo.</param>
@@ -59,16 +63,20 @@ public static class PbftEndpoints
         app.MapPbftClientPort();
         app.MapHttpApi();
         app.MapDashboard();
-        if (!app.Services.GetRequiredService<PbftCluster>().Elsewhere.IsEmpty) app.Lifetime.ApplicationStarted.Register(() => AskItselfAsync(app).Ignore());
+        var cluster = app.Services.GetRequiredService<PbftCluster>();
+        if (!cluster.Elsewhere.IsEmpty) app.Lifetime.ApplicationStarted.Register(() => VisitItselfAsync(app, cluster).Ignore());
     }
 
-    /// <summary>Sends the server its first request, which waits for a third of a second while all routes are compiled. Otherwise that could be the request of a
-    /// client whose own silo has just died. Nothing else depends on it.</summary>
-    private static async Task AskItselfAsync(WebApplication app)
+    /// <summary>Is the server's first client for a moment, so that routes and port are compiled. That takes half a second, which a client would wait otherwise whose
+    /// own silo has just stopped. It exchanges session keys and asks nothing. Nothing else depends on it.</summary>
+    private static async Task VisitItselfAsync(WebApplication app, PbftCluster cluster)
     {
-        var address = new UriBuilder(app.Urls.First()) { Path = "/v1/cluster" };
+        var address = new UriBuilder(app.Urls.First());
         if (address.Host is "0.0.0.0" or "[::]") address.Host = "localhost";
-        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
-        using var answer = await http.GetAsync(address.Uri);
+        using var keys = KeyPair.Create();
+        await using var connection = await ClusterConnection.ConnectAsync(address.Uri);
+        await using var client = cluster.Opener.Allows(keys.PublicKey.ClientId) ? connection.CreateClient(keys) : null;
+        ((WebSocketClusterTransport)connection.Transport).Connect();
+        await Task.Delay(VisitFor, app.Lifetime.ApplicationStopping);
     }
 }

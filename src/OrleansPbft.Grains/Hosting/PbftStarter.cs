@@ -16,6 +16,9 @@ internal sealed class PbftStarter(
     /// <summary>How long a primary goes on after it has resigned. It helps to begin the next view, and passes on the requests of clients that have yet to hear of it.</summary>
     private static readonly TimeSpan HandOver = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>How long a silo stays in its Orleans cluster after it has sent its clients away. Once it leaves, the silos that they move to are busy with that.</summary>
+    private static readonly TimeSpan MoveOver = TimeSpan.FromMilliseconds(250);
+
     /// <summary>True if the other replicas are in other processes, so that they go on when this one stops.</summary>
     private bool HasPeers => cluster.Hosted.Length < cluster.Options.Cluster.Replicas;
 
@@ -57,6 +60,7 @@ internal sealed class PbftStarter(
     /// error.</remarks>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
+        if (!cluster.Elsewhere.IsEmpty) await Task.Delay(MoveOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var ended = cluster.Hosted.SelectMany(replica => new[] { machines.Leader(replica.Index).StopAsync(), machines.Replica(replica.Index).StopAsync() });
         await Task.WhenAll(ended).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
