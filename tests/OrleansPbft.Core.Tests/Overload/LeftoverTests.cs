@@ -75,16 +75,9 @@ public sealed class LeftoverTests
     [Trait("Category", "Long")]
     public void Openings_that_are_replaced_for_a_minute_depose_nobody()
     {
-        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Ms };
-        for (var client = 2; client <= 11; client++) cluster.Open(client, Ms);
-        var others = new HonestClients(cluster, first: 2, 10);
-        var (began, next, lowest) = (cluster.Now, 0, 1);
+        var (cluster, others) = Busy(openings: 1100);
+        var (began, next, lowest) = (cluster.Now, 1100, 1);
         Request Opening(int bits) => Make.Open(1, SessionNonce.Draw(began, bits));
-        while (next < 1100) cluster.Submit(Opening(10 * ++next), to: 0);
-        cluster.PassUnrecorded(0.5, Ms);
-        cluster.Latency = 10 * Ms;
-        others.Ask();
-        cluster.Pass(1000 * Ms, others.AskAgain, 5 * Ms);
         for (var i = 0; i < 190; i++) cluster.Submit(Opening(10 * ++next), to: 0);
 
         for (var t = 0; t < 80_000; t += 5)
