@@ -31,8 +31,9 @@ internal static class SimulateRun
             if (watch.Elapsed - shown < ShowEvery && progress.Done < progress.Total) return;
             shown = watch.Elapsed;
             var rate = progress.Done / Math.Max(0.001, watch.Elapsed.TotalSeconds);
+            var which = progress.FailedSeed is { } seed ? $" (seed {seed})" : "";
             io.ShowProgress(string.Create(
-                CultureInfo.InvariantCulture, $"{progress.Done:N0} of {progress.Total:N0} runs, {rate:N0} each second, {progress.Failed:N0} failed"));
+                CultureInfo.InvariantCulture, $"{progress.Done:N0} of {progress.Total:N0} runs, {rate:N0} each second, {progress.Failed:N0} failed{which}"));
         }
 
         SimulationPlan Shrink(SimulationPlan plan)

@@ -231,7 +231,10 @@ internal sealed class CheckedObserver : Observer
     public override void OnReadEnded(SimulatedClient client, Read read, AcceptedRead? accepted)
     {
         _report.Count(accepted is null ? Occurrence.ReadsOrdered : Occurrence.ReadsAccepted);
-        if (accepted is not null) Complete(_reads[(read.Client, read.Number)], accepted.Results);
+        if (accepted is null) return;
+        var call = _reads[(read.Client, read.Number)];
+        call.Suggest((accepted.Sequence.Value << 16) + ushort.MaxValue); // after its batch. A read may be the first to show a version, and is then a choice like a write
+        Complete(call, accepted.Results);
     }
 
     /// <summary>Compares the final state of a replica.</summary>

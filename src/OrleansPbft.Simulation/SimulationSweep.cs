@@ -4,7 +4,8 @@ namespace OrleansPbft.Simulation;
 /// <param name="Done">Runs that have ended.</param>
 /// <param name="Total">Runs in all.</param>
 /// <param name="Failed">Runs that broke a property.</param>
-internal readonly record struct SweepProgress(long Done, long Total, long Failed);
+/// <param name="FailedSeed">The lowest seed of those, so that it is known even if the sweep never ends.</param>
+internal readonly record struct SweepProgress(long Done, long Total, long Failed, ulong? FailedSeed = null);
 
 /// <summary>A run of a sweep that broke a property.</summary>
 /// <param name="Plan">Its plan.</param>
@@ -79,7 +80,7 @@ internal sealed class SimulationSweep
             {
                 if (run is not null) report.Add(run);
                 if (failure is not null) failures.Add(plan.Seed, new(plan, failure.InnerException?.Message ?? failure.Message));
-                onProgress(new(++done, total, failures.Count));
+                onProgress(new(++done, total, failures.Count, failures.Count > 0 ? failures.Keys.First() : null));
             }
         });
         return new(done, total, report, [.. failures.Values]);

@@ -124,7 +124,7 @@ public sealed class PlanTests
         Assert.Equal(one.Report, four.Report);
         Assert.Equal(one.Failures.Select(static failure => failure.Message), four.Failures.Select(static failure => failure.Message));
         Assert.Equal(12, told.Count);
-        Assert.Equal(new(12, 12, four.Failures.Count), told[^1]);
+        Assert.Equal(new(12, 12, four.Failures.Count, four.Failures[0].Plan.Seed), told[^1]);
     }
 
     [Fact]
