@@ -28,6 +28,7 @@ public sealed class MaintenanceTraceTests : IDisposable
         await using var silo = await TestSilo.StartAsync();
         var session = silo.Connect();
         await session.OpenAsync();
+        await silo.Converge(silo.Cluster.Options.Cluster.All); // a backup passes on no request of a session that it does not know yet
         var client = RecordedContext();
         session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-01";
 

@@ -7,9 +7,9 @@ public sealed class ClientsTests
     [Fact]
     public void A_new_request_goes_to_the_primary_with_a_timer_of_its_own()
     {
-        var backup = new ReplicaUnderTest(self: 1, configure: o => o with { StatusInterval = TimeSpan.FromMinutes(1) });
-        var primary = new ReplicaUnderTest(self: 0);
-        var request = Make.Open();
+        var backup = new ReplicaUnderTest(self: 1, configure: o => o with { StatusInterval = TimeSpan.FromMinutes(1) }).WithSession();
+        var primary = new ReplicaUnderTest(self: 0).WithSession();
+        var request = Make.Request(1);
 
         var passedOn = Assert.Single(backup.Step(request), e => e.Kind == EffectKind.Relay);
         var ordered = Assert.Single(primary.Step(request), e => e.Kind == EffectKind.Order);
