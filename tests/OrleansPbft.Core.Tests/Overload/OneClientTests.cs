@@ -132,6 +132,8 @@ public sealed class OneClientTests
         cluster.Pass(Step, others.AskAgain, Ms);
         cluster.SubmitToBackups(Make.Open(1, 1_000_000));
 
+        cluster.Pass(400 * Ms, others.AskAgain, Ms);
+        Assert.InRange(cluster[0].Replica.Pending, 0, 11); // the others' requests, and perhaps the last opening
         Assert.False(IsDeposedWithin(10, cluster, others, Ms));
     }
 
