@@ -33,6 +33,17 @@ public sealed class ManyRelayedOpeningsTests
         Assert.Equal(expected, Assert.Single(backup.Replies).Status);
     }
 
+    [Fact]
+    public void An_opening_that_is_older_than_the_unused_session_of_its_client_ends_no_session()
+    {
+        var backup = new ReplicaUnderTest(configure: static o => o with { SessionsMax = 8 });
+        backup.Execute(Make.PrePrepare(1, [.. Enumerable.Range(1, 8).Select(static client => Make.Open(client))]));
+
+        backup.Execute(Make.PrePrepare(2, Make.Open(client: 5, SessionNonce.Draw(Make.Noon.Plus(-TimeSpan.FromMinutes(3)), random: 1))));
+
+        Assert.Equal(ReplyStatus.SessionUnknown, Assert.Single(backup.Replies).Status);
+    }
+
     /// <param name="past">How many sessions the victim used long ago.</param>
     /// <param name="isFaulty">True if the backup does so. False is the control.</param>
     /// <param name="milliseconds">How long a message takes from the client to the cluster, and back.</param>

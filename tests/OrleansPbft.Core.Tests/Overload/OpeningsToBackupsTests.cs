@@ -106,6 +106,23 @@ public sealed class OpeningsToBackupsTests
         Request Opening(int minutesAgo) => Make.Open(1, SessionNonce.Draw(backup.Now.Plus(TimeSpan.FromMinutes(-minutesAgo)), 1));
     }
 
+    /// <summary>To ask again would not help a client whose clock is wrong.</summary>
+    [Fact]
+    public void An_opening_that_finds_no_place_and_would_be_refused_is_told_the_agreed_time()
+    {
+        var cluster = new ClusterUnderTest(configure: static o => o with { SessionsMax = 2 });
+        for (var client = 2; client <= 3; client++) cluster.Open(client, Step); // unused, so only a timely opening may end them
+        cluster.Forget();
+        var ahead = Enumerable.Range(1, 3).Select(bits => Make.Open(1, SessionNonce.Draw(cluster.Now.Plus(TimeSpan.FromHours(1)), bits))).ToArray();
+        cluster.Cut.Add(0);
+
+        foreach (var opening in ahead) cluster.Give(2, Input.Of(opening));
+
+        var reply = Assert.Single(cluster.RepliesOf(2));
+        Assert.Equal((ahead[2].Id, ReplyStatus.SessionUnknown), (reply.Request, reply.Status));
+        Assert.NotNull(SessionNonce.DecodeTime(reply.Results.Span));
+    }
+
     [Fact]
     public void The_line_is_bounded()
     {
