@@ -120,7 +120,9 @@ internal sealed class Rehearsal : ILoopObserver
         {
             for (var wait = loop.Advance(); wait is LoopWait.Flush or LoopWait.Turn; wait = loop.Advance())
             {
-                if (wait == LoopWait.Flush) loop.FlushAsync(CancellationToken.None).AsTask().GetAwaiter().GetResult(); // without a journal it never waits
+                if (wait != LoopWait.Flush) continue;
+                var flush = loop.FlushAsync(CancellationToken.None);
+                if (!flush.IsCompletedSuccessfully) throw new InvalidOperationException("Without a journal, a flush has nothing to wait for.");
             }
         }
     }

@@ -90,7 +90,7 @@ internal static partial class ProtocolLog
 
     /// <summary>Logs with code that all these messages share, and that <see cref="Began"/> has run before. Each generated message has 25 methods of its own. To compile
     /// them took two fifths of a process's first view change, while clients waited (ADR 0031).</summary>
-#pragma warning disable CA1848, CA2254
+#pragma warning disable CA1848, CA2254 // Generated messages are what this avoids. The callers' templates are constant, and they log only a few times in a view.
     private static void OfView(this ILogger log, EventId id, LogLevel level, string template, params object[] values) => log.Log(level, id, template, values);
 #pragma warning restore CA1848, CA2254
 }
