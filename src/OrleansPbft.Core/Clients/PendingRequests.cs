@@ -132,7 +132,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
         };
         _byId.Add(request.Id, pending);
         pending.Place = client.Waiting.AddLast(pending);
-        Use(pending, 1, request.Envelope.Length);
+        Use(pending, 1);
         Append(pending);
     }
 
@@ -145,7 +145,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
         Blame(pending, isBlamed: false);
         var client = pending.Client;
         client.Waiting.Remove(pending.Place!);
-        Use(pending, -1, -pending.Request.Envelope.Length);
+        Use(pending, -1);
         var ofSession = client.Sessions[id.Session] - 1;
         if (ofSession == 0) client.Sessions.Remove(id.Session);
         else client.Sessions[id.Session] = ofSession;
@@ -282,8 +282,9 @@ internal sealed class PendingRequests(ProtocolOptions options)
         for (var pending = _first; pending is not null && requests.Count < most; pending = pending.Later) requests.Add(pending.Request);
     }
 
-    private void Use(PendingRequest pending, int count, int bytes)
+    private void Use(PendingRequest pending, int count)
     {
+        var bytes = count * pending.Request.Envelope.Length;
         ref var room = ref pending.RoomOf is { } backup ? ref _ofBackups[backup.Index] : ref _own;
         room = new(room.Count + count, room.Bytes + bytes);
         pending.Client.Bytes += bytes;

@@ -8,7 +8,8 @@ namespace OrleansPbft.Core;
 /// So clients share bytes evenly too (deficit round robin). A debt that is not paid in time is forgiven, because backups know nothing of debts and
 /// would blame the primary for the wait (VC-10).
 /// A client also has no more requests in flight than its <see cref="Share"/>. So one that floods does not fill every batch beside clients that ask
-/// for little. The replica bounds the queue: it hands over only what it admitted.
+/// for little. But a client with only openings in flight gets one request of a session at once: backups do not count an opening as its turn (C-9).
+/// The replica bounds the queue: it hands over only what it admitted.
 /// </remarks>
 /// <param name="debtMax">How long a client pays for its last turn, at most.</param>
 internal sealed class RequestQueue(TimeSpan debtMax)
@@ -72,7 +73,7 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         {
             if (lane.IsEmpty) continue;
             if (lane.Credit <= 0 && now >= lane.TakenAt.Plus(debtMax)) lane.Credit = 1;
-            var ready = (int)Math.Clamp((long)Share - lane.InFlight, 0, lane.Count);
+            var ready = (int)Math.Clamp((long)Share - lane.InFlight, lane.Owed is null ? 0 : 1, lane.Count);
             if (ready == 0)
             {
                 lane.HeldAt = now;
@@ -100,7 +101,7 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         for (var heldBack = 0; heldBack < _turns.Count;)
         {
             var lane = _turns.Peek();
-            var isHeldBack = !lane.IsEmpty && lane.InFlight >= Share;
+            var isHeldBack = !lane.IsEmpty && lane.InFlight >= Share && lane.Owed is null;
             if (lane is { Credit: > 0, IsEmpty: false } && !isHeldBack) return lane.Peek().Request;
             _turns.Dequeue();
             if (lane is { Credit: > 0, IsEmpty: true })
@@ -122,13 +123,15 @@ internal sealed class RequestQueue(TimeSpan debtMax)
     public Request Take()
     {
         if (Peek() is null) throw new InvalidOperationException("No request waits within its client's share.");
-        var lane = _turns.Dequeue();
+        var lane = _turns.Peek();
         var request = lane.Take().Request;
+        Count--;
         lane.TakenAt = _now;
         lane.Credit -= Math.Max(0, BytesOf(request) - TurnBytes);
+        if (lane.Owed is not null) return request; // its turn goes on
+        _turns.Dequeue();
         lane.HasTurn = !lane.IsEmpty || lane.Credit <= 0;
         if (lane.HasTurn) _turns.Enqueue(lane);
-        Count--;
         return request;
     }
 
@@ -138,6 +141,7 @@ internal sealed class RequestQueue(TimeSpan debtMax)
     {
         var lane = _byClient[id.Client]; // it stays while anything of it is in flight
         lane.InFlight--;
+        if (id.Session == SessionId.None) lane.OpeningsInFlight--;
         lane.Answered++;
         if (until > lane.Until) lane.Until = until;
     }
@@ -240,6 +244,13 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         /// <summary>How many requests were taken and not finished.</summary>
         public int InFlight { get; set; }
 
+        /// <summary>How many of those open a session.</summary>
+        public int OpeningsInFlight { get; set; }
+
+        /// <summary>The next request of a session, if the client has only openings in flight. Otherwise null.</summary>
+        public Queued? Owed => InFlight == 0 || OpeningsInFlight < InFlight ? null
+            : _turns.Select(static line => line.First!.Value).Concat(_hurried).FirstOrDefault(static one => !one.Request.OpensSession);
+
         /// <summary>How many were finished since the last <see cref="Expect"/>. The client may soon ask for as many more.</summary>
         public int Answered { get; set; }
 
@@ -272,20 +283,22 @@ internal sealed class RequestQueue(TimeSpan debtMax)
             Bytes += BytesOf(queued.Request);
         }
 
-        public Queued Peek() => ((_tookHurried ? null : _hurried.First) ?? _turns.First?.Value.First ?? _hurried.First!).Value;
+        public Queued Peek() => Owed ?? ((_tookHurried ? null : _hurried.First) ?? _turns.First?.Value.First ?? _hurried.First!).Value;
 
         public Queued Take()
         {
             var queued = Peek();
-            _tookHurried = queued.HurriedBy is not null;
-            if (!_tookHurried && _turns.First is { } turn)
+            if (queued != Owed) _tookHurried = queued.HurriedBy is not null;
+            if (queued.HurriedBy is null)
             {
+                var turn = _bySession[queued.Request.Id.Session];
                 _turns.Remove(turn);
                 _turns.AddLast(turn);
             }
 
             Remove(queued);
             InFlight++;
+            if (queued.Request.OpensSession) OpeningsInFlight++;
             return queued;
         }
 

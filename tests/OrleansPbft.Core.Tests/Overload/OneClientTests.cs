@@ -113,7 +113,7 @@ public sealed class OneClientTests
         queue.Hurry(opening.Id, backup: new(3));
         queue.Hurry(Make.Id(9), backup: new(3));
 
-        Assert.Equal([opening.Id.Number, 1, 9], Enumerable.Range(0, 3).Select(_ => queue.Take().Id.Number));
+        Assert.Equal([opening.Id.Number, 1, 2, 9], Enumerable.Range(0, 4).Select(_ => queue.Take().Id.Number));
     }
 
     /// <summary>The client fills the table of sessions, and queues openings at the primary that will be refused. They took all its turns.</summary>
@@ -159,6 +159,60 @@ public sealed class OneClientTests
         }
 
         Assert.Equal(View.Initial, cluster[1].Replica.View);
+    }
+
+    /// <summary>Backups do not count an opening as a turn of a client that waits for something else. Where batches are slow, the client's own openings,
+    /// in line and hurried, took so many of its turns that they blamed the primary.</summary>
+    [Theory]
+    [InlineData(100)]
+    [InlineData(200)]
+    [InlineData(300)]
+    public void Openings_do_not_take_the_turns_of_their_clients_requests(int latency)
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = 2 * Step };
+        var others = TenOthers(cluster);
+        var session = cluster.Open(1, 2 * Step);
+        cluster.Latency = latency * Ms;
+        cluster.Forget();
+        others.Ask();
+        cluster.Pass(TimeSpan.FromSeconds(3), others.AskAgain, 2 * Step);
+
+        var bits = 1000;
+        for (var i = 0; i < 200; i++) cluster.Submit(Opening(cluster.Now, 0, ++bits), to: 0);
+        for (var number = 1; number <= 40; number++) cluster.SubmitToBackups(Make.Request(number, session));
+        for (var t = 0; t < 300; t++)
+        {
+            for (var to = 1; to <= 3; to++) cluster.Submit(Opening(cluster.Now, 0, ++bits), to);
+            cluster.Pass(100 * Ms, others.AskAgain, 2 * Step);
+        }
+
+        Assert.Equal(View.Initial, cluster[1].Replica.View);
+    }
+
+    /// <summary>The client's opening is proposed just before its request comes from the backups. It took the client's whole share until it was executed.</summary>
+    [Fact]
+    public void An_opening_in_flight_does_not_hold_back_a_request_of_its_client()
+    {
+        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(1));
+        for (var client = 1; client <= 11; client++) queue.Add(Make.Open(client), Make.Noon);
+        while (queue.Peek() is not null) queue.Take();
+        for (var number = 1; number <= 2; number++) queue.Add(Make.Request(number), Make.Noon);
+
+        queue.ComputeShares(Make.Noon, areShared: true);
+
+        Assert.Equal((1, 1, Make.Id(1)), (queue.Share, queue.Ready, queue.Take().Id));
+        Assert.Null(queue.Peek());
+    }
+
+    /// <summary>With more clients than a batch holds, the opening would be executed before its client's next turn.</summary>
+    [Fact]
+    public void A_request_follows_an_opening_of_its_client_in_the_same_turn()
+    {
+        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(1));
+        Request[] requests = [Make.Open(), Make.Open(nonce: 8), Make.Request(1), Make.Open(client: 2)];
+        foreach (var request in requests) queue.Add(request, Make.Noon);
+
+        Assert.Equal([requests[0], requests[2], requests[3], requests[1]], requests.Select(_ => queue.Take()));
     }
 
     /// <summary>The client has much waiting at the primary, and gives each backup other requests. All hurry one at once, which takes long on slow links.</summary>
