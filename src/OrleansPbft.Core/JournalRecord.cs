@@ -39,6 +39,9 @@ internal enum JournalRecordKind : byte
     /// <summary>The window moves to the base (n, d) of the NEW-VIEW of v, whichever view this replica is in. The record has that NEW-VIEW, because
     /// perhaps nobody else can show it to the others.</summary>
     BaseAdopted,
+
+    /// <summary>This replica gave up all views before v. It works on in its view until q replicas have given that up (VC-14).</summary>
+    ViewsGivenUp,
 }
 
 /// <summary>One record of a replica's journal.</summary>

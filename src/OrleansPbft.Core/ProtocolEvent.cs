@@ -66,7 +66,7 @@ internal enum ProtocolEventKind : byte
     /// <summary>This replica is a learner: it began without its journal. It follows the others, and is silent (rule D-5).</summary>
     LearnerJoined,
 
-    /// <summary>The learner knows that it cannot have spoken beyond n, or in a view after v. Beyond these it will take part again.</summary>
+    /// <summary>The learner knows that it cannot have spoken beyond n. Beyond that it will take part again.</summary>
     LearnerBounded,
 
     /// <summary>The learner takes part, beyond n; <see cref="ProtocolEvent.Amount"/> is the <see cref="IncarnationStage"/>: Original if it never spoke before.</summary>
@@ -97,10 +97,10 @@ internal enum SuspicionCause : byte
     /// <summary>The new view did not begin, or made no progress, in time.</summary>
     NewViewOverdue,
 
-    /// <summary>One replica left this view for good, alone, and waits for the others in a later view.</summary>
-    ReplicaLeftBehind,
+    /// <summary>A learner could take part again, but so many have given up this view that it may have left it before it lost its journal.</summary>
+    MayHaveLeft,
 
-    /// <summary>The primary has left its own view, usually because it is shutting down.</summary>
+    /// <summary>The primary has given up its own view, usually because it is shutting down.</summary>
     PrimaryResigned,
 
     /// <summary>The connection to the primary was lost, and a new one was refused.</summary>

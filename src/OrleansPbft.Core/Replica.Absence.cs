@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <content>Notices quickly that the primary is absent: it has resigned, its process is gone, or it is silent (rules VC-11 to VC-13, ADR 0031).</content>
-/// <remarks>For a backup these are only more causes of a suspicion, and only in a view that has begun. It still leaves the view with f others.</remarks>
+/// <remarks>For a backup these are only more causes of a suspicion, and only in a view that has begun. It still needs f others to give the view up.</remarks>
 internal sealed partial class Replica
 {
     /// <summary>How often a primary speaks within <see cref="ProtocolOptions.SilenceTimeout"/>, at least.</summary>
@@ -36,16 +36,16 @@ internal sealed partial class Replica
     /// <summary>Why the primary of a view that has begun is absent for certain. Otherwise None.</summary>
     private SuspicionCause Absence =>
         !_isActive ? SuspicionCause.None
-        : _viewChanges[_cluster.PrimaryOf(_view).Index]?.View > _view ? SuspicionCause.PrimaryResigned
+        : _viewsWanted[_cluster.PrimaryOf(_view).Index] > _view ? SuspicionCause.PrimaryResigned
         : _now < _goneUntil ? SuspicionCause.PrimaryGone
         : SuspicionCause.None;
 
-    /// <summary>Leaves the view that this replica leads, because its process is about to stop. Its VIEW-CHANGE makes the others follow (VC-11).</summary>
+    /// <summary>Gives up the view that this replica leads, because its process is about to stop. That makes the others suspect it (VC-11).</summary>
     private void Resign(Outbox outbox)
     {
-        if (!IsPrimary || !_isActive || IsSilent || _cluster.Replicas == 1) return;
-        outbox.Add(Effect.Report(ProtocolEventKind.Suspected, _view, LastExecuted, about: _self, amount: (long)SuspicionCause.PrimaryResigned));
-        ChangeView(_view.Next, outbox);
+        if (!IsPrimary || !_isActive || IsSilent || HasGivenUp || _cluster.Replicas == 1) return;
+        GiveUpBefore(_view.Next, outbox);
+        _suspicionDue = _now; // that is a cause of suspicion here too, and is said in this step
     }
 
     /// <summary>Notes that the connection to a peer was lost, and that nobody listens at its address now (VC-12).</summary>

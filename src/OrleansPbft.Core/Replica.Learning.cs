@@ -11,7 +11,6 @@ internal sealed partial class Replica
     private IncarnationStage _stage;
     private long _incarnation;
     private SequenceNumber? _silentUpTo; // H
-    private View _viewFloor = View.Initial; // for a learner: a lost incarnation can have sent a VIEW-CHANGE for any view below it
 
     /// <summary>True while this replica does not take part yet, because it does not know what it may have said in an incarnation that it lost.</summary>
     public bool IsLearner => _stage == IncarnationStage.Learner;
@@ -88,40 +87,26 @@ internal sealed partial class Replica
         if (answer.Incarnations.Length == _cluster.Replicas) KeepIncarnation(answer.Sender, answer.Incarnations[answer.Sender.Index], outbox);
         if (_reports.IsOriginal(Incarnations))
         {
-            GoBackToOthers();
             TakePart(IncarnationStage.Original, outbox);
         }
-        else if (_silentUpTo is null && _reports is { HighestExecuted: { } executed, HighestView: { } view })
+        else if (_silentUpTo is null && _reports.HighestExecuted is { } executed)
         {
             _silentUpTo = executed.Plus(_options.LogWindow);
-            _viewFloor = new(view.Number + FollowedMax);
-            outbox.Add(Effect.Report(ProtocolEventKind.LearnerBounded, _viewFloor, executed.Plus(_options.LogWindow)));
+            outbox.Add(Effect.Report(ProtocolEventKind.LearnerBounded, _view, executed.Plus(_options.LogWindow)));
         }
     }
 
-    /// <summary>Lets a learner take part again once its state is beyond everything that it could have voted on. Its view must be one to which no
-    /// VIEW-CHANGE of a lost incarnation can lead.</summary>
-    /// <remarks>A liar may keep such a VIEW-CHANGE, and use it much later to deny what this replica has voted for since. So the replica waits silently in
-    /// the first view beyond all these, and the others follow it, as they follow any replica that was left behind. No replica that spoke was ever more than
-    /// f + 1 views ahead of a quorum. For each view that it left alone before the view had begun, it had caught that view's primary lying.</remarks>
+    /// <summary>True for a learner whose state is beyond everything that it could have voted on.</summary>
+    private bool IsBeyondItsVotes => IsLearner && _silentUpTo is { } bound && !_diverged && !IsTransferring && StableCheckpoint >= bound && LastExecuted >= bound;
+
+    /// <summary>Lets such a learner take part again, in a view that no lost incarnation can have left.</summary>
+    /// <remarks>A liar could keep the VIEW-CHANGE of a lost incarnation, and use it much later to deny what this replica has voted for since. That
+    /// incarnation may also have given up this very view, and others may yet leave for that. So this replica stands by it.</remarks>
     private void ReturnWhenBeyond(Outbox outbox)
     {
-        if (!IsLearner || _silentUpTo is not { } bound || _diverged || IsTransferring || StableCheckpoint < bound || LastExecuted < bound) return;
-        if (_view < _viewFloor) ChangeView(_viewFloor, outbox);
-        if (_isActive) TakePart(IncarnationStage.Returned, outbox);
-    }
-
-    /// <summary>Brings an original back that went ahead before it knew that it never spoke. The others may need it where they are. And from a view where no
-    /// correct replica is, its VIEW-CHANGEs could lead further, and outlive this incarnation.</summary>
-    private void GoBackToOthers()
-    {
-        if (_isActive || _silentUpTo is null) return;
-        var reached = Math.Max(_reports.ReachedView.Number, Math.Max(1, _lastView?.View.Number ?? 0)); // no VIEW-CHANGE is for view 0
-        if (reached >= _view.Number) return;
-        _view = new(reached);
-        _log.LeaveView(); // what was said in the view ahead does not count here
-        ForgetCauses();
-        _newViewDue = Instant.Never;
+        if (!IsBeyondItsVotes || !_isActive || _reports.HighestView is not { } highest || _view < highest) return;
+        if (_view == highest) GiveUpBefore(_view.Next, outbox);
+        TakePart(IncarnationStage.Returned, outbox);
     }
 
     private void TakePart(IncarnationStage stage, Outbox outbox)

@@ -34,12 +34,9 @@ internal sealed partial class Replica
         _log = new(_cluster, options.LogWindow);
         _checkpoints = new(_cluster, options.CheckpointInterval, options.LogWindow);
         _pending = new(options);
-        _suspects = new Suspect?[_cluster.Replicas];
-        _suspectedUntil = new Instant[_cluster.Replicas];
-        _leftBehind = new LeftBehind[_cluster.Replicas];
-        Array.Fill(_leftBehind, new(Instant.Never, Instant.Never, 0));
+        _suspicions = new (View, Instant)[_cluster.Replicas];
         _viewChanges = new ViewChange?[_cluster.Replicas];
-        _viewsHeard = new View[_cluster.Replicas];
+        _viewsWanted = new View[_cluster.Replicas];
         _batchesServed = new(options, times: 16);
         _openingsTaken = new(options, OpeningsTakenMax);
         _openingsPassedOn = new(options, OpeningsPassedOnMax);
@@ -165,7 +162,6 @@ internal sealed partial class Replica
 
     private void InformLeader(Outbox outbox)
     {
-        if (IsLearner && !_isActive) return; // it may go back to an earlier view, and its leader would not follow
         var leads = IsPrimary && _isActive && !_abdicated && !IsLearner;
         var next = leads ? _leadsFrom : SequenceNumber.Zero;
         outbox.Add(Effect.InformLeader(new(_view, leads, next, LastExecuted, StableCheckpoint, NewestTimestamp()) { Forgotten = _forgotten, Hurried = _hurried }));

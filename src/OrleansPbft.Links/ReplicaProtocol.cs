@@ -8,8 +8,8 @@ internal static class ReplicaProtocol
     /// <summary>The path at which a silo serves its peers.</summary>
     public const string Path = "/pbft/v1/replica";
 
-    /// <summary>The name of version 1 of this protocol.</summary>
-    public const string Subprotocol = "orleans-pbft.replica.v1";
+    /// <summary>The name of this version of the protocol. Version 2 added giving up a view (ADR 0034).</summary>
+    public const string Subprotocol = "orleans-pbft.replica.v2";
 
     /// <summary>The header with the reason for a refusal.</summary>
     public const string RefusedHeader = "Pbft-Refused";

@@ -21,7 +21,7 @@ internal static partial class ProtocolLog
             case ProtocolEventKind.ViewChangeStarted: log.ViewChangeStarted(replica, what.View); break;
             case ProtocolEventKind.ViewEntered: log.ViewEntered(replica, what.View, what.About, what.Sequence, what.Amount); break;
             case ProtocolEventKind.LearnerJoined: log.LearnerJoined(replica); break;
-            case ProtocolEventKind.LearnerBounded: log.LearnerBounded(replica, what.Sequence, what.View); break;
+            case ProtocolEventKind.LearnerBounded: log.LearnerBounded(replica, what.Sequence); break;
             case ProtocolEventKind.TookPart when what.Amount == (long)IncarnationStage.Original: log.TookPart(replica); break;
             case ProtocolEventKind.TookPart: log.TookPartAgain(replica, what.Sequence, what.View); break;
             case ProtocolEventKind.StatesDiffer: log.StatesDiffer(replica, what.Sequence); break;
@@ -63,8 +63,8 @@ internal static partial class ProtocolLog
     [LoggerMessage(2012, LogLevel.Information, "{Replica} joins as a learner. Its journal does not tell what it sent before, so it stays silent and asks its peers (rule D-5)")]
     private static partial void LearnerJoined(this ILogger log, ReplicaId replica);
 
-    [LoggerMessage(2013, LogLevel.Warning, "{Replica} may have sent messages before it lost its journal. It takes part again beyond {Sequence}, in {View} or later")]
-    private static partial void LearnerBounded(this ILogger log, ReplicaId replica, SequenceNumber sequence, View view);
+    [LoggerMessage(2013, LogLevel.Warning, "{Replica} may have sent messages before it lost its journal. It takes part again beyond {Sequence}")]
+    private static partial void LearnerBounded(this ILogger log, ReplicaId replica, SequenceNumber sequence);
 
     [LoggerMessage(2014, LogLevel.Information, "{Replica} takes part, because it never sent anything before")]
     private static partial void TookPart(this ILogger log, ReplicaId replica);

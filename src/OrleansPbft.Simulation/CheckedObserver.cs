@@ -20,6 +20,7 @@ internal sealed class CheckedObserver : Observer
     private readonly DoubleVoteChecker _doubleVotes;
     private readonly VoteAccountChecker _accounts;
     private readonly LearnerChecker _learners;
+    private readonly CompanyChecker _company;
     private readonly ReplyChecker _replies;
     private readonly LinearizabilityChecker _linearizability;
     private readonly VirtualTime _time;
@@ -51,6 +52,7 @@ internal sealed class CheckedObserver : Observer
         _doubleVotes = new(report);
         _accounts = new(report, plan.Options.LogWindow);
         _learners = new(report);
+        _company = new(plan.Options.Cluster, IsHonest);
         Shadows = new(plan.Options, cluster, hasIncarnations: plan.DiskLoss is { IsRot: false }, _accounts, report);
         for (var i = 0; i < plan.Options.Cluster.Replicas; i++)
         {
@@ -87,6 +89,7 @@ internal sealed class CheckedObserver : Observer
     public override void OnEffect(SimulatedReplica replica, in Effect effect)
     {
         if (effect.Kind is EffectKind.Broadcast or EffectKind.Send && IsHonest(replica.Id)) _learners.Says(replica.Id, effect.AsInput());
+        if (effect.Kind == EffectKind.Persist && IsHonest(replica.Id)) _company.Writes(replica.Id, effect.Record);
         switch (effect.Kind)
         {
             case EffectKind.Report:
@@ -302,7 +305,7 @@ internal sealed class CheckedObserver : Observer
                 if (what.Amount > 0) _report.Count(Occurrence.ChoicesCarriedOver);
                 break;
             case ProtocolEventKind.LearnerJoined when IsHonest(replica.Id): _learners.Joined(replica.Id); break;
-            case ProtocolEventKind.TookPart when IsHonest(replica.Id): _learners.TookPart(replica.Id, (IncarnationStage)what.Amount, what.Sequence); break;
+            case ProtocolEventKind.TookPart when IsHonest(replica.Id): _learners.TookPart(replica.Id, (IncarnationStage)what.Amount, what.View, what.Sequence); break;
             case ProtocolEventKind.BatchFetched: _report.Count(Occurrence.BatchesFetched); break;
             case ProtocolEventKind.Ignored: OnIgnored(replica, (IgnoreReason)what.Amount); break;
             case ProtocolEventKind.StateDiverged:
@@ -315,7 +318,7 @@ internal sealed class CheckedObserver : Observer
     private void OnSuspected(SuspicionCause cause)
     {
         _wasSuspected = true;
-        if (cause == SuspicionCause.ReplicaLeftBehind) return; // takes longer than most runs
+        if (cause == SuspicionCause.MayHaveLeft) return; // takes more lost disks than a run has
         _report.Count(cause switch
         {
             SuspicionCause.RequestOverdue => Occurrence.SuspectedForRequest,

@@ -276,8 +276,7 @@ internal enum Occurrence
     /// <summary>A learner took part again, beyond everything that it could have sent before it lost its journal.</summary>
     LearnersReturned,
 
-    /// <summary>A replica became faulty after one that had lost its disk was back. Now f replicas were faulty,
-    /// and the votes of the returned one were needed.</summary>
+    /// <summary>A replica became faulty after one that had lost its disk was back. Now f replicas were faulty, and the votes of the returned one were needed.</summary>
     FaultyAfterReturn,
 
     /// <summary>A deceiver sent a vote to some peers only. The occurrences up to <see cref="FalseStatusesToLearners"/> are its other tricks.</summary>
@@ -313,6 +312,9 @@ internal enum Occurrence
     /// <summary>Asked for chunks of a state, it sent damaged ones.</summary>
     ChunksDamaged,
 
+    /// <summary>It told a peer that it is in a later view.</summary>
+    LaterViewsClaimed,
+
     /// <summary>It sent a learner a false STATUS.</summary>
     FalseStatusesToLearners,
 
@@ -346,8 +348,7 @@ internal enum Occurrence
     /// <summary>Somebody set the wall clock of a correct replica.</summary>
     ClocksSet,
 
-    /// <summary>A run in which each replica kept a real journal. The occurrences from here to
-    /// <see cref="FinalStatesCompared"/> occur only in such runs.</summary>
+    /// <summary>A run in which each replica kept a real journal. The occurrences from here to <see cref="FinalStatesCompared"/> occur only in such runs.</summary>
     DurableRuns,
 
     /// <summary>A machine lost power at an operation of its disk.</summary>

@@ -57,10 +57,28 @@ public sealed class MalformedBodyTests : IDisposable
     internal void The_active_flag_of_a_status_must_be_0_or_1(byte active, RejectReason expected)
     {
         var body = Forge.Body(new Status(new(3), true, new(128), new(130), R0).WriteBody);
-        body[8] = active;
+        body[16] = active;
 
         Expect(expected, Forge.ByReplica(_cluster, MessageKind.Status, body));
         Expect(RejectReason.Malformed, Forge.ByReplica(_cluster, MessageKind.Status, body[..^1]));
+    }
+
+    [Theory]
+    [InlineData(WireLimits.NumberMax - 3, RejectReason.None)]
+    [InlineData(WireLimits.NumberMax - 2, RejectReason.Malformed)]
+    [InlineData(-1, RejectReason.Malformed)]
+    internal void A_status_that_gives_up_more_views_than_there_are_is_refused(long givenUp, RejectReason expected) =>
+        Expect(expected, Forge.ByReplica(_cluster, MessageKind.Status, Forge.Body(new Status(new(3), true, new(0), new(0), R0) { ViewsGivenUp = givenUp }.WriteBody)));
+
+    [Theory]
+    [InlineData(1, RejectReason.None)]
+    [InlineData(2, RejectReason.Malformed)]
+    internal void The_final_flag_of_a_suspicion_must_be_0_or_1(byte final, RejectReason expected)
+    {
+        var body = Forge.Body(new Suspect(new(3), R0).WriteBody);
+        body[^1] = final;
+
+        Expect(expected, Forge.ByReplica(_cluster, MessageKind.Suspect, body));
     }
 
     [Theory]

@@ -26,7 +26,7 @@ public sealed class RoundTripTests : IDisposable
     public void A_checkpoint_and_a_status_open_as_they_were_sealed()
     {
         var checkpoint = new Checkpoint(new(128), Digest.Of("state"u8), R1);
-        var status = new Status(new(2), false, new(128), new(140), R1) { HighestPrepared = new(151), Incarnation = 5, Echo = 6, Vouches = true };
+        var status = new Status(new(2), false, new(128), new(140), R1) { ViewsGivenUp = 3, HighestPrepared = new(151), Incarnation = 5, Echo = 6, Vouches = true };
 
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(checkpoint), out var first));
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(status), out var second));
@@ -49,7 +49,6 @@ public sealed class RoundTripTests : IDisposable
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(viewChange, out var second));
 
         Assert.Equal((new View(2), R1), (first.Suspect.View, first.Suspect.Sender));
-        Assert.Equal(suspicion, first.Suspect.Envelope.ToArray());
         Assert.True(second.ViewChange.SaysTheSame(PeerMessages.ViewChange(R1)));
         Assert.Equal(viewChange, second.ViewChange.Envelope.ToArray());
     }

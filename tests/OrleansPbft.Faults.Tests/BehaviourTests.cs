@@ -110,7 +110,7 @@ public sealed class BehaviourTests
     {
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Lie), self: 3).WithSession();
         var digest = replica.Execute(2, replica.Put(1, "a")).Digest;
-        foreach (var sender in (int[])[1, 2]) replica.Step(Input.Of(new Suspect(new(0), new(sender), new byte[1]) { At = FaultyReplica.Noon }));
+        foreach (var sender in (int[])[1, 2]) replica.Step(Input.Of(new Suspect(new(0), new(sender)) { IsFinal = true }));
 
         var told = new[] { 0, 1, 2 }.Select(peer => replica.ViewChangesTo(peer)).ToArray(); // each can be opened, because it is well formed
         var truths = told.SelectMany(static all => all).Where(viewChange => viewChange.PreparedAt(new(2))?.Digest == digest).ToArray();

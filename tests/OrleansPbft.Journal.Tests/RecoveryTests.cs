@@ -72,7 +72,7 @@ public sealed class RecoveryTests
         var view = member.Replica.View;
         foreach (var i in Enumerable.Range(0, 4))
         {
-            if (member.Replica.IsActive) member.Replica.Step(Make.Noon, Input.Of(new Suspect(view, new(i)) { At = Make.Noon }), outbox);
+            if (member.Replica.IsActive) member.Replica.Step(Make.Noon, Input.Of(new Suspect(view, new(i)) { IsFinal = true }), outbox);
         }
 
         for (var i = 0; i < 8; i++) member.Replica.Step(Make.Noon.Plus(TimeSpan.FromSeconds(i)), Input.Tick, outbox);

@@ -100,7 +100,7 @@ public sealed class ReplicaJournalTests
         Assert.Equal(left.TakeLast(read.Length - 1).Described(), read.Skip(1).Described());
     }
 
-    /// <summary>D-5: the latest known incarnations are read again, whatever segments were deleted.</summary>
+    /// <summary>D-5, VC-14: the latest known incarnations, and the views that were given up, are read again, whatever segments were deleted.</summary>
     [Fact]
     public void Known_incarnations_are_recovered_after_old_segments_were_deleted()
     {
@@ -110,6 +110,7 @@ public sealed class ReplicaJournalTests
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1)).Journal;
         journal.Save(Incarnations(new(7, IncarnationStage.Learner, [0])), Incarnations(new(7, IncarnationStage.Original, [9])));
+        journal.Save(new JournalRecord(JournalRecordKind.ViewsGivenUp, new(400), default, default, null));
         var left = Enumerable.Range(3, 300).Select(static v => new JournalRecord(
             JournalRecordKind.ViewLeft, new(v), new(4), default, new ViewChange(new(v), new(4), [new(new(4), Digest.Zero)], [], [], new(0)))).ToList();
 
@@ -118,9 +119,11 @@ public sealed class ReplicaJournalTests
 
         Assert.DoesNotContain("0000000001.segment", storage.List());
         var repeated = new JournalInspector(storage).Records().TakeWhile(static one => one.IsRepeated).ToArray();
-        Assert.Equal(["Incarnations", "ViewLeft"], repeated.Select(static one => one.Kind));
+        Assert.Equal(["Incarnations", "ViewLeft", "ViewsGivenUp"], repeated.Select(static one => one.Kind));
         Assert.Equal("incarnation 7, Original, 1 others known", repeated[0].Detail);
-        var read = Assert.Single(Disk.Reread(ref storage), static one => one.Kind == JournalRecordKind.Incarnations);
+        var records = Disk.Reread(ref storage);
+        Assert.Equal(new View(400), Assert.Single(records, static one => one.Kind == JournalRecordKind.ViewsGivenUp).View);
+        var read = Assert.Single(records, static one => one.Kind == JournalRecordKind.Incarnations);
         var known = (KnownIncarnations)read.Subject!;
         Assert.Equal((7, IncarnationStage.Original, 9), (known.Own, known.Stage, known.Known[0]));
 

@@ -56,12 +56,37 @@ public sealed class CheckerTests
         Fails("Learner", () => checker.Says(R1, Input.Of(new Checkpoint(new(8), default, R1))));
         Fails("Learner", () => checker.Says(R1, Input.Of(new Chunks(new(8), [new(ChunkId.Header, new byte[1])], R1))));
         Fails("Learner", () => checker.Answers(R1));
-        Fails("Learner", () => checker.TookPart(R1, IncarnationStage.Original, new(0)));
-        Fails("Learner", () => checker.TookPart(R1, IncarnationStage.Returned, new(8)));
-        checker.TookPart(R1, IncarnationStage.Returned, new(9));
+        Fails("Learner", () => checker.TookPart(R1, IncarnationStage.Original, View.Initial, new(0)));
+        Fails("Learner", () => checker.TookPart(R1, IncarnationStage.Returned, View.Initial, new(8)));
+        checker.TookPart(R1, IncarnationStage.Returned, View.Initial, new(9));
         checker.Says(R1, vote);
-        checker.TookPart(R2, IncarnationStage.Original, new(0));
+        checker.TookPart(R2, IncarnationStage.Original, View.Initial, new(0));
         Assert.Equal((1, 1), (_report[Occurrence.LearnersReturned], _report[Occurrence.LearnersNew]));
+    }
+
+    [Fact]
+    public void A_learner_that_takes_part_in_a_view_that_it_had_left_is_noticed()
+    {
+        var checker = new LearnerChecker(_report);
+        checker.Sent(R1, Input.Of(new ViewChange(new(2), new(0), [], [], [], R1)));
+        checker.Joined(R1);
+
+        Fails("Learner", () => checker.Says(R1, Input.Of(new Suspect(new(1), R1) { IsFinal = true })));
+        Fails("Learner", () => checker.TookPart(R1, IncarnationStage.Returned, new(1), new(9)));
+        checker.TookPart(R1, IncarnationStage.Returned, new(2), new(9));
+    }
+
+    /// <summary>Replica 3 lies, so two correct ones must have given up the view.</summary>
+    [Fact]
+    public void A_replica_that_leaves_a_view_without_company_is_noticed()
+    {
+        var checker = new CompanyChecker(new(4), static replica => replica.Index != 3);
+        JournalRecord givenUp = new(JournalRecordKind.ViewsGivenUp, new(1), default, default, null), left = givenUp with { Kind = JournalRecordKind.ViewLeft };
+        checker.Writes(R1, givenUp);
+
+        Fails("Company", () => checker.Writes(R1, left));
+        checker.Writes(R2, givenUp);
+        checker.Writes(R1, left);
     }
 
     [Fact]

@@ -37,7 +37,7 @@ public sealed class SweepTests(ITestOutputHelper output)
     public void No_single_backup_or_client_has_a_healthy_primary_replaced()
     {
         var seeds = NewSeeds.Count("PBFT_SIM_SEEDS", SeedsByDefault) / 2;
-        Occurrence[] tried = [Occurrence.ClientAskedBackupsOnly, Occurrence.ProcessesPaused, Occurrence.ClientRetransmissions];
+        Occurrence[] tried = [Occurrence.ClientAskedBackupsOnly, Occurrence.ProcessesPaused, Occurrence.ClientRetransmissions, Occurrence.LaterViewsClaimed];
 
         var total = NewSeeds.Run(output, seeds, new() { IsCalm = true }, report => tried.Any(one => report[one] == 0));
 

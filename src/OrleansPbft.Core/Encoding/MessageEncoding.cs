@@ -14,10 +14,10 @@ internal static partial class MessageEncoding
     public const int CheckpointBodyBytes = (2 * sizeof(long)) + Digest.Bytes;
 
     /// <summary>Bytes of a STATUS body: view ‖ active ‖ stable checkpoint ‖ last executed ‖ highest prepared ‖ incarnation ‖ echo ‖ vouches.</summary>
-    public const int StatusBodyBytes = (6 * sizeof(long)) + (2 * sizeof(byte));
+    public const int StatusBodyBytes = (7 * sizeof(long)) + (2 * sizeof(byte));
 
     /// <summary>Bytes of a SUSPECT body: view ‖ time.</summary>
-    public const int SuspectBodyBytes = 2 * sizeof(long);
+    public const int SuspectBodyBytes = (2 * sizeof(long)) + sizeof(byte);
 
     /// <summary>Bytes of the body of a FETCH-BATCH or BATCH: sequence ‖ digest.</summary>
     public const int BatchBodyBytes = sizeof(long) + Digest.Bytes;
@@ -223,6 +223,8 @@ internal static partial class MessageEncoding
         input = default;
         var reader = new WireReader(frame.Body);
         if (!TryReadNumber(ref reader, min: 0, out var view)
+            || !TryReadNumber(ref reader, min: 0, out var givenUp)
+            || givenUp > WireLimits.NumberMax - view
             || !reader.TryReadByte(out var active)
             || active > 1
             || !TryReadNumber(ref reader, min: 0, out var stableCheckpoint)
@@ -242,7 +244,7 @@ internal static partial class MessageEncoding
         }
 
         var status = new Status(new(view), active == 1, new(stableCheckpoint), new(lastExecuted), frame.Replica);
-        status = status with { HighestPrepared = new(prepared), Incarnation = incarnation, Echo = echo };
+        status = status with { ViewsGivenUp = givenUp, HighestPrepared = new(prepared), Incarnation = incarnation, Echo = echo };
         input = Input.Of(status with { Vouches = vouches == 1, Incarnations = incarnations.ToImmutable() });
         return RejectReason.None;
     }
@@ -251,8 +253,12 @@ internal static partial class MessageEncoding
     {
         input = default;
         var reader = new WireReader(frame.Body);
-        if (!TryReadNumber(ref reader, min: 0, out var view) || !TryReadNumber(ref reader, min: 0, out var at) || reader.Remaining > 0) return RejectReason.Malformed;
-        input = Input.Of(new Suspect(new(view), frame.Replica, frame.Envelope) { At = new(at) });
+        if (!TryReadNumber(ref reader, min: 0, out var view)
+            || !TryReadNumber(ref reader, min: 0, out var at)
+            || !reader.TryReadByte(out var final)
+            || final > 1
+            || reader.Remaining > 0) return RejectReason.Malformed;
+        input = Input.Of(new Suspect(new(view), frame.Replica) { At = new(at), IsFinal = final == 1 });
         return RejectReason.None;
     }
 

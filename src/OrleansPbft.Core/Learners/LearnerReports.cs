@@ -7,20 +7,25 @@ namespace OrleansPbft.Core;
 /// <remarks>Note only answers to this very incarnation. Older ones could be from before what was lost.</remarks>
 internal sealed class LearnerReports(ClusterSize cluster, ReplicaId self)
 {
-    private readonly Report?[] _reports = new Report?[cluster.Replicas];
+    private readonly Status?[] _first = new Status?[cluster.Replicas]; // the first answer of each peer that takes part
+    private readonly SequenceNumber?[] _prepared = new SequenceNumber?[cluster.Replicas]; // how far each of them has come since
     private readonly ImmutableArray<long>[] _incarnations = new ImmutableArray<long>[cluster.Replicas]; // of each peer that vouches: the incarnations that it knows
     private ReplicaSet _originals; // those of them that take part
 
-    /// <summary>E: before this incarnation began, no correct replica had executed anything above it. Null until q peers bound it, and a
-    /// correct one has reached it.</summary>
+    /// <summary>E: before this incarnation began, no correct replica had executed anything above it. It is the lowest number that q peers were not
+    /// beyond in their first answers. Null until f + 1 peers have reached it.</summary>
+    /// <remarks>
+    /// It is not too low, because every quorum includes one of these q peers. It is not too high, because f + 1 peers never reach a liar's number
+    /// above all others. And it is found once all correct peers answer, because they all reach the highest number of any of them.
+    /// </remarks>
     public SequenceNumber? HighestExecuted =>
-        Bound(static report => report.First.HighestPrepared.Value, static report => report.Prepared.Value) is { } n ? new(n) : null;
+        NotExceededBy(cluster.Quorum, static first => first.HighestPrepared) is { } bound && _prepared.Count(latest => latest >= bound) >= cluster.WeakQuorum
+            ? bound : null;
 
-    /// <summary>The same for views: the highest view for which q replicas had ever left the one before.</summary>
-    public View? HighestView => Bound(static report => report.First.View.Number, static report => report.View.Number) is { } v ? new(v) : null;
-
-    /// <summary>The highest view that f + 1 peers have reached which take part. So a correct one has.</summary>
-    public View ReachedView => new(_reports.Select(static report => report?.View.Number ?? 0).OrderDescending().ElementAt(cluster.WeakQuorum - 1));
+    /// <summary>V: before this incarnation began, no correct replica had gone to a view above it. It is the lowest view that q - 1 peers had not given up in
+    /// their first answers. More answers can lower it. Null until that many have answered.</summary>
+    /// <remarks>q replicas gave up each view that was left. One of them is among these peers and correct, because the learner is one of the f faults.</remarks>
+    public View? HighestView => NotExceededBy(cluster.Quorum - 1, static first => first.WantedView);
 
     /// <summary>Returns true when this replica never took part in another incarnation. A group of replicas proves this for all its members: for each of them, q - 1
     /// others in the group have heard of only one incarnation. Replicas that take part already were in such a group before.</summary>
@@ -61,37 +66,11 @@ internal sealed class LearnerReports(ClusterSize cluster, ReplicaId self)
         _incarnations[answer.Sender.Index] = answer.Vouches && answer.Incarnations.Length == cluster.Replicas ? answer.Incarnations : [];
         _originals = answer.Vouches && answer.Incarnation == 0 ? _originals.With(answer.Sender) : _originals.Without(answer.Sender);
         if (answer.Incarnation != 0) return; // a learner has forgotten how far it had come
-        ref var report = ref _reports[answer.Sender.Index];
-        report ??= new(answer);
-        report.GoOn(answer);
+        _first[answer.Sender.Index] ??= answer;
+        ref var prepared = ref _prepared[answer.Sender.Index];
+        if (prepared is null || answer.HighestPrepared > prepared) prepared = answer.HighestPrepared;
     }
 
-    /// <summary>The lowest value that q peers were not beyond in their first answers, once f + 1 peers have reached it.</summary>
-    /// <remarks>
-    /// It is not too low, because every quorum includes one of these q peers. It is not too high, because f + 1 peers never reach a liar's value
-    /// above all others. And it is found once all correct peers answer, because they all reach the highest value of any of them.
-    /// </remarks>
-    private long? Bound(Func<Report, long> first, Func<Report, long> latest)
-    {
-        var reports = _reports.Where(static report => report is not null).Select(static report => report!).ToList();
-        if (reports.Count < cluster.Quorum) return null;
-        var bound = reports.Select(first).Order().ElementAt(cluster.Quorum - 1);
-        return reports.Count(report => latest(report) >= bound) >= cluster.WeakQuorum ? bound : null;
-    }
-
-    /// <summary>What one peer said first, and the highest values it has said since.</summary>
-    private sealed class Report(Status first)
-    {
-        public Status First { get; } = first;
-
-        public SequenceNumber Prepared { get; private set; }
-
-        public View View { get; private set; }
-
-        public void GoOn(Status answer)
-        {
-            if (answer.HighestPrepared > Prepared) Prepared = answer.HighestPrepared;
-            if (answer.View > View) View = answer.View;
-        }
-    }
+    private T? NotExceededBy<T>(int peers, Func<Status, T> value)
+        where T : struct => _first.OfType<Status>().Select(value).Order().Cast<T?>().ElementAtOrDefault(peers - 1);
 }

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨STATUS, v, a, h, e, p, z, y, i⟩: where replica i stands. Peers answer with exactly what it lacks (rule VC-9), and tell a learner
+/// <summary>⟨STATUS, v, g, a, h, e, p, z, y, i⟩: where replica i stands. Peers answer with exactly what it lacks (rule VC-9), and tell a learner
 /// what it must know (D-5).</summary>
 /// <param name="View">The view that it is in or changes to.</param>
 /// <param name="IsActive">a: whether it has the NEW-VIEW of that view; always in view 0.</param>
@@ -11,6 +11,12 @@ namespace OrleansPbft.Core;
 /// <param name="Sender">i.</param>
 internal sealed record Status(View View, bool IsActive, SequenceNumber StableCheckpoint, SequenceNumber LastExecuted, ReplicaId Sender) : IPeerMessage
 {
+    /// <summary>g: how many views it has given up, from v on (VC-14).</summary>
+    public long ViewsGivenUp { get; init; }
+
+    /// <summary>The first view that it has not given up.</summary>
+    public View WantedView => new(View.Number + ViewsGivenUp);
+
     /// <summary>p: the highest sequence number it ever prepared or executed.</summary>
     public SequenceNumber HighestPrepared { get; init; } = LastExecuted;
 
@@ -39,6 +45,7 @@ internal sealed record Status(View View, bool IsActive, SequenceNumber StableChe
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(View.Number);
+        writer.WriteInt64(ViewsGivenUp);
         writer.WriteByte(IsActive ? (byte)1 : (byte)0);
         writer.WriteInt64(StableCheckpoint.Value);
         writer.WriteInt64(LastExecuted.Value);
@@ -51,6 +58,7 @@ internal sealed record Status(View View, bool IsActive, SequenceNumber StableChe
 
     /// <inheritdoc/>
     public override string ToString() =>
-        $"STATUS {View}{(IsActive ? "" : " changing")} h:{StableCheckpoint} e:{LastExecuted}{(HighestPrepared == LastExecuted ? "" : $" p:{HighestPrepared}")}"
+        $"STATUS {View}{(IsActive ? "" : " changing")}{(ViewsGivenUp == 0 ? "" : $" wants {WantedView}")} h:{StableCheckpoint} e:{LastExecuted}"
+        + (HighestPrepared == LastExecuted ? "" : $" p:{HighestPrepared}")
         + $"{(Incarnation == 0 ? "" : $" learner {Incarnation}")}{(Echo == 0 ? "" : Vouches ? $" vouches for {Echo}" : $" to {Echo}")} from {Sender}";
 }

@@ -1,16 +1,17 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨SUSPECT, v, t, i⟩: at time t, replica i finds that view v does not work. It goes on working in the view until f + 1 replicas suspect it
-/// at the same time (rule VC-1).</summary>
-/// <remarks>A suspicion is a lease. The replica repeats it with a later t while the cause lasts, and each message counts only for a short while. So
-/// an old one is worth nothing.</remarks>
+/// <summary>⟨SUSPECT, v, t, g, i⟩: at time t, replica i finds that view v does not work. It goes on working in the view (rule VC-1).</summary>
+/// <remarks>A suspicion is a lease, unless it is final. The replica repeats it with a later t while the cause lasts, and each message counts only for
+/// a short while. So an old one is worth nothing.</remarks>
 /// <param name="View">v.</param>
 /// <param name="Sender">i.</param>
-/// <param name="Envelope">The sealed bytes as received, for relaying. Empty in one's own message.</param>
-internal sealed record Suspect(View View, ReplicaId Sender, ReadOnlyMemory<byte> Envelope = default) : IPeerMessage
+internal sealed record Suspect(View View, ReplicaId Sender) : IPeerMessage
 {
     /// <summary>t, by the wall clock of i.</summary>
     public Instant At { get; init; }
+
+    /// <summary>g: true when i has given up v and all views before it, for good (VC-14).</summary>
+    public bool IsFinal { get; init; }
 
     /// <inheritdoc/>
     public MessageKind Kind => MessageKind.Suspect;
@@ -26,8 +27,9 @@ internal sealed record Suspect(View View, ReplicaId Sender, ReadOnlyMemory<byte>
     {
         writer.WriteInt64(View.Number);
         writer.WriteInt64(At.Microseconds);
+        writer.WriteByte(IsFinal ? (byte)1 : (byte)0);
     }
 
     /// <inheritdoc/>
-    public override string ToString() => $"SUSPECT {View} from {Sender}";
+    public override string ToString() => $"SUSPECT {View}{(IsFinal ? " for good" : "")} from {Sender}";
 }

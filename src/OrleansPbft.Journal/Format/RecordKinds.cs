@@ -26,7 +26,7 @@ internal static class RecordKinds
     /// <summary>Returns true for records about one sequence number. They are needed until both a snapshot and a stable checkpoint are there, or beyond.</summary>
     public static bool IsOfSequence(byte kind) => IsOfReplica(kind)
         && (JournalRecordKind)kind is not (JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered or JournalRecordKind.BaseAdopted
-            or JournalRecordKind.Incarnations or JournalRecordKind.StateFetched);
+            or JournalRecordKind.ViewsGivenUp or JournalRecordKind.Incarnations or JournalRecordKind.StateFetched);
 
     /// <summary>Returns true for records that replicas need not see: the journal's own, and repeated ones that were read before.</summary>
     public static bool IsOfJournal(byte kind) => kind is Snapshot or Mark || ((kind & Repeated) != 0 && IsOfReplica((byte)(kind & ~Repeated)));

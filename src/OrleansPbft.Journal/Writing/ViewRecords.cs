@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Journal.Writing;
 
 /// <summary>The records that every segment begins with: what is known of incarnations, the last base that was adopted, the last NEW-VIEW that the replica
-/// entered, and the view that it left since.</summary>
+/// entered, the view that it left since, and the views that it gave up.</summary>
 /// <remarks>So old segments can be deleted without losing these. And the records of a kept segment are read in the view in which they were written.</remarks>
 internal sealed class ViewRecords
 {
@@ -19,6 +19,9 @@ internal sealed class ViewRecords
     /// <summary>The body of the last Incarnations record; null if there is none.</summary>
     public byte[]? Incarnations { get; private set; }
 
+    /// <summary>The body of the last ViewsGivenUp record; null if there is none.</summary>
+    public byte[]? GivenUp { get; private set; }
+
     /// <summary>Notes a record that was written or read.</summary>
     public void Note(byte kind, ReadOnlySpan<byte> body)
     {
@@ -30,6 +33,9 @@ internal sealed class ViewRecords
                 break;
             case JournalRecordKind.ViewLeft:
                 Left = body.ToArray();
+                break;
+            case JournalRecordKind.ViewsGivenUp:
+                GivenUp = body.ToArray();
                 break;
             case JournalRecordKind.BaseAdopted:
                 Base = body.ToArray();
@@ -47,5 +53,6 @@ internal sealed class ViewRecords
         if (Base is not null) yield return ((byte)JournalRecordKind.BaseAdopted, Base);
         if (Entered is not null) yield return ((byte)JournalRecordKind.ViewEntered, Entered);
         if (Left is not null) yield return ((byte)JournalRecordKind.ViewLeft, Left);
+        if (GivenUp is not null) yield return ((byte)JournalRecordKind.ViewsGivenUp, GivenUp);
     }
 }

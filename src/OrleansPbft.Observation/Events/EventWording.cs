@@ -34,7 +34,7 @@ internal static class EventWording
         SuspicionCause.OrderingTooSlow => "the oldest request waited while others were ordered",
         SuspicionCause.Equivocation => "its primary was caught equivocating",
         SuspicionCause.NewViewOverdue => "it did not begin or make progress in time",
-        SuspicionCause.ReplicaLeftBehind => "a replica has left it for good and waits for the others",
+        SuspicionCause.MayHaveLeft => "it may have left it before it lost its journal, and so cannot take part in it",
         SuspicionCause.PrimaryResigned => "its primary has resigned",
         SuspicionCause.PrimaryGone => "its primary's process is gone",
         SuspicionCause.PrimarySilent => "nothing comes from its primary",

@@ -9,7 +9,7 @@ export const messageKinds = {
   commit: 'Each replica says that it is prepared. With a quorum the order is final, even if the view changes.',
   reply: 'Each replica executes the request and answers. The client accepts an answer when f + 1 replicas give the same one.',
   checkpoint: 'Each replica sends the digest of its state. When a quorum sends the same one, the checkpoint is stable and older messages are deleted.',
-  suspect: 'A replica whose request waited too long suspects the primary. f + 1 suspicions end the view.',
+  suspect: 'A replica whose request waited too long suspects the primary. After f + 1 suspicions it says so again, for good. A quorum of those ends the view.',
   'view-change': 'A replica that left the view sends a signed list of what it has prepared.',
   'new-view': 'The next primary sends a quorum of these lists, and the order that follows from them. Each backup checks it before it follows.',
 };

@@ -8,18 +8,24 @@ internal sealed class LearnerChecker(SimulationReport report)
 {
     private readonly HashSet<ReplicaId> _learning = [];
     private readonly Dictionary<ReplicaId, SequenceNumber> _said = [];
+    private readonly Dictionary<ReplicaId, View> _leftFor = [];
 
     /// <summary>Notes that the replica started without its journal.</summary>
     public void Joined(ReplicaId replica) => _learning.Add(replica);
 
-    /// <summary>Checks a replica that takes part again, beyond <paramref name="sequence"/>.</summary>
-    public void TookPart(ReplicaId replica, IncarnationStage stage, SequenceNumber sequence)
+    /// <summary>Checks a replica that takes part again, in <paramref name="view"/> and beyond <paramref name="sequence"/>.</summary>
+    public void TookPart(ReplicaId replica, IncarnationStage stage, View view, SequenceNumber sequence)
     {
         _learning.Remove(replica);
         var isNew = stage == IncarnationStage.Original;
         if (_said.TryGetValue(replica, out var said) && (isNew || sequence < said))
         {
             throw new SimulationFailedException($"Learner: {replica} takes part{(isNew ? " as if it were new" : $" beyond {sequence}")}, and spoke at {said}.");
+        }
+
+        if (view < _leftFor.GetValueOrDefault(replica))
+        {
+            throw new SimulationFailedException($"Learner: {replica} takes part in {view}, and sent a VIEW-CHANGE for {_leftFor[replica]}.");
         }
 
         report.Count(isNew ? Occurrence.LearnersNew : Occurrence.LearnersReturned);
@@ -36,6 +42,7 @@ internal sealed class LearnerChecker(SimulationReport report)
     {
         if (!_learning.Contains(replica) || message.Kind is InputKind.Status or InputKind.FetchBatch or InputKind.FetchChunks) return;
         if (message.Kind == InputKind.Chunks && message.Chunks.Items.IsEmpty) return; // an answer that it has none
+        if (message is { Kind: InputKind.Suspect, Suspect.IsFinal: false }) return; // a lease, which binds it to nothing
         throw new SimulationFailedException($"Learner: {replica} does not take part, and says {message}.");
     }
 
@@ -49,5 +56,6 @@ internal sealed class LearnerChecker(SimulationReport report)
             _ => null,
         };
         if (said > _said.GetValueOrDefault(replica)) _said[replica] = said.Value;
+        if (message.Kind == InputKind.ViewChange && message.ViewChange.View > _leftFor.GetValueOrDefault(replica)) _leftFor[replica] = message.ViewChange.View;
     }
 }

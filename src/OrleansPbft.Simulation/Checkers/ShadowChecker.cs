@@ -40,7 +40,7 @@ internal sealed class ShadowChecker(ProtocolOptions options, ClusterId cluster, 
         RequireRebuilt(replica.Id, shadow.LastExecuted);
 
         var view = shadow.View;
-        foreach (var peer in options.Cluster.All.Without(replica.Id)) shadow.Step(now, Input.Of(new Suspect(view, peer) { At = now }), outbox);
+        foreach (var peer in options.Cluster.All.Without(replica.Id)) shadow.Step(now, Input.Of(new Suspect(view, peer) { IsFinal = true }), outbox);
         foreach (ref readonly var effect in outbox.Effects)
         {
             if (effect.Kind == EffectKind.Broadcast && !effect.IsVote && effect.Message is ViewChange own) accounts.WouldMake(replica.Id, own);

@@ -20,6 +20,7 @@ internal sealed class Deceiver : Behaviour
     private readonly bool _changesItsPast;
     private readonly bool _proposesEarly;
     private readonly bool _suspects;
+    private readonly bool _claimsLaterViews;
     private readonly int _falseStatusPerMille;
     private readonly int _nothingPerMille; // how often it answers a request for chunks with none
     private readonly int _damagedPerMille;
@@ -43,6 +44,7 @@ internal sealed class Deceiver : Behaviour
         _falseStatusPerMille = random.Pick(0, 300, 1000);
         _nothingPerMille = random.Pick(0, 300, 1000);
         _damagedPerMille = random.Pick(0, 300);
+        _claimsLaterViews = random.Chance(400);
     }
 
     protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
@@ -131,7 +133,7 @@ internal sealed class Deceiver : Behaviour
     private void SuspectWithoutCause(ReplicaSet to, View view, ICollection<PeerEnvelope> envelopes)
     {
         Count(Occurrence.SuspectsToSomeOnly);
-        Tell(Favoured(to, OtherTopics + 1, view.Number), new Suspect(view, Context.Self) { At = _now() }, envelopes);
+        Tell(Favoured(to, OtherTopics + 1, view.Number), new Suspect(view, Context.Self) { At = _now(), IsFinal = _claimsLaterViews }, envelopes);
     }
 
     /// <summary>Before its NEW-VIEW, proposes other batches at the sequence numbers for which that will choose, and commits to them.</summary>
@@ -222,8 +224,12 @@ internal sealed class Deceiver : Behaviour
         if (truth.Echo != 0) Count(Occurrence.FalseStatusesToLearners);
         var ahead = Context.Random.Pick(0, 1, 4, 1000) * _options.CheckpointInterval;
         var vouches = truth.Echo != 0 && !_incarnations.IsEmpty && Context.Random.Chance(500);
+        var isAhead = _claimsLaterViews && Favours(to, OtherTopics + 3, truth.View.Number);
+        if (isAhead) Count(Occurrence.LaterViewsClaimed);
         return truth with
         {
+            View = new(truth.View.Number + (isAhead ? Context.Random.Pick(1, 2, 1000) : 0)),
+            ViewsGivenUp = isAhead ? Context.Random.Pick(0, 1, 1000) : 0,
             IsActive = Context.Random.Chance(500),
             StableCheckpoint = truth.StableCheckpoint.Plus(ahead),
             LastExecuted = truth.LastExecuted.Plus(ahead),

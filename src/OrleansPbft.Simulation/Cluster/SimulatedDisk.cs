@@ -91,7 +91,8 @@ internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing =
         _records.RemoveAll(one => one.Kind switch
         {
             JournalRecordKind.StateFetched or JournalRecordKind.StableCheckpoint => one.Sequence < covered,
-            JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered or JournalRecordKind.Incarnations or JournalRecordKind.BaseAdopted => false,
+            JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered or JournalRecordKind.Incarnations or JournalRecordKind.BaseAdopted
+                or JournalRecordKind.ViewsGivenUp => false,
             _ => one.Sequence <= covered,
         });
     }

@@ -20,7 +20,7 @@ internal sealed class Wording
         InputKind.Vote => $"{(message.Vote.Phase == VotePhase.Prepare ? "PREPARE" : "COMMIT")} {message.Vote.View} {message.Vote.Sequence} d:{message.Vote.Digest}",
         InputKind.Checkpoint => $"CHECKPOINT {message.Checkpoint.Sequence} d:{message.Checkpoint.Digest}",
         InputKind.Reply => $"REPLY {message.Reply.View} {Describe(message.Reply.Request)} {message.Reply.Sequence} {Results(message.Reply)}",
-        InputKind.Suspect => $"SUSPECT {message.Suspect.View}",
+        InputKind.Suspect => $"SUSPECT {message.Suspect.View}{(message.Suspect.IsFinal ? " for good" : "")}",
         InputKind.ViewChange => $"VIEW-CHANGE {Describe(message.ViewChange)}",
         InputKind.NewView => $"NEW-VIEW {message.NewView.View} of {string.Join(',', message.NewView.ViewChanges.Select(static one => one.Sender.Index))}: " +
             $"{Describe(message.NewView.Decision)}",

@@ -120,12 +120,11 @@ public sealed class LearnerReportsTests
         reports.Note(Answer(2, prepared: 6, view: 1));
         reports.Note(Answer(3, prepared: 20, view: 4));
         Assert.Null(reports.HighestExecuted);
-        Assert.Null(reports.HighestView);
 
         reports.Note(Answer(1, prepared: 30, view: 6));
         reports.Note(Answer(1, prepared: 2, view: 0)); // late, or a lie: it stays at 30
 
-        Assert.Equal((new SequenceNumber(20), new View(4)), (reports.HighestExecuted!.Value, reports.HighestView!.Value));
+        Assert.Equal((new SequenceNumber(20), new View(1)), (reports.HighestExecuted!.Value, reports.HighestView!.Value));
     }
 
     /// <summary>The theorem behind it: whatever liars say, and whichever replicas are silent, no bound is below what a quorum with the lost incarnation in it
@@ -171,6 +170,25 @@ public sealed class LearnerReportsTests
         }
 
         Assert.True(bounds > 5000);
+    }
+
+    /// <summary>q replicas gave up view 4, and the learner may have left it. Liars and the fewest correct replicas that it takes were among them.</summary>
+    [Fact]
+    public void The_view_is_never_below_one_that_a_lost_incarnation_can_have_gone_to()
+    {
+        for (var n = 4; n <= ClusterSize.ReplicasMax; n++)
+        {
+            var cluster = new ClusterSize(n);
+            var unaware = n - cluster.Quorum + (cluster.MaxFaulty - 1); // those that were not needed, and the liars
+            var reports = new LearnerReports(cluster, new(0));
+            for (var i = 1; i < n; i++)
+            {
+                reports.Note(Answer(i, view: 4) with { ViewsGivenUp = i <= unaware ? 0 : 1 });
+                Assert.True(reports.HighestView is null or { Number: 5 }, $"n = {n}: {reports.HighestView} after {i} answers");
+            }
+
+            Assert.NotNull(reports.HighestView);
+        }
     }
 
     /// <summary>The incarnations of all replicas.</summary>

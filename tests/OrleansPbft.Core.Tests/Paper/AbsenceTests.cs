@@ -45,18 +45,31 @@ public sealed class AbsenceTests
         Assert.Equal(ReplicaCondition.Normal, backup.Replica.Condition);
     }
 
-    /// <summary>D-5 relies on a limit to how far a correct replica can go ahead by itself.</summary>
+    [Fact]
+    public void A_primary_that_has_just_suspected_itself_still_resigns_at_once()
+    {
+        var primary = new ReplicaUnderTest(self: 0);
+        primary.Step(Make.Open());
+        primary.Tick(primary.Options.RequestTimeout);
+        Assert.False(Assert.Single(primary.Broadcast<Suspect>()).IsFinal);
+
+        primary.Step(Input.Resign);
+
+        Assert.True(Assert.Single(primary.Broadcast<Suspect>()).IsFinal);
+    }
+
+    /// <summary>Only the time-outs that double apply to such a view (VC-7).</summary>
     [Fact]
     public void Nobody_leaves_a_view_that_has_not_begun_because_its_primary_is_absent()
     {
         var (backup, primary) = (new ReplicaUnderTest(self: 3), new ReplicaUnderTest(self: 1));
-        foreach (var one in new[] { backup, primary }) one.StepAll(new Suspect(View.Initial, new(0)), new Suspect(View.Initial, new(2)));
+        foreach (var one in new[] { backup, primary }) one.StepAll(Claims.GivesUp(0), Claims.GivesUp(2));
 
         primary.Step(Input.Resign);
         backup.Step(Input.Gone(new(1)));
         backup.Step(Claims.Of(1, view: 9));
 
-        Assert.Equal((new View(1), new View(1)), (backup.Replica.View, primary.Replica.View));
+        Assert.All([backup, primary], static one => Assert.Equal((new View(1), false), (one.Replica.View, one.HasGivenUp)));
     }
 
     [Fact]

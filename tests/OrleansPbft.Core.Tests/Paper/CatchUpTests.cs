@@ -113,7 +113,7 @@ public sealed class CatchUpTests
         for (var at = 24; at <= 240; at += 24)
         {
             foreach (var donor in donors) Run(donor, (int)donor.Replica.LastExecuted.Value + 1, at, operations: 1);
-            for (var i = 0; i < 3; i++) behind.Step(new Vote(VotePhase.Commit, new(1), new(at), D("x"), new(i)));
+            for (var i = 1; i < 3; i++) behind.Step(new Vote(VotePhase.Commit, new(1), new(at), D("x"), new(i)));
             Announce(behind, donors, at);
             Serve(behind, donors);
             Assert.Equal((at, 0L), (behind.Replica.LastExecuted.Value, behind.Replica.View.Number));
@@ -258,7 +258,7 @@ public sealed class CatchUpTests
         cluster.Loses = static (_, _, _) => false;
         for (var view = 0; view < 3; view++)
         {
-            for (var i = 0; i < 3; i++) cluster[i].StepAll(new Suspect(new(view), new(3)), new Suspect(new(view), new((i + 1) % 3)));
+            for (var i = 0; i < 3; i++) cluster[i].StepAll(GivesUp(3, view), GivesUp((i + 1) % 3, view));
         }
 
         var lied = Of(3, checkpoints: "", view: 3, held: new(new(4), cluster[0].State.ComputeDigest()), stable: 4);
@@ -266,7 +266,7 @@ public sealed class CatchUpTests
         Assert.Equal(new(4), newView.Decision.Base.Sequence);
         cluster[0].Step(newView);
         Assert.Equal((new View(3), true, new SequenceNumber(4)), (cluster[0].Replica.View, cluster[0].Replica.IsActive, cluster[0].Replica.StableCheckpoint));
-        for (var i = 1; i < 3; i++) cluster[i].StepAll(new Suspect(new(3), new(3)), new Suspect(new(3), new(3 - i)));
+        for (var i = 1; i < 3; i++) cluster[i].StepAll(GivesUp(3, view: 3), GivesUp(3 - i, view: 3));
 
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(20), () => cluster.Members[..3].All(static m => m.Replica is { IsActive: true, LastExecuted.Value: >= 4 })));
         cluster.Submit(Make.Request(4));

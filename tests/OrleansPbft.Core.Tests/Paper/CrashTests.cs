@@ -98,7 +98,7 @@ public sealed class CrashTests
             behind, 1, [.. Enumerable.Range(0, 5).Select(i => Of(i, "24:null@0", "24:null@0", 16, view: 1, held: held))]));
         Assert.Equal(24, behind.Votes.Max(static vote => vote.Sequence.Value));
 
-        ViewChangeTests.Leave(behind, 0, 2, 3);
+        ViewChangeTests.Leave(behind);
 
         var said = behind.Broadcast<ViewChange>().Last();
         Assert.Equal(16, said.StableCheckpoint.Value);
@@ -229,7 +229,7 @@ public sealed class CrashTests
         Assert.Equal((ReplicaCondition.Normal, 12L, 4L), (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value, rotten.Replica.StableCheckpoint.Value));
 
         var again = new ReplicaUnderTest(self: 6, replicas: 7, journal: rotten.Journal);
-        ViewChangeTests.Leave(again, 0, 2, 3);
+        ViewChangeTests.Leave(again);
 
         Assert.DoesNotContain(again.Broadcast<ViewChange>().Last().Checkpoints, held => held.Digest == wrong.Digest);
     }

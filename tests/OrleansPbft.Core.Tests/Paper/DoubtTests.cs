@@ -89,7 +89,7 @@ public sealed class DoubtTests
         var backup = new ReplicaUnderTest();
         backup.Step(Doubtful(Make.PrePrepare(1, Make.Open())));
 
-        backup.StepAll(new Suspect(new(0), new(2)), new Suspect(new(0), new(3)));
+        backup.StepAll(Claims.GivesUp(2), Claims.GivesUp(3));
 
         var own = Assert.Single(backup.Broadcast<ViewChange>());
         Assert.Empty(own.PrePrepared);

@@ -144,8 +144,7 @@ public sealed class IncarnationTests
         learner.Step(Member(3, prepared: 21, view: 3));
 
         Assert.Equal(new SequenceNumber(29), learner.Replica.Snapshot().SilentUpTo);
-        var bounded = Assert.Single(learner.Events(ProtocolEventKind.LearnerBounded));
-        Assert.Equal((new SequenceNumber(29), new View(3 + 1 + 2)), (bounded.Sequence, bounded.View)); // the lost incarnation can have been at most f + 1 views ahead
+        Assert.Equal(new SequenceNumber(29), Assert.Single(learner.Events(ProtocolEventKind.LearnerBounded)).Sequence);
         learner.Step(Member(3, prepared: 90, view: 9));
         learner.Step(Member(2, prepared: 90, view: 9));
         Assert.Empty(learner.Events(ProtocolEventKind.LearnerBounded)); // only once
@@ -168,25 +167,16 @@ public sealed class IncarnationTests
         Assert.True(learner.Replica.IsLearner); // executed, but not stable yet
         Assert.DoesNotContain(said, static e => e.IsVote || e.Kind is EffectKind.Reply || e is { Kind: EffectKind.Broadcast, Message: Checkpoint });
 
-        // The replica waits in the first view that no VIEW-CHANGE of a lost incarnation can lead to. It is silent until the others get there.
         StabiliseAt(learner, 8, said);
-        learner.Step(Proposal(9));
-        Assert.Empty(learner.Votes);
-        learner.Tick(learner.Options.StatusInterval);
-        learner.Tick(learner.Options.StatusInterval);
-        Assert.Equal((new View(3), Incarnation), (learner.Broadcast<Status>().Last().View, learner.Broadcast<Status>().Last().Incarnation));
-        Assert.Empty(learner.Broadcast<ViewChange>());
-
-        Join(learner, learner.State.ComputeDigest());
 
         var took = Assert.Single(learner.Events(ProtocolEventKind.TookPart));
         Assert.Equal((new SequenceNumber(8), (long)IncarnationStage.Returned), (took.Sequence, took.Amount));
         Assert.Null(learner.Replica.Snapshot().SilentUpTo);
-        learner.Step(InView3(9));
-        Assert.Equal((new View(3), new SequenceNumber(9)), (learner.Votes.Single().View, learner.Votes.Single().Sequence));
+        Assert.Equal((View.Initial, new SequenceNumber(9)), (learner.Votes.Single().View, learner.Votes.Single().Sequence));
+        Assert.True(learner.HasGivenUp); // it may have done so before
     }
 
-    /// <summary>If the others are already beyond those views, the replica continues with them at once.</summary>
+    /// <summary>If the others have gone to a later view meanwhile, the replica cannot have given that up.</summary>
     [Fact]
     public void A_learner_takes_part_at_once_in_a_view_that_it_cannot_have_left()
     {
@@ -207,9 +197,24 @@ public sealed class IncarnationTests
         StabiliseAt(learner, 8, []);
 
         Assert.False(learner.Replica.IsLearner);
-        Assert.Equal((new View(3), true), (learner.Replica.View, learner.Replica.IsActive));
+        Assert.Equal((new View(3), true, false), (learner.Replica.View, learner.Replica.IsActive, learner.HasGivenUp));
         learner.Step(InView3(9));
         Assert.Single(learner.Votes);
+    }
+
+    /// <summary>Otherwise it would send a second VIEW-CHANGE for that view, and as its primary perhaps a second NEW-VIEW.</summary>
+    [Fact]
+    public void A_learner_does_not_return_in_a_view_that_has_not_begun()
+    {
+        var learner = Learner();
+        foreach (var i in new[] { 0, 2, 3 }) learner.Step(Member(i, view: 1));
+        Stabilise(learner, 4, []);
+        Follow(learner, 8, from: 5);
+        learner.StepAll(Claims.Of(2, view: 1), Claims.Of(3, view: 1));
+
+        StabiliseAt(learner, 8, []);
+
+        Assert.Equal((true, new View(1)), (learner.Replica.IsLearner, learner.Replica.View));
     }
 
     /// <summary>After a crash, a learner is still a learner, with the incarnation that others know.</summary>

@@ -139,7 +139,7 @@ public sealed class LearnerTests
     public void A_learner_leaves_a_view_with_the_others_but_sends_no_view_change()
     {
         var learner = Learner();
-        learner.StepAll(new Suspect(View.Initial, new(2)), new Suspect(View.Initial, new(3)));
+        learner.StepAll(Claims.GivesUp(2), Claims.GivesUp(3));
         Assert.True(learner.Replica.IsActive);
         LeaveWith(learner, 2, 3);
 

@@ -29,7 +29,7 @@ public sealed class NewViewTimerTests
         Assert.Equal(new Suspect(new(1), new(3)) { At = backup.Now }, backup.Broadcast<Suspect>().First());
         Assert.Equal((long)SuspicionCause.NewViewOverdue, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
         Assert.Equal(new View(1), backup.Replica.View);
-        backup.Step(new Suspect(new(1), new(2)));
+        backup.StepAll(GivesUp(0, view: 1), GivesUp(2, view: 1));
         Assert.Equal(new View(2), backup.Replica.View);
     }
 

@@ -368,7 +368,7 @@ public sealed class RecoveryTests
 
         void Suspect(long view)
         {
-            foreach (var i in new[] { 0, 1 }) Step(Input.Of(new Suspect(new(view), new(i))));
+            foreach (var i in new[] { 0, 1 }) Step(Input.Of(GivesUp(i, view)));
         }
     }
 }

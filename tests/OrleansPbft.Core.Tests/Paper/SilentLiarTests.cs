@@ -311,26 +311,4 @@ public sealed class SilentLiarTests
         Assert.True(cluster.Pass(TimeSpan.FromMinutes(10), () => correct.All(i => cluster[i].Replica.LastExecuted > SequenceNumber.Zero), step: TimeSpan.FromMilliseconds(250)),
             cluster.ToString());
     }
-
-    /// <summary>VC-1, VC-9: a replica left v because of its own SUSPECT and a liar's, and what it passed on was lost. The liar continues in v, with the others.</summary>
-    [Fact]
-    public void A_replica_that_left_a_view_is_followed_even_if_its_messages_were_lost()
-    {
-        var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open());
-        cluster.Loses = static (from, _, _) => from == 1;
-        foreach (var effect in cluster[1].Step(Make.Request(1))) Assert.NotEqual(EffectKind.Broadcast, effect.Kind); // only this replica has the request, and it cannot forward it
-        cluster.Send(3, 1, new Suspect(View.Initial, new(3)));
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[1].Replica.View == new View(1)));
-        cluster.Loses = static (_, _, _) => false; // the network works again
-
-        var number = 1;
-        for (var i = 0; i < 100; i++)
-        {
-            cluster.Submit(Make.Request(++number));
-            cluster.Pass(TimeSpan.FromSeconds(1), step: TimeSpan.FromMilliseconds(250));
-        }
-
-        Assert.True(cluster[1].Replica.IsActive, cluster.ToString());
-    }
 }

@@ -20,12 +20,12 @@ public sealed class StragglerTests
         for (var i = 0; i < f; i++)
         {
             backup.StepAll(Of(2 + i, view: 1), new Suspect(new(0), new(2 + i)));
-            Assert.True(backup.Replica.IsActive);
+            Assert.False(backup.HasGivenUp);
         }
 
         backup.Step(new Suspect(new(0), new(0)));
 
-        Assert.Equal((new View(1), false), (backup.Replica.View, backup.Replica.IsActive));
+        Assert.True(backup.HasGivenUp);
     }
 
     /// <summary>VC-1: the same if the VIEW-CHANGE arrives last.</summary>
@@ -36,11 +36,11 @@ public sealed class StragglerTests
         backup.Step(Make.Open());
         backup.Tick(backup.Options.RequestTimeout);
         Assert.NotEmpty(backup.Broadcast<Suspect>());
-        Assert.True(backup.Replica.IsActive);
+        Assert.False(backup.HasGivenUp);
 
         backup.Step(Of(2, view: 1));
 
-        Assert.Equal((new View(1), false), (backup.Replica.View, backup.Replica.IsActive));
+        Assert.True(backup.HasGivenUp);
     }
 
     /// <summary>VC-5, N-4: if a replica knows that a batch is committed, it sends its COMMIT in the new view at once. The PREPAREs that it lacks may never come, because their

@@ -39,17 +39,14 @@ public sealed class ThresholdTests
         Assert.Equal([VotePhase.Prepare, VotePhase.Commit], backup.Votes.Select(static v => v.Phase));
     }
 
-    /// <summary>VC-1 (B10): a replica leaves a view at once if more than f + 1 suspected it before the replica got there.</summary>
+    /// <summary>VC-1 (B10): a replica gives up a view at once if more than f + 1 suspected it before the replica got there.</summary>
     [Fact]
     public void More_suspects_than_f_plus_1_end_a_view_too()
     {
-        var backup = new ReplicaUnderTest();
-        backup.StepAll(new[] { 0, 2, 3 }.Select(static i => new Suspect(new(1), new(i))));
-        Assert.Equal((View.Initial, true), (backup.Replica.View, backup.Replica.IsActive));
+        var backup = new ReplicaUnderTest(1, 7);
+        backup.StepAll(new[] { 0, 2, 3, 4 }.Select(static i => new Suspect(new(1), new(i))));
 
-        backup.StepAll(Of(2, view: 1), Of(3, view: 1));
-
-        Assert.Equal((new View(2), false), (backup.Replica.View, backup.Replica.IsActive));
+        Assert.Equal((new View(1), true), (backup.Replica.View, backup.HasGivenUp));
     }
 
     /// <summary>VC-4 (B10): if q VIEW-CHANGEs cannot decide, one more can.</summary>

@@ -37,27 +37,27 @@ public sealed class ViewChangeTests
         Assert.Single(backup.Tick(Moment), IsSuspect);
     }
 
-    /// <summary>VC-1: f + 1 SUSPECTs of different replicas end a view, and f do not. The replica's own counts too.</summary>
+    /// <summary>VC-1: f + 1 SUSPECTs of different replicas make a replica give up the view, and f do not. The replica's own counts too.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
     [InlineData(6)]
     [InlineData(7)]
     [InlineData(10)]
-    public void F_plus_1_suspects_end_a_view_and_f_do_not(int replicas)
+    public void F_plus_1_suspects_make_a_replica_give_up_and_f_do_not(int replicas)
     {
         var backup = new ReplicaUnderTest(1, replicas);
         var f = backup.Options.Cluster.MaxFaulty;
         for (var i = 0; i < f; i++)
         {
             backup.StepAll(new Suspect(new(0), new(2 + i)), new Suspect(new(0), new(2 + i)));
-            Assert.True(backup.Replica.IsActive);
+            Assert.False(backup.HasGivenUp);
         }
 
         backup.Step(new Suspect(new(0), new(0)));
 
-        Assert.Equal((new View(1), false), (backup.Replica.View, backup.Replica.IsActive));
-        Assert.Equal(new(1), Assert.Single(backup.Broadcast<ViewChange>()).View);
+        Assert.True(backup.HasGivenUp);
+        Assert.Equal(GivesUp(1) with { At = backup.Now }, Assert.Single(backup.Broadcast<Suspect>()));
     }
 
     [Theory]
@@ -70,26 +70,11 @@ public sealed class ViewChangeTests
         backup.Step(Make.Open());
         backup.Tick(backup.Options.RequestTimeout / 2);
         backup.StepAll(Enumerable.Range(0, f).Select(i => new Suspect(new(0), new(2 + i))));
-        Assert.True(backup.Replica.IsActive);
+        Assert.False(backup.HasGivenUp);
 
         backup.Tick(backup.Options.RequestTimeout / 2);
 
-        Assert.Equal((new View(1), false), (backup.Replica.View, backup.Replica.IsActive));
-    }
-
-    /// <summary>VC-1: a replica that leaves passes on those f + 1 SUSPECTs, so that all leave with it. Others may have received only those of a liar and of this replica.</summary>
-    [Fact]
-    public void A_replica_that_leaves_a_view_forwards_the_suspicions_that_made_it_leave()
-    {
-        var backup = new ReplicaUnderTest(1, 7);
-        Suspect[] suspects = [.. new[] { 2, 4, 6 }.Select(i => new Suspect(new(0), new(i), Make.Bytes($"suspect {i}")) { At = Make.Noon })];
-
-        backup.StepAll(suspects);
-
-        var relayed = backup.Effects.Where(static e => e.Kind == EffectKind.Relay).ToArray();
-        Assert.All(suspects, suspect => Assert.Equal(
-            new[] { 0, 2, 3, 4, 5, 6 }.Where(i => i != suspect.Sender.Index), relayed.Where(e => ReferenceEquals(e.Message, suspect)).Select(e => e.To.Index)));
-        Assert.Equal(15, relayed.Length);
+        Assert.True(Assert.Single(backup.Broadcast<Suspect>()).IsFinal);
     }
 
     /// <summary>VC-1 (B10): one liar cannot depose a primary, whatever it repeats, and for whatever view.</summary>
@@ -106,7 +91,7 @@ public sealed class ViewChangeTests
         backup.Step(new Suspect(new(0), new(1))); // in this replica's own name
         backup.Step(new Suspect(new(0), new(44)));
 
-        Assert.Equal((View.Initial, true), (backup.Replica.View, backup.Replica.IsActive));
+        Assert.Equal((View.Initial, true, false), (backup.Replica.View, backup.Replica.IsActive, backup.HasGivenUp));
         Assert.Equal([IgnoreReason.UnknownReplica], backup.Ignored);
         Assert.Empty(backup.Accusations);
     }
@@ -116,11 +101,15 @@ public sealed class ViewChangeTests
     public void Suspects_of_different_views_do_not_add_up()
     {
         var backup = new ReplicaUnderTest();
-        backup.StepAll(new Suspect(new(0), new(0)), new Suspect(new(1), new(2)), new Suspect(new(2), new(3)));
-        Assert.Equal((View.Initial, true), (backup.Replica.View, backup.Replica.IsActive));
+        backup.StepAll(new Suspect(new(0), new(0)), new Suspect(new(1), new(2)));
 
-        backup.Step(new Suspect(new(0), new(2))); // a replica that left this view passes this SUSPECT on; one for a later view must not hide it
-        Assert.Equal(new View(1), backup.Replica.View);
+        Assert.True(backup.HasGivenUp); // who is in a later view has left this one
+        backup.Step(GivesUp(3));
+        Assert.Equal((new View(1), false), (backup.Replica.View, backup.HasGivenUp));
+        backup.Step(new Suspect(new(0), new(0)));
+        Assert.False(backup.HasGivenUp);
+        backup.Step(new Suspect(new(1), new(0)));
+        Assert.True(backup.HasGivenUp);
     }
 
     /// <summary>VC-2: a replica that left v ignores PRE-PREPAREs, PREPAREs and COMMITs for it. They cause no votes and no execution.</summary>
@@ -367,8 +356,9 @@ public sealed class ViewChangeTests
 
     internal static void Leave(ReplicaUnderTest replica, params int[] suspecting)
     {
-        if (suspecting.Length == 0) suspecting = [.. Enumerable.Range(2, replica.Options.Cluster.WeakQuorum)];
-        replica.StepAll(suspecting.Select(i => new Suspect(replica.Replica.View, new(i))));
+        if (suspecting.Length == 0) suspecting = [.. Enumerable.Range(2, replica.Options.Cluster.Quorum - 1)];
+        var view = replica.Replica.View.Number;
+        replica.StepAll(suspecting.Select(i => GivesUp(i, view)));
         Assert.False(replica.Replica.IsActive);
     }
 

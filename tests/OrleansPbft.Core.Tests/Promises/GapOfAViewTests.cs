@@ -11,7 +11,8 @@ public sealed class GapOfAViewTests
         var cluster = new ClusterUnderTest();
         int[] others = [0, 1, 2];
         cluster.Loses = static (_, to, input) =>
-            input.Kind == InputKind.Status || (input.Kind == InputKind.Vote && (to != 3 || input.Vote.Phase == VotePhase.Commit || input.Vote.View.Number > 0));
+            input.Kind == InputKind.Status || input is { Kind: InputKind.ViewChange, ViewChange: { Sender.Index: 0, View.Number: 1 } }
+            || (input.Kind == InputKind.Vote && (to != 3 || input.Vote.Phase == VotePhase.Commit || input.Vote.View.Number > 0));
         cluster.Submit(Make.Open());
         cluster.Pass(TimeSpan.FromMilliseconds(100), step: TimeSpan.FromMilliseconds(10));
         Assert.NotEmpty(cluster.Events(3, ProtocolEventKind.Prepared));

@@ -31,14 +31,17 @@ public sealed class LateProposalsTests
         Assert.NotEmpty(cluster.Events(0, ProtocolEventKind.PrePrepared));
         cluster.Cut.Add(1);
 
-        // 0 and 2 hear only each other's VIEW-CHANGEs. Those of 2 arrive late if 0 is the primary. Both know a VIEW-CHANGE of the liar for a later view.
-        cluster.Loses = (from, to, input) => input.Kind != InputKind.ViewChange || input.ViewChange.Sender.Index != from
-            || (to == 0 && (input.ViewChange.View.Number % 4 == 0 || cluster[0].Replica.View.Number % 4 == 0));
+        // 0 and 2 hear only each other's SUSPECTs and VIEW-CHANGEs. Those of 2 arrive late if 0 is the primary. Both know a VIEW-CHANGE of the liar for a later view.
+        cluster.Loses = (from, to, input) => input.Kind is not (InputKind.ViewChange or InputKind.Suspect)
+            || (to == 0 && cluster[0].Replica.View.Number is > 0 and var at && at % 4 == 0);
         cluster.Give(2, Input.Of(Claims.Of(3, view: 19)));
         cluster.Give(0, Input.Of(Claims.Of(3, view: 4)));
         for (var view = 4; view <= 16; view += 4)
         {
-            Assert.True(cluster.Pass(TimeSpan.FromMinutes(10), () => cluster[0].Replica.View.Number == view && cluster[2].Replica.View.Number == view + 1), cluster.ToString());
+            Assert.True(cluster.Pass(TimeSpan.FromMinutes(10), () => cluster[2].Replica.View.Number == view && cluster[2].HasGivenUp), cluster.ToString());
+            foreach (var other in new[] { 2, 3 }) cluster.Give(0, Input.Of(new Suspect(new(view), new(other))));
+            cluster.Settle();
+            Assert.Equal((view, view + 1), (cluster[0].Replica.View.Number, cluster[2].Replica.View.Number));
             Assert.False(cluster[0].Replica.IsActive);
             cluster.Give(0, Input.Of(Said(2, view))); // now it has q, and begins
             Assert.True(cluster[0].Replica.IsActive);

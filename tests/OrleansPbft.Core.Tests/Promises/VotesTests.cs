@@ -34,7 +34,7 @@ public sealed class VotesTests
         behind.Step(ViewChangeTests.NewView(behind, 1, [.. Enumerable.Range(0, q).Select(i => Of(i, "12:null@0", "12:null@0", 4, view: 1, held: held))]));
         Assert.Equal(12, behind.Votes.Max(static vote => vote.Sequence.Value));
 
-        ViewChangeTests.Leave(behind, [.. Enumerable.Range(0, f + 1).Select(static i => i == 0 ? 0 : i + 1)]);
+        ViewChangeTests.Leave(behind, [.. Enumerable.Range(0, q - 1)]);
         var said = behind.Broadcast<ViewChange>().Last();
         Assert.True(said.PrePreparedAt(new(12)).Length > 0, $"it voted at 12, and says {said}, h = {said.StableCheckpoint}");
     }
@@ -179,7 +179,7 @@ public sealed class VotesTests
         var said = Assert.Single(behind.Broadcast<Checkpoint>());
         Hear(behind, checkpoint: 12);
         Assert.Equal(4, behind.Replica.StableCheckpoint.Value);
-        ViewChangeTests.Leave(behind, 0, 2, 3);
+        ViewChangeTests.Leave(behind);
         Assert.Equal([new HeldCheckpoint(said.Sequence, said.Digest)], behind.Broadcast<ViewChange>().Last().Checkpoints);
     }
 

@@ -47,4 +47,7 @@ internal static class Claims
         var parts = word.Split(':', '@');
         return new(new(long.Parse(parts[0], CultureInfo.InvariantCulture)), D(parts[1]), new(long.Parse(parts[2], CultureInfo.InvariantCulture)));
     }
+
+    /// <summary>A replica says that it has given up a view, and all before it.</summary>
+    public static Suspect GivesUp(int sender, long view = 0) => new(new(view), new(sender)) { IsFinal = true };
 }

@@ -267,7 +267,6 @@ internal sealed class ClusterUnderTest
     private static IPeerMessage Sealed(IPeerMessage message) => message switch
     {
         PrePrepare { Envelope.IsEmpty: true } p => new PrePrepare(p.View, p.Sequence, p.Batch, p.Sender, Make.Bytes(p.ToString())),
-        Suspect { Envelope.IsEmpty: true } s => s with { Envelope = Make.Bytes(s.ToString()) },
         ViewChange { Envelope.IsEmpty: true } v => Sealed(v),
         NewView { Envelope.IsEmpty: true } v => new NewView(v.View, v.WithSealed(Sealed).ViewChanges, v.Decision, v.Sender, Make.Bytes(v.ToString())),
         _ => message,

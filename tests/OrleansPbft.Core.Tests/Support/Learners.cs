@@ -81,17 +81,8 @@ internal static class Learners
         Stabilise(learner, 4, []);
         Stabilise(learner, 8, []);
         digest = learner.State.ComputeDigest();
-        Join(learner, digest);
-        return learner;
-    }
-
-    /// <summary>At n = 8 the others come to view 3. A learner that was told of view 0 waits there.</summary>
-    public static void Join(ReplicaUnderTest learner, Digest digest)
-    {
-        Assert.Equal((true, new View(3), false), (learner.Replica.IsLearner, learner.Replica.View, learner.Replica.IsActive));
-        ViewChange[] set = [.. Enumerable.Range(0, 4).Where(i => i != learner.Replica.Snapshot().Id.Index).Select(i => At(i, new(new(8), digest), view: 3))];
-        learner.Step(Claims.NewView(learner.Options.Cluster, learner.Options.LogWindow, set));
         Assert.False(learner.Replica.IsLearner);
+        return learner;
     }
 
     public static IEnumerable<T> Said<T>(ReplicaUnderTest replica) =>

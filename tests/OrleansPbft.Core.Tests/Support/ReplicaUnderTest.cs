@@ -57,6 +57,9 @@ internal sealed class ReplicaUnderTest
     public IEnumerable<IgnoreReason> Ignored => Effects
         .Where(e => e is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Ignored }).Select(e => (IgnoreReason)e.Event.Amount);
 
+    /// <summary>True if it has given up its current view (VC-14).</summary>
+    public bool HasGivenUp => Journal.Exists(record => record.Kind == JournalRecordKind.ViewsGivenUp && record.View > Replica.View);
+
     /// <summary>True if its journal confirms at once that it keeps a fetched state. Otherwise a test gives <see cref="Input.StateKept"/>.</summary>
     public bool KeepsStates { get; set; } = true;
 

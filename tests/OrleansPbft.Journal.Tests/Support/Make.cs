@@ -40,7 +40,6 @@ internal static class Make
     public static IPeerMessage Sealed(IPeerMessage message) => message switch
     {
         PrePrepare { Envelope.IsEmpty: true } p => new PrePrepare(p.View, p.Sequence, p.Batch, p.Sender, Envelope(p)),
-        Suspect { Envelope.IsEmpty: true } s => s with { Envelope = Envelope(s) },
         ViewChange { Envelope.IsEmpty: true } v => Sealed(v),
         NewView { Envelope.IsEmpty: true } v => Sealed(v.WithSealed(Sealed)),
         _ => message,
