@@ -16,7 +16,7 @@ internal sealed partial class Replica
     private List<(RequestId, ReplicaId)>? _hurried; // requests that we have yet to tell our leader to propose next
     private readonly Quota<ReplicaId> _hurries;
     private bool _areTurnsWasted; // turns went to requests that can no longer be executed; our leader may have more of them
-    private Instant _sweptAt;
+    private readonly Quota<View> _sweeps; // searches for those. They are costly, but only fast batches, which waste little time, use up the quota
 
     /// <summary>Handles a request, from its client or from a backup that passed it on.</summary>
     /// <remarks>A request that was executed is answered from the cache, without a timer (LESSONS B19, B20). A new one is ordered if we are the

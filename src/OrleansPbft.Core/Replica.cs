@@ -41,6 +41,7 @@ internal sealed partial class Replica
         _openingsTaken = new(options, OpeningsTakenMax);
         _openingsPassedOn = new(options, OpeningsPassedOnMax);
         _hurries = new(options, times: 64);
+        _sweeps = new(options, times: 2 * options.Pipeline);
         _chunksServed = new(options, times: 2 * AskedMax);
         _asks = new Ask?[_cluster.Replicas];
         _asked = new int[_cluster.Replicas];

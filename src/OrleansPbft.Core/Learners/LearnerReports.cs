@@ -22,8 +22,8 @@ internal sealed class LearnerReports(ClusterSize cluster, ReplicaId self)
         NotExceededBy(cluster.Quorum, static first => first.HighestPrepared) is { } bound && _prepared.Count(latest => latest >= bound) >= cluster.WeakQuorum
             ? bound : null;
 
-    /// <summary>V: before this incarnation began, no correct replica had gone to a view above it. It is the lowest view that q - 1 peers had not given up in
-    /// their first answers. More answers can lower it. Null until that many have answered.</summary>
+    /// <summary>V: before this incarnation began, neither this replica nor a correct one had gone to a view above it. It is the lowest view that q - 1 peers had not
+    /// given up in their first answers. More answers can lower it. Null until that many have answered.</summary>
     /// <remarks>q replicas gave up each view that was left. One of them is among these peers and correct, because the learner is one of the f faults.</remarks>
     public View? HighestView => NotExceededBy(cluster.Quorum - 1, static first => first.WantedView);
 

@@ -215,6 +215,25 @@ public sealed class OneClientTests
         Assert.Equal([requests[0], requests[2], requests[3], requests[1]], requests.Select(_ => queue.Take()));
     }
 
+    /// <summary>Slow batches may be executed in bunches. The primary looked for dead requests only after the first of a bunch, so a client that ended one of its
+    /// sessions after another had its turns wasted until the backups blamed the primary.</summary>
+    [Fact]
+    public void Dead_requests_are_dropped_after_each_batch_of_a_full_pipeline()
+    {
+        var primary = new ReplicaUnderTest(self: 0, configure: Usual);
+        var n = 0;
+        for (var session = 1; session <= primary.Options.Pipeline; session++)
+        {
+            primary.Execute(Make.PrePrepare(++n, Make.Open(nonce: session)));
+            for (var number = 1; number <= 2; number++) primary.Step(Make.Request(number, session));
+            primary.Execute(Make.PrePrepare(++n, Make.Request(5000, session))); // beyond its window, which ends the session
+
+            primary.Execute(Make.PrePrepare(++n, Make.Request(1, session)));
+
+            Assert.Equal(0, primary.Replica.Pending);
+        }
+    }
+
     /// <summary>The client has much waiting at the primary, and gives each backup other requests. All hurry one at once, which takes long on slow links.</summary>
     [Theory]
     [InlineData(4, 100)]
