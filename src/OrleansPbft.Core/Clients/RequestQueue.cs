@@ -247,9 +247,9 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         /// <summary>How many of those open a session.</summary>
         public int OpeningsInFlight { get; set; }
 
-        /// <summary>The next request of a session, if the client has only openings in flight. Otherwise null.</summary>
+        /// <summary>If the client has only openings in flight: its next request of a session, or else an opening that a backup has hurried. Otherwise null.</summary>
         public Queued? Owed => InFlight == 0 || OpeningsInFlight < InFlight ? null
-            : _turns.Select(static line => line.First!.Value).Concat(_hurried).FirstOrDefault(static one => !one.Request.OpensSession);
+            : _turns.Select(static line => line.First!.Value).Concat(_hurried).FirstOrDefault(static one => !one.Request.OpensSession) ?? _hurried.First?.Value;
 
         /// <summary>How many were finished since the last <see cref="Expect"/>. The client may soon ask for as many more.</summary>
         public int Answered { get; set; }

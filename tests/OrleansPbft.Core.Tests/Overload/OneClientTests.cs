@@ -204,6 +204,23 @@ public sealed class OneClientTests
         Assert.Null(queue.Peek());
     }
 
+    /// <summary>The client gives each backup another opening that will be refused. None counts as a turn, and the last waited for all the others.</summary>
+    [Fact]
+    public void Hurried_openings_do_not_wait_for_each_other()
+    {
+        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(1));
+        for (var client = 1; client <= 11; client++) queue.Add(Make.Open(client), Make.Noon);
+        while (queue.Peek() is not null) queue.Take();
+        Request[] openings = [.. Enumerable.Range(100, 4).Select(static nonce => Make.Open(1, nonce))];
+        foreach (var opening in openings) queue.Add(opening, Make.Noon);
+        for (var backup = 1; backup <= 3; backup++) queue.Hurry(openings[backup].Id, new(backup));
+
+        queue.ComputeShares(Make.Noon, areShared: true);
+
+        Assert.Equal(openings[1..], openings[1..].Select(_ => queue.Take()));
+        Assert.Null(queue.Peek());
+    }
+
     /// <summary>With more clients than a batch holds, the opening would be executed before its client's next turn.</summary>
     [Fact]
     public void A_request_follows_an_opening_of_its_client_in_the_same_turn()
