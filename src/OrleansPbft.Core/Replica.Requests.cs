@@ -15,7 +15,7 @@ internal sealed partial class Replica
     private List<RequestId>? _forgotten; // requests that we have yet to tell our leader to drop
     private List<(RequestId, ReplicaId)>? _hurried; // requests that we have yet to tell our leader to propose next
     private readonly Quota<ReplicaId> _hurries;
-    private bool _areTurnsWasted; // turns went to requests that can no longer be executed; our leader may have more of them
+    private bool _mayHaveDead; // our leader may have requests that can no longer be executed, and would waste their clients' turns
     private readonly Quota<View> _sweeps; // searches for those. They are costly, but only fast batches, which waste little time, use up the quota
 
     /// <summary>Handles a request, from its client or from a backup that passed it on.</summary>
@@ -117,6 +117,11 @@ internal sealed partial class Replica
     private Reply? RefuseUnawaited(Request waiting) =>
         IsPrimary && waiting.OpensSession && !_pending.WasPassedOn(waiting.Id) && !_state.IsNew(waiting.Id) ? _state.RefuseOpening(waiting, _viewOfReplies, _self) : null;
 
+    /// <summary>At the primary, returns true when a request was just refused because its session was not open yet, and must be ordered once more.</summary>
+    /// <remarks>A backup that is a little ahead has seen the session open, and waits for another copy. We took that for the one that we had (C-9).</remarks>
+    private bool CameTooEarly(Request executed) =>
+        IsPrimary && !executed.OpensSession && _pending.WasPassedOn(executed.Id) && _state.IsNew(executed.Id) && _pending.KeepOnce(executed.Id);
+
     /// <summary>Removes a waiting request, and has our leader drop it too. There it would waste its client's turns (VC-10) and the leader's room (C-6).</summary>
     private void Forget(RequestId id)
     {
@@ -165,15 +170,16 @@ internal sealed partial class Replica
 
     /// <summary>Notes that requests were proposed, so their clients have had their turns. An old request that is proposed again serves nobody.</summary>
     /// <remarks>A request that opens a session serves nobody either, if its client waits for something else. Once that session has ended, nobody can
-    /// tell an old opening from a new one. A request that waits here and will be refused does serve: otherwise its client's next one would inherit its wait.</remarks>
+    /// tell an old opening from a new one. A request that waits here and will be refused does serve: otherwise its client's next one would inherit its wait.
+    /// So does one that has just died, because the primary could not know that.</remarks>
     private void NoteServed(SequenceNumber sequence, Batch batch)
     {
         if (_pending.Count == 0) return;
         foreach (var request in batch.Requests)
         {
             var isNew = _state.IsNew(request.Id);
-            if (!isNew) _areTurnsWasted = true;
-            var isTurn = request.OpensSession ? isNew && _pending.OnlyOpens(request.Id.Client) : isNew || _pending.Contains(request.Id);
+            if (!isNew) _mayHaveDead = true;
+            var isTurn = request.OpensSession ? isNew && _pending.OnlyOpens(request.Id.Client) : isNew || _pending.Contains(request.Id) || _state.HasJustDied(request.Id);
             if (isTurn) _pending.Serve(request.Id.Client, _now, sequence);
         }
     }

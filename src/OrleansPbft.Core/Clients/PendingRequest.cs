@@ -26,6 +26,9 @@ internal sealed class PendingRequest(Request request, PendingClient client, Inst
     /// <summary>True when its timer was restarted because the state was fetched. That happens only once in a view.</summary>
     public bool WasFetchedFor { get; set; }
 
+    /// <summary>At the primary: true when it was ordered before its session was open, and waits to be ordered again.</summary>
+    public bool WasKept { get; set; }
+
     /// <summary>How often its timer has expired in the current view.</summary>
     public int Expiries { get; set; }
 

@@ -83,7 +83,10 @@ internal sealed class PendingRequests(ProtocolOptions options)
     }
 
     /// <summary>Returns true when a backup has passed on a request that waits here.</summary>
-    public bool WasPassedOn(RequestId id) => _byId[id].PassedOnBy.Count > 0;
+    public bool WasPassedOn(RequestId id) => _byId.GetValueOrDefault(id)?.PassedOnBy.Count > 0;
+
+    /// <summary>Notes that a request waits on although it was in a batch. Returns false if it has done so before.</summary>
+    public bool KeepOnce(RequestId id) => !_byId[id].WasKept && (_byId[id].WasKept = true);
 
     /// <summary>Finds the request that makes room for the first one of a client, which is always admitted: the last request of the client with the
     /// most. If all have one each, the client that has waited longest is spared, because its wait exposes a primary that censors it.</summary>

@@ -133,6 +133,9 @@ internal sealed class ReplicatedState
             ? id.Session != SessionId.None && session.StateOf(id.Number) is RequestState.New or RequestState.AboveWindow
             : !_sessions.IsGone(id) && !IsOldOpening(id) && (id.Session != SessionId.None || _sessions.Admits(id, LastTimestamp));
 
+    /// <summary>Returns true when a request names a session that has just ended, or has just been opened by another client. Only timers may depend on this.</summary>
+    internal bool HasJustDied(RequestId id) => _sessions.HasJustChanged(id.Session) && _sessions.IsGone(id);
+
     /// <summary>Returns true when a request would open a session, and is so old that somebody probably repeats it.</summary>
     private bool IsOldOpening(RequestId id) => id.Session == SessionId.None && SessionNonce.IsOld(id.Number, LastTimestamp);
 
@@ -145,6 +148,7 @@ internal sealed class ReplicatedState
         }
 
         LastExecuted = sequence;
+        _sessions.BeginBatch(sequence);
         if (batch.Requests.IsEmpty) return;
         using var culture = CommonCulture.Enter();
 

@@ -242,13 +242,58 @@ public sealed class OneClientTests
         for (var session = 1; session <= primary.Options.Pipeline; session++)
         {
             primary.Execute(Make.PrePrepare(++n, Make.Open(nonce: session)));
-            for (var number = 1; number <= 2; number++) primary.Step(Make.Request(number, session));
-            primary.Execute(Make.PrePrepare(++n, Make.Request(5000, session))); // beyond its window, which ends the session
+            primary.Step(Make.Request(1, session));
 
-            primary.Execute(Make.PrePrepare(++n, Make.Request(1, session)));
+            primary.Execute(Make.PrePrepare(++n, Make.Request(5000, session))); // beyond its window, which ends the session
 
             Assert.Equal(0, primary.Replica.Pending);
         }
+    }
+
+    /// <summary>A client queues requests for the sessions that others will open next. Each looked alive until its turn had come.</summary>
+    [Fact]
+    public void A_request_is_dropped_as_soon_as_another_client_has_opened_its_session()
+    {
+        var primary = new ReplicaUnderTest(self: 0);
+        primary.Step(Make.Request(1, session: 1, client: 2));
+        Assert.Equal(1, primary.Replica.Pending);
+
+        primary.Execute(Make.PrePrepare(1, Make.Open(client: 1)));
+
+        Assert.Equal(0, primary.Replica.Pending);
+    }
+
+    /// <summary>A request is ordered and refused just before its session opens. Backups execute that first, get the request again, and pass it on. The primary
+    /// takes it for the copy that it still has, and then drops that.</summary>
+    [Fact]
+    public void A_request_that_came_before_its_session_is_not_lost_when_it_comes_again()
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Step };
+        var others = TenOthers(cluster);
+        var early = Make.Request(1, session: 11);
+        cluster.Loses = static (_, to, input) => to == 0 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+        cluster.Submit(early, to: 0);
+        cluster.Submit(Make.Open(), to: 0);
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[2].Replica.Sessions == 11, Step));
+        cluster.SubmitToBackups(early);
+        cluster.Pass(3 * Step, step: Step);
+        Assert.Equal((10, 1), (cluster[0].Replica.Sessions, cluster[1].Replica.Pending));
+        cluster.Loses = static (_, _, _) => false;
+
+        others.Ask();
+
+        Assert.False(IsDeposedWithin(5, cluster, others, Step));
+    }
+
+    [Fact]
+    public void A_request_whose_session_never_opens_is_ordered_at_most_twice()
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Step };
+
+        cluster.PassOn(Make.Request(1, session: 99), from: 3, to: 0);
+        cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
+
+        Assert.Equal((2, 0), (cluster[0].Replica.LastExecuted.Value, cluster[0].Replica.Pending));
     }
 
     /// <summary>The client has much waiting at the primary, and gives each backup other requests. All hurry one at once, which takes long on slow links.</summary>
