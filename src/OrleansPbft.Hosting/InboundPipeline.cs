@@ -91,6 +91,14 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
         return true;
     }
 
+    /// <summary>Hands the machine an envelope that is opened already. Returns false if it is not, or if the machine is so far behind that it must wait in a lane.</summary>
+    public bool TryPost(in IncomingEnvelope envelope)
+    {
+        if (envelope.Opened is not { } message || Waiting > 0 || Backlog >= OpenedMax) return false;
+        Post(new(message.AsInput(), null, envelope.TraceParent, _context.Clock.Now, envelope.Origin));
+        return true;
+    }
+
     /// <summary>Returns true when a lane is less than half full. Otherwise, whoever can slow down its sender should do so.</summary>
     public bool HasRoom(int lane)
     {

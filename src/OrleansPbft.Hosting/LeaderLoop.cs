@@ -14,6 +14,9 @@ internal sealed class LeaderLoop(Leader machine, LoopContext context)
     /// <summary>Tells the leader where its replica stands.</summary>
     public void Update(LeaderUpdate update) => Post(default, update);
 
+    // An update may say to drop a request. If it came first, that request would stay, and waste a turn of its client (C-9).
+    protected override bool KeepsOrderWithHost => true;
+
     protected override int LaneOf(in IncomingEnvelope envelope) => envelope.Origin == Id.Index ? 0 : -1;
 
     protected override void Step(Instant now, in Arrival arrival, Outbox outbox)

@@ -59,7 +59,7 @@ internal abstract class MachineLoop
     {
         if (_halted is not null) _context.Observer.OnDropped(DropReason.Halted);
         else if (_context.Faults?.Current is { } fault && !fault.Receives(envelope)) _context.Observer.OnDropped(DropReason.Crashed);
-        else Inbound.TryEnqueue(LaneOf(envelope), envelope);
+        else if (!(KeepsOrderWithHost && Inbound.TryPost(envelope))) Inbound.TryEnqueue(LaneOf(envelope), envelope);
     }
 
     /// <summary>Tells the machine that the time has come at which it wanted to be woken.</summary>
@@ -131,6 +131,9 @@ internal abstract class MachineLoop
     {
         if (_halted is null) Inbound.Post(new(input, update, null, _context.Clock.Now));
     }
+
+    /// <summary>True if what the host has opened itself skips the lanes. There, what the host says later could overtake it.</summary>
+    protected virtual bool KeepsOrderWithHost => false;
 
     /// <summary>The lane for an envelope; below 0 if there is none.</summary>
     protected abstract int LaneOf(in IncomingEnvelope envelope);

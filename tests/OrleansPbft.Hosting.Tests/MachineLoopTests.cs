@@ -43,6 +43,25 @@ public sealed class MachineLoopTests
         Assert.Equal(ReplicaSet.FirstN(4), to); // its own replica votes on it too
     }
 
+    /// <summary>C-9: the pool is busy, so nothing is opened for a while.</summary>
+    [Fact]
+    public void An_update_does_not_overtake_the_request_that_it_drops()
+    {
+        var pool = new Queue<IThreadPoolWorkItem>();
+        var leader = new Leader(new(0), new() { Cluster = new(4) });
+        var loop = new LeaderLoop(leader, Loops.MakeContext(_watch, new RequestOpener(), _time) with { Run = pool.Enqueue });
+        var request = new Request(new(new(1), new(1), 1), [], new byte[1]);
+        var leads = new LeaderUpdate(View.Initial, true, new(1), default, default, default);
+
+        loop.Update(leads with { NextSequence = new(100_000) }); // beyond the window, so requests wait
+        loop.Deliver(new(request.Envelope, 0, Opened: request));
+        loop.Update(leads with { Forgotten = [request.Id] });
+        while (pool.TryDequeue(out var work)) work.Execute();
+        loop.Advance();
+
+        Assert.Equal((1, 0, 0), (_watch.Steps.Count(static step => step.Input.Kind == InputKind.Request), leader.Queued, leader.Outstanding));
+    }
+
     [Fact]
     public async Task A_full_disk_silences_the_machine_until_there_is_room()
     {
