@@ -53,6 +53,7 @@ public sealed class MachineLoopTests
         var request = new Request(new(new(1), new(1), 1), [], new byte[1]);
         var leads = new LeaderUpdate(View.Initial, true, new(1), default, default, default);
 
+        loop.Advance(); // starts it
         loop.Update(leads with { NextSequence = new(100_000) }); // beyond the window, so requests wait
         loop.Deliver(new(request.Envelope, 0, Opened: request));
         loop.Update(leads with { Forgotten = [request.Id] });
