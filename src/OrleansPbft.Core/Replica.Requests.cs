@@ -128,7 +128,7 @@ internal sealed partial class Replica
         if (_pending.Remove(id) && IsPrimary && !IsLearner) (_forgotten ??= []).Add(id);
     }
 
-    /// <summary>Has our leader propose a request next, because a backup has passed it on again (C-9). The leader of a learner may never be told, and proposes nothing.</summary>
+    /// <summary>Has our leader propose a request next, because a backup has passed it on again (C-9). The leader of a learner proposes nothing.</summary>
     private void Hurry(RequestId id, ReplicaId backup)
     {
         if (!IsLearner && _hurries.TryUse(backup, _now)) (_hurried ??= []).Add((id, backup));

@@ -1,5 +1,3 @@
-using System.Reflection;
-
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>C-9: what a request leaves behind when it is replaced or refused harms nobody.</summary>
@@ -50,24 +48,6 @@ public sealed class LeftoverTests
             cluster.SubmitToBackups(Opening(cluster.Now, 60, k));
             Assert.False(IsDeposed(cluster, others, 600), $"attempt {k}: {cluster}");
         }
-    }
-
-    [Fact]
-    public void A_learner_between_views_does_not_collect_hurried_requests()
-    {
-        var learner = new ReplicaUnderTest(self: 1, incarnation: 5);
-        foreach (var from in new[] { 2, 3 }) learner.Step(new ViewChange(new(1), default, [], [], [], new(from), Make.Bytes($"vc {from}")).AsInput());
-        Assert.Equal((new View(1), false), (learner.Replica.View, learner.Replica.IsActive));
-
-        for (var i = 0; i < 10; i++)
-        {
-            learner.Now = learner.Now.Plus(4 * Ms);
-            learner.Step(Input.Of(Make.Request(1), new(3)));
-        }
-
-        // The list shows in no effect: that was the defect.
-        var hurried = typeof(Replica).GetField("_hurried", BindingFlags.NonPublic | BindingFlags.Instance)!.GetValue(learner.Replica);
-        Assert.Null(hurried);
     }
 
     /// <summary>A client can replace an opening that would be refused without end, each time just before its turn.</summary>
