@@ -86,6 +86,26 @@ public sealed class RefusedTurnsTests
         Assert.Equal(isBlamed, suspected);
     }
 
+    /// <summary>A request falls below its session's window while it waits. Its turn is one all the same, or the client's next request would inherit its wait.</summary>
+    [Fact]
+    public void A_dead_request_that_a_backup_waits_for_is_a_turn()
+    {
+        var backup = new ReplicaUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }).WithSession();
+        var window = backup.Options.SessionWindow;
+        backup.Step(Make.Request(1));
+        backup.Execute(Make.PrePrepare(2, Make.Request(window), Make.Request(2 * window)));
+
+        for (var n = 3; n <= 16; n++)
+        {
+            if (n == 9) backup.Step(Make.Request((2 * window) + 1));
+            var proposal = Make.PrePrepare(n, Make.Batch(backup.Now, n == 10 ? Make.Request(1) : Make.Open(client: n)));
+            backup.Step(proposal);
+            backup.Tick(TimeSpan.FromMilliseconds(100));
+            Assert.Empty(backup.Broadcast<Suspect>());
+            backup.Execute(proposal);
+        }
+    }
+
     /// <summary>C-2, C-6: sessions are numbered in order, so a faulty client can name one before another client opens it. The other client still gets its turns.</summary>
     [Fact]
     public void A_client_loses_no_turn_when_another_client_names_its_session()
