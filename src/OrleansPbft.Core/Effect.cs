@@ -65,6 +65,9 @@ internal readonly struct Effect
     /// <summary>The destination of <see cref="EffectKind.Send"/> and <see cref="EffectKind.Relay"/>.</summary>
     public ReplicaId To { get; }
 
+    /// <summary>Of an <see cref="EffectKind.Order"/>: the backup that demands the request, or else this replica.</summary>
+    public ReplicaId AskedBy => To;
+
     /// <summary>True when a vote is broadcast or sent, and not a message.</summary>
     public bool IsVote => _subject is null && _vote.Phase != 0;
 
@@ -132,7 +135,7 @@ internal readonly struct Effect
 
     internal static Effect AnswerRead(ReadReply reply) => new(EffectKind.AnswerRead, reply);
 
-    internal static Effect Order(Request request) => new(EffectKind.Order, request);
+    internal static Effect Order(Request request, ReplicaId askedBy) => new(EffectKind.Order, request, to: askedBy);
 
     internal static Effect InformLeader(LeaderUpdate update) => new(EffectKind.InformLeader, update);
 

@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>The ordering role of a replica as a state machine. It queues requests, forms batches, assigns sequence numbers and proposes.</summary>
 /// <remarks>
-/// Rules N-1, N-7, C-6. It is active only while its replica is the primary of an active view. Its requests come from its own <see cref="Replica"/>.
+/// Rules N-1, N-7, C-6, C-9. It is active only while its replica is the primary of an active view. Its requests come from its own <see cref="Replica"/>.
 /// That has already refused what was executed, known or too much, and keeps each request until it is executed. So what the leader forgets is handed
 /// to it again, and what the replica forgets, the leader drops. Deterministic, synchronous, not thread-safe, like the replica.
 /// </remarks>
@@ -12,13 +12,15 @@ internal sealed class Leader
 {
     private readonly ReplicaId _self;
     private readonly ProtocolOptions _options;
-    private readonly RequestQueue _queue;
-    private readonly HashSet<RequestId> _known = [];
-    private readonly Queue<(PrePrepare Proposal, Instant At)> _outstanding = [];
+    private readonly RequestQueue _queue = new();
+    private readonly Demands _demands;
+    private readonly HashSet<RequestId> _known = []; // in the queue, or proposed and not executed
+    private readonly Queue<(PrePrepare Proposal, Instant At, int Demanded)> _outstanding = [];
     private readonly PipelineLoad _load;
     private readonly Crowd _crowd;
     private View _view;
     private bool _leads;
+    private bool _leftOthersOut; // the last batch had demands, and no room for all that was ready in the queue
     private SequenceNumber _next;
     private SequenceNumber _lastExecuted;
     private SequenceNumber _stableCheckpoint;
@@ -39,11 +41,11 @@ internal sealed class Leader
         _options = options;
         _load = new(period: options.OrderingDelayMax / 10);
         _crowd = new(period: options.OrderingDelayMax / 10, options.BatchMax);
-        _queue = new(debtMax: options.OrderingDelayMax / 4);
+        _demands = new(self, options);
     }
 
     /// <summary>How many requests wait to be proposed.</summary>
-    public int Queued => _queue.Count;
+    public int Queued => _queue.Count + _demands.Count;
 
     /// <summary>How many proposals this replica has not executed yet.</summary>
     public int Outstanding => _outstanding.Count;
@@ -57,6 +59,7 @@ internal sealed class Leader
 
         switch (input.Kind)
         {
+            case LeaderInputKind.Order when input.AskedBy is { } backup && backup != _self: OnDemand(input.Request, backup); break;
             case LeaderInputKind.Order: OnOrder(input.Request); break;
             case LeaderInputKind.Update: OnUpdate(input.Update); break;
             case LeaderInputKind.Tick: _wakeAt = Instant.Never; break;
@@ -70,10 +73,16 @@ internal sealed class Leader
 
     private void OnOrder(Request request)
     {
-        if (!_leads || _queue.Count >= 2L * _options.PendingAtPrimaryMax) return; // not ours to order, or more than our replica can have waiting; it hands them over again
+        if (!_leads || _queue.Count >= 2L * _options.PendingMax) return; // not ours to order, or more than our replica can have waiting; it hands them over again
         if (!_known.Add(request.Id)) return; // queued or proposed already
         _queue.Add(request, _now);
         _crowd.Count(request.Id.Session, _now);
+    }
+
+    private void OnDemand(Request request, ReplicaId backup)
+    {
+        var isProposed = _known.Contains(request.Id) && _outstanding.Any(one => one.Proposal.Batch.Requests.Any(proposed => proposed.Id == request.Id));
+        if (_leads && !isProposed) _demands.Add(request, backup, _now);
     }
 
     /// <summary>Takes the replica's new position. Proposals that it executed are done, and a new view starts with an empty queue.</summary>
@@ -87,6 +96,7 @@ internal sealed class Leader
             _leads = update.IsPrimary;
             _lastTimestamp = update.LastTimestamp;
             _queue.Clear();
+            _demands.Clear();
             _known.Clear();
             _outstanding.Clear();
             (_expected, _stream) = (0, null);
@@ -97,7 +107,6 @@ internal sealed class Leader
         if (update.LastExecuted > _lastExecuted) _lastExecuted = update.LastExecuted;
         if (update.StableCheckpoint > _stableCheckpoint) _stableCheckpoint = update.StableCheckpoint;
         if (update.Forgotten is { } forgotten) _queue.Drop(forgotten, _known);
-        foreach (var (late, backup) in update.Hurried ?? []) _queue.Hurry(late, backup);
         Finish();
     }
 
@@ -110,11 +119,9 @@ internal sealed class Leader
             _outstanding.Dequeue();
             _executedAt = _now;
             _lastTook = TimeSpan.FromMicroseconds(_now.Microseconds - outstanding.At.Microseconds);
-            foreach (var request in outstanding.Proposal.Batch.Requests)
-            {
-                _known.Remove(request.Id);
-                _queue.Finish(request.Id, until: _now.Plus(2 * _lastTook));
-            }
+            var requests = outstanding.Proposal.Batch.Requests;
+            foreach (var request in requests) _known.Remove(request.Id);
+            foreach (var request in requests.AsSpan()[outstanding.Demanded..]) _queue.Finish(request.Id, until: _now.Plus(2 * _lastTook));
         }
 
         if (_outstanding.Count == before) return;
@@ -128,13 +135,13 @@ internal sealed class Leader
     /// <remarks>Never more than <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, and none is beyond the window.</remarks>
     private bool IsTimeToPropose(Outbox outbox)
     {
-        if (!_leads || _queue.Count == 0 || _outstanding.Count >= _options.Pipeline) return false;
+        if (!_leads || Queued == 0 || _outstanding.Count >= _options.Pipeline) return false;
         if (_next > _stableCheckpoint.Plus(_options.LogWindow)) return false;
 
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
-        if (_queue.Ready == 0) return false; // all clients that wait have their share in flight; an update comes when that is executed
+        if (_queue.Ready + _demands.Count == 0) return false; // all clients that wait have their share in flight; an update comes when that is executed
         if (_queue.Ready >= _options.BatchMax || _queue.ReadyBytes >= _options.BatchBytesMax) return true;
-        var since = _queue.ReadySince;
+        var since = Replica.Earliest(_queue.ReadySince, _demands.Since);
         var hold = _lastTook < _options.BatchDelayMax ? _lastTook : _options.BatchDelayMax;
         if (Math.Max(_queue.Ready, _expected) >= RequestQueue.BatchWorth && _queue.Ready < _crowd.Size) return IsDue(StreamEnds(hold), outbox);
         if (_outstanding.Count == 0)
@@ -178,23 +185,35 @@ internal sealed class Leader
     private void Propose(Outbox outbox)
     {
         var timestamp = new Instant(Math.Max(_now.Microseconds + _wallAhead, _lastTimestamp.Microseconds + 1));
-        var batch = BatchEncoding.Encode(timestamp, TakeBatch());
+        var batch = BatchEncoding.Encode(timestamp, TakeBatch(out var demanded));
         var proposal = new PrePrepare(_view, _next, batch, _self);
         Replica.Require(!_outstanding.Any(one => one.Proposal.Sequence >= _next), "nothing is proposed twice in a view");
         _lastTimestamp = timestamp;
         _next = _next.Next;
         _stream = null;
-        _outstanding.Enqueue((proposal, _now));
+        _outstanding.Enqueue((proposal, _now, demanded));
 
         outbox.Add(Effect.Report(ProtocolEventKind.Proposed, _view, proposal.Sequence, batch.Digest, _self, batch.Requests.Length, batch));
         outbox.Add(Effect.Persist(JournalRecordKind.PrePrepared, _view, proposal.Sequence, batch.Digest, proposal));
         outbox.Add(Effect.Broadcast(proposal));
     }
 
-    private ImmutableArray<Request> TakeBatch()
+    /// <summary>Takes what backups demand (C-9), and fills the batch from the queue.</summary>
+    private ImmutableArray<Request> TakeBatch(out int demanded)
     {
-        var requests = ImmutableArray.CreateBuilder<Request>(Math.Min(_options.BatchMax, _queue.Count));
+        var demands = _demands.Take(_leftOthersOut && _queue.Ready > 0);
+        demanded = demands.Count;
+        var requests = ImmutableArray.CreateBuilder<Request>(Math.Min(_options.BatchMax, demanded + _queue.Count));
         var bytes = BatchEncoding.HeaderBytes;
+        if (demanded > 0)
+        {
+            RequestId[] ids = [.. demands.Select(static request => request.Id)];
+            _queue.Drop(ids, _known);
+            _known.UnionWith(ids);
+            requests.AddRange(demands);
+            bytes += demands.Sum(RequestQueue.BytesOf);
+        }
+
         while (requests.Count < _options.BatchMax && _queue.Peek() is { } request)
         {
             bytes += RequestQueue.BytesOf(request);
@@ -202,6 +221,8 @@ internal sealed class Leader
             requests.Add(_queue.Take());
         }
 
+        _demands.Remove(requests);
+        _leftOthersOut = demanded > 0 && _queue.Peek() is not null;
         return requests.DrainToImmutable();
     }
 }

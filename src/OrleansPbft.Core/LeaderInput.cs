@@ -24,11 +24,12 @@ internal readonly struct LeaderInput
 {
     private readonly object? _subject;
 
-    private LeaderInput(LeaderInputKind kind, object? subject, Instant wallTime = default)
+    private LeaderInput(LeaderInputKind kind, object? subject, Instant wallTime = default, ReplicaId? askedBy = null)
     {
         Kind = kind;
         _subject = subject;
         WallTime = wallTime;
+        AskedBy = askedBy;
     }
 
     /// <summary>What happened.</summary>
@@ -43,6 +44,9 @@ internal readonly struct LeaderInput
     /// <summary>The request; only of kind <see cref="LeaderInputKind.Order"/>.</summary>
     public Request Request => (Request)_subject!;
 
+    /// <summary>Which replica waits for the request. If that is a backup, the request is a demand (rule C-9).</summary>
+    public ReplicaId? AskedBy { get; }
+
     /// <summary>The update; only of kind <see cref="LeaderInputKind.Update"/>.</summary>
     public LeaderUpdate Update => (LeaderUpdate)_subject!;
 
@@ -50,7 +54,7 @@ internal readonly struct LeaderInput
     public static LeaderInput WallClock(Instant time) => new(LeaderInputKind.WallClock, null, time);
 
     /// <summary>A request to order.</summary>
-    public static LeaderInput Of(Request request) => new(LeaderInputKind.Order, request);
+    public static LeaderInput Of(Request request, ReplicaId? askedBy = null) => new(LeaderInputKind.Order, request, askedBy: askedBy);
 
     /// <summary>Where the replica stands.</summary>
     public static LeaderInput Of(LeaderUpdate update) => new(LeaderInputKind.Update, update);

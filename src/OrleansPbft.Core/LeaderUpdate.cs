@@ -18,8 +18,4 @@ internal sealed record LeaderUpdate(
     /// <summary>Requests that no longer wait at the replica, though this leader has not proposed them: they were executed, or never will be.
     /// Null if there are none.</summary>
     public IReadOnlyList<RequestId>? Forgotten { get; init; }
-
-    /// <summary>Requests for which a backup has waited so long that it passed them on again. They go before their clients' other requests. Null if there
-    /// are none.</summary>
-    public IReadOnlyList<(RequestId Request, ReplicaId Backup)>? Hurried { get; init; }
 }

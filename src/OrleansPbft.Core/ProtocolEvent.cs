@@ -77,6 +77,9 @@ internal enum ProtocolEventKind : byte
 
     /// <summary>The replicas have so many different states at n that q equal ones are impossible. More than f are faulty, or the service is not deterministic.</summary>
     StatesDiffer,
+
+    /// <summary>This replica has given up view v and all before it. It goes on working in its view until q have done so (rule VC-14).</summary>
+    ViewGivenUp,
 }
 
 /// <summary>Why a replica suspects a view (rules VC-1, VC-7, VC-8, VC-10).</summary>

@@ -96,16 +96,14 @@ public sealed record ProtocolOptions
     /// <value>30 s by default; at least <see cref="ViewChangeTimeout"/>.</value>
     public TimeSpan ViewChangeTimeoutMax { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long the oldest waiting request may wait while the primary orders others, before the primary is suspected (VC-10).</summary>
+    /// <summary>How long a request that a backup has passed on may wait while the primary orders others. A few batches later, the primary is suspected (VC-10).</summary>
+    /// <remarks>Use at least ten times what a message between replicas takes.</remarks>
     /// <value>1 s by default; at most <see cref="RequestTimeout"/>.</value>
     public TimeSpan OrderingDelayMax { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>How far a proposed timestamp may be from a backup's clock (rule N-2).</summary>
     /// <value>30 s by default.</value>
     public TimeSpan TimestampSkewMax { get; init; } = TimeSpan.FromSeconds(30);
-
-    /// <summary>How many requests may wait at a primary. It has room for <see cref="PendingMax"/> of its own, and as many for each backup (rule C-6).</summary>
-    internal int PendingAtPrimaryMax => Cluster.Replicas * PendingMax;
 
     /// <summary>Lists every contradiction in these options, as sentences for the person who set them. Empty if there is none.</summary>
     internal IReadOnlyList<string> Problems()

@@ -34,7 +34,7 @@ internal sealed partial class Replica
 
     /// <summary>Gives up the view if f + 1 replicas suspect it, and later ones that f + 1 have given up. Leaves those that q have given up.</summary>
     /// <remarks>A learner does neither. It goes only where others are.</remarks>
-    private void LeaveIfSuspected(Outbox outbox)
+    private void GiveUpOrLeave(Outbox outbox)
     {
         if (IsLearner || !IsSuspected) return;
         var wanted = IsViewOver ? ViewWantedBy(_cluster.WeakQuorum) : _view.Next;
@@ -53,6 +53,7 @@ internal sealed partial class Replica
     {
         NoteView(_self, wanted);
         outbox.Add(Effect.Persist(JournalRecordKind.ViewsGivenUp, wanted, SequenceNumber.Zero, Digest.Zero));
+        outbox.Add(Effect.Report(ProtocolEventKind.ViewGivenUp, new(wanted.Number - 1), LastExecuted));
     }
 
     /// <summary>The latest view such that this many replicas have given up all before it.</summary>

@@ -19,7 +19,7 @@ internal sealed partial class Replica
     private TimeSpan Lease => _options.RequestTimeout;
 
     /// <summary>When to look again at the time-outs of the view and the leases of suspicions. Whatever is over by now was handled in this step.</summary>
-    private Instant SuspicionDue => Earliest(Earliest(_suspicionDue, ToCome(_newViewDue)), Earliest(ToCome(OrderingDue), ToCome(SilenceDue)));
+    private Instant SuspicionDue => Earliest(Earliest(_suspicionDue, ToCome(_newViewDue)), Earliest(ToCome(IdleDue), ToCome(SilenceDue)));
 
     private Instant ToCome(Instant due) => due > _now ? due : Instant.Never;
 
@@ -71,7 +71,7 @@ internal sealed partial class Replica
         if (cause == SuspicionCause.PrimarySilent) _silenced = (_cluster.PrimaryOf(_view), _heardAt);
         _suspicions[_self.Index] = (_view, _now.Plus(Lease));
         if (IsLearner || HasGivenUp || !IsSuspected) SaySuspicion(outbox); // otherwise it says so in giving the view up
-        LeaveIfSuspected(outbox);
+        GiveUpOrLeave(outbox);
     }
 
     private void SaySuspicion(Outbox outbox)
@@ -94,7 +94,7 @@ internal sealed partial class Replica
         if (_newViewDue <= _now && AwaitsProgress) return SuspicionCause.NewViewOverdue;
         if (!_isActive) return SuspicionCause.None;
         if (_pending.Blamed > 0) return SuspicionCause.RequestOverdue;
-        if (OrderingDue <= _now) return SuspicionCause.OrderingTooSlow;
+        if ((MayBlameOrder && IsPassedOver) || IdleDue <= _now) return SuspicionCause.OrderingTooSlow;
         return SilenceDue <= _now ? SuspicionCause.PrimarySilent : SuspicionCause.None;
     }
 
@@ -133,7 +133,7 @@ internal sealed partial class Replica
         var reason =
             suspect.View < _view ? IgnoreReason.OtherView :
             suspect.IsFinal ? IgnoreReason.None :
-            suspect.View < known.View && suspect.View != _view ? IgnoreReason.Duplicate :
+            suspect.View < known.View ? IgnoreReason.Duplicate :
             !IsRecent(suspect.At) ? IgnoreReason.TimestampOutOfBounds : IgnoreReason.None;
         if (reason != IgnoreReason.None)
         {
@@ -143,7 +143,7 @@ internal sealed partial class Replica
 
         if (!suspect.IsFinal) known = (suspect.View, _now.Plus(Lease));
         NoteView(suspect.Sender, suspect.IsFinal ? suspect.View.Next : suspect.View);
-        LeaveIfSuspected(outbox);
+        GiveUpOrLeave(outbox);
     }
 
     /// <summary>Returns true when something was said recently. An old SUSPECT, kept for a moment that suits a liar, is worth nothing. An old
@@ -169,19 +169,13 @@ internal sealed partial class Replica
     /// <summary>True when a slow order would be the primary's fault, and this replica may say so.</summary>
     private bool MayBlameOrder => _isActive && !_carriesOver && !IsSilent && !IsHeldUp && _cluster.Replicas > 1;
 
-    /// <summary>When the primary will have been too slow with waiting requests while it ordered others (VC-10): the earlier of two times.</summary>
-    private Instant OrderingDue => MayBlameOrder ? Earliest(TurnDue, IdleDue) : Instant.Never;
-
-    /// <summary>When the client that waits longest for its turn will have waited too long for it.</summary>
-    private Instant TurnDue => _orderedAt <= _pending.UnservedSince ? Instant.Never : _pending.UnservedSince.Plus(Allowance(_options.OrderingDelayMax));
-
     /// <summary>When the primary can be blamed for the oldest request, if it stays idle until then: the request has waited too long, and the primary was idle for three quarters
     /// of that time.</summary>
     private Instant IdleDue
     {
         get
         {
-            if (!IsPrimaryIdle || _pending.Oldest is not { } oldest || _orderedAt <= oldest.Since) return Instant.Never;
+            if (!MayBlameOrder || !IsPrimaryIdle || _pending.Oldest is not { } oldest || _orderedAt <= oldest.Since) return Instant.Never;
             var due = oldest.Since.Plus(Allowance(_options.OrderingDelayMax));
             var isIdleFor = new Instant(_now.Microseconds + (3 * (_now.Microseconds - oldest.Since.Microseconds)) - (4 * (_idle - oldest.IdleBefore)));
             return due > isIdleFor ? due : isIdleFor;

@@ -29,8 +29,7 @@ internal sealed partial class Replica
         if (IsWindowFull) _pending.Hold(_now);
         else _orderedAt = Earliest(_now, _orderedAt.Plus(_pending.GoOn(_now)));
         while (_pending.FindExpired(_now) is { } overdue) OnOverdue(overdue, outbox);
-        RepeatOpenings(outbox);
-        MoveLine(outbox);
+        Demand(outbox);
         WatchView(outbox);
         WatchTransfer(outbox);
         WatchProgress(outbox);
@@ -39,9 +38,9 @@ internal sealed partial class Replica
 
     private void AskToBeWoken(Outbox outbox)
     {
-        var due = Earliest(Earliest(Earliest(_pending.NextDue, OpeningsDue), Earliest(_statusDue, HeartbeatDue)), Earliest(SuspicionDue, TransferDue));
+        var due = Earliest(Earliest(Earliest(_pending.NextDue, DemandsDue), Earliest(_statusDue, HeartbeatDue)), Earliest(SuspicionDue, TransferDue));
         if (due == Instant.Never) return;
-        var at = new Instant(due.Microseconds + _told.Microseconds - _now.Microseconds);
+        var at = new Instant(Math.Max(due.Microseconds, _now.Microseconds) + _told.Microseconds - _now.Microseconds);
         if (at >= _wakeAt) return; // woken early enough already; a tick that finds nothing due asks again
         _wakeAt = at;
         outbox.Add(Effect.WakeAt(at));

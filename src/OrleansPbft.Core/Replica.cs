@@ -38,16 +38,14 @@ internal sealed partial class Replica
         _viewChanges = new ViewChange?[_cluster.Replicas];
         _viewsWanted = new View[_cluster.Replicas];
         _batchesServed = new(options, times: 16);
-        _openingsTaken = new(options, OpeningsTakenMax);
-        _openingsPassedOn = new(options, OpeningsPassedOnMax);
-        _hurries = new(options, times: 64);
-        _sweeps = new(options, times: 2 * options.Pipeline);
+        _demandsTaken = new(options, DemandsTakenMax);
         _chunksServed = new(options, times: 2 * AskedMax);
         _asks = new Ask?[_cluster.Replicas];
         _asked = new int[_cluster.Replicas];
         _owes = new int[_cluster.Replicas];
         _far = new Checkpoint?[_cluster.Replicas * ((2 * options.LogWindow / options.CheckpointInterval) + 1)];
         _readAdmission = new(options);
+        _answersAgain = new(options);
         _reports = new(_cluster, self);
         _incarnationsKnown = new long[_cluster.Replicas];
         _statusAnswered = new Instant[_cluster.Replicas];
@@ -125,7 +123,7 @@ internal sealed partial class Replica
         AnswerWaitingReads(outbox);
         ReturnWhenBeyond(outbox);
         OnTimePassed(outbox);
-        if (_forgotten is not null || _hurried is not null) InformLeader(outbox);
+        if (_forgotten is not null) InformLeader(outbox);
         _idles = IsPrimaryIdle;
         AskToBeWoken(outbox);
     }
@@ -165,8 +163,8 @@ internal sealed partial class Replica
     {
         var leads = IsPrimary && _isActive && !_abdicated && !IsLearner;
         var next = leads ? _leadsFrom : SequenceNumber.Zero;
-        outbox.Add(Effect.InformLeader(new(_view, leads, next, LastExecuted, StableCheckpoint, NewestTimestamp()) { Forgotten = _forgotten, Hurried = _hurried }));
-        (_forgotten, _hurried) = (null, null);
+        outbox.Add(Effect.InformLeader(new(_view, leads, next, LastExecuted, StableCheckpoint, NewestTimestamp()) { Forgotten = _forgotten }));
+        _forgotten = null;
     }
 
     /// <summary>The newest time that was agreed or proposed. A new leader continues from it.</summary>

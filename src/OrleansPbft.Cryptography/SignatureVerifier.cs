@@ -16,8 +16,8 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int keysMax =
 
     private readonly GenerationalMap<PublicKey, KeySlots<ECDsa>> _keys = new(keysMax, slots => slots.Dispose());
 
-    /// <summary>How many signatures the calling thread has verified so far, not counting those from the cache. The difference between two readings is
-    /// the cost of the work between them.</summary>
+    /// <summary>How many signatures the calling thread has verified so far, not counting those from the cache. To import a key counts as one more. The difference
+    /// between two readings is the cost of the work between them.</summary>
     public static long DoneByThisThread => _doneByThisThread;
 
     /// <summary>The cache of valid signatures.</summary>
@@ -35,6 +35,7 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int keysMax =
 
         if (!_keys.TryGet(key, out var slots))
         {
+            _doneByThisThread++;
             if (key.TryImport() is not { } imported) return RejectReason.BadKey;
             var point = key;
             slots = new(() => point.TryImport()!, Environment.ProcessorCount);

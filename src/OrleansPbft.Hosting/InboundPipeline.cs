@@ -9,7 +9,7 @@ namespace OrleansPbft.Hosting;
 /// Every origin has its own lane, bounded in messages and bytes, and the lanes take turns. So a sender that floods pushes out nobody but itself (rule
 /// N-8). A peer's lane is opened no faster than a correct peer can have something to say, and clients share theirs evenly. The primary is the
 /// exception: its proposals are signed, and cost more to open than everything that the others say of them.
-/// The number of opened inputs that wait for the machine is bounded too. When it is reached, nothing more is opened, the lanes fill, and what does
+/// The opened inputs that wait for the machine are bounded too. When there is no more room for them, nothing more is opened, the lanes fill, and what does
 /// not fit is dropped and counted. Lost messages are sent again (VC-9), so nothing here makes a sender wait.
 /// </remarks>
 internal sealed class InboundPipeline : IThreadPoolWorkItem
@@ -17,8 +17,9 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     // How many envelopes are opened before others get the thread.
     private const int Quantum = 32;
 
-    // How many opened inputs may wait for the machine.
+    // How many opened inputs may wait for the machine, and how many bytes of them.
     private const int OpenedMax = 4096;
+    private const int OpenedBytesMax = 32 << 20;
 
     // How long to wait if everything that waits is from peers that have had their share.
     private static readonly TimeSpan HoldUp = TimeSpan.FromMilliseconds(5);
@@ -34,6 +35,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     private int _turn; // gate
     private bool _scheduled; // gate
     private int _backlog; // how many opened inputs the machine has not taken yet
+    private long _backlogBytes;
     private readonly List<Input> _inputs = []; // of the envelope that is being opened
     private PeerLane? _openedOf; // only for the thread that runs Execute: the lane of the last envelope,
     private int _surcharge; // and its cost beyond one unit
@@ -64,6 +66,8 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     /// <summary>How many opened inputs wait for the machine.</summary>
     public int Backlog => Volatile.Read(ref _backlog);
 
+    private bool MayOpen => Backlog < OpenedMax && Volatile.Read(ref _backlogBytes) < OpenedBytesMax;
+
     /// <summary>Puts an envelope into the lane of its origin. If there is no room, it is dropped and counted.</summary>
     public bool TryEnqueue(int lane, in IncomingEnvelope envelope)
     {
@@ -84,7 +88,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
 
             _waiting++;
             if (_lanes[lane] is PeerLane { IsHeld: true, Count: > 1 }) return true; // a timer will continue with this lane
-            if (!_scheduled && Volatile.Read(ref _backlog) < OpenedMax) wake = _scheduled = true;
+            if (!_scheduled && MayOpen) wake = _scheduled = true;
         }
 
         if (wake) _context.Run(this);
@@ -94,8 +98,8 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     /// <summary>Hands the machine an envelope that is opened already. Returns false if it is not, or if the machine is so far behind that it must wait in a lane.</summary>
     public bool TryPost(in IncomingEnvelope envelope)
     {
-        if (envelope.Opened is not { } message || Waiting > 0 || Backlog >= OpenedMax) return false;
-        Post(new(message.AsInput(), null, envelope.TraceParent, _context.Clock.Now, envelope.Origin));
+        if (envelope.Opened is not { } message || Waiting > 0 || !MayOpen) return false;
+        Post(new(message.AsInput(), null, envelope.TraceParent, _context.Clock.Now, envelope.Origin, envelope.Bytes.Length));
         return true;
     }
 
@@ -118,6 +122,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     public void Post(in Arrival arrival)
     {
         Interlocked.Increment(ref _backlog);
+        Interlocked.Add(ref _backlogBytes, arrival.Bytes);
         _opened.Writer.TryWrite(arrival); // unbounded and never completed: always true
         _context.OnPosted();
     }
@@ -126,12 +131,18 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     public ValueTask<bool> WhenOpenedAsync() => _opened.Reader.WaitToReadAsync();
 
     /// <summary>Takes the next opened input. Only one caller at a time may do this, and must report with <see cref="Taken"/> how many it took.</summary>
-    public bool TryTake(out Arrival arrival) => _opened.Reader.TryRead(out arrival);
+    public bool TryTake(out Arrival arrival)
+    {
+        if (!_opened.Reader.TryRead(out arrival)) return false;
+        Interlocked.Add(ref _backlogBytes, -arrival.Bytes);
+        return true;
+    }
 
     /// <summary>Notes that the machine took opened inputs, so that there is room for more.</summary>
     public void Taken(int count)
     {
-        if (Interlocked.Add(ref _backlog, -count) >= OpenedMax) return;
+        Interlocked.Add(ref _backlog, -count);
+        if (!MayOpen) return;
         lock (_gate)
         {
             if (_scheduled || _waiting == 0) return;
@@ -160,6 +171,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
                 if (_openedOf is null) continue;
                 _surcharge = (int)(SignatureVerifier.DoneByThisThread - verified) * PeerLane.Verification;
                 _surcharge += envelope.Bytes.Length / PeerLane.UnitBytes;
+                foreach (var input in _inputs) _surcharge += PeerLane.CostOfRequests(input);
             }
 
             _context.Run(this);
@@ -181,7 +193,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
                 (_openedOf, _surcharge) = (null, 0);
             }
 
-            if (_waiting > 0 && Volatile.Read(ref _backlog) < OpenedMax)
+            if (_waiting > 0 && MayOpen)
             {
                 if (TryTakeTurn(out envelope))
                 {
@@ -229,7 +241,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
         {
             var now = _context.Clock.Now;
             _context.Observer.OnOpened(envelope.Origin, _inputs);
-            foreach (var input in _inputs) Post(new(input, null, envelope.TraceParent, now, envelope.Origin));
+            foreach (var input in _inputs) Post(new(input, null, envelope.TraceParent, now, envelope.Origin, envelope.Bytes.Length / _inputs.Count));
             return;
         }
 

@@ -19,7 +19,8 @@ internal readonly record struct IncomingEnvelope(ReadOnlyMemory<byte> Bytes, int
 /// <param name="TraceParent">The trace context that came with it.</param>
 /// <param name="At">When it came in.</param>
 /// <param name="Origin">Who handed it on, see <see cref="IncomingEnvelope.Origin"/>; 0 for what the host says.</param>
-internal readonly record struct Arrival(Input Input, LeaderUpdate? Update, string? TraceParent, Instant At, int Origin = 0)
+/// <param name="Bytes">Its part of the bytes of the envelope that it came in.</param>
+internal readonly record struct Arrival(Input Input, LeaderUpdate? Update, string? TraceParent, Instant At, int Origin = 0, int Bytes = 0)
 {
     /// <summary>True if it came in an envelope. A fault may only drop such messages. If it dropped what the host says, the machine would still wait
     /// for that after the fault.</summary>

@@ -6,18 +6,17 @@ namespace OrleansPbft.Hosting;
 /// <param name="machine">The leader.</param>
 /// <param name="context">What the loop gets from its host.</param>
 internal sealed class LeaderLoop(Leader machine, LoopContext context)
-    // The replica passes on every request that waits there, and some of them twice.
-    : MachineLoop(context, [new(2 * context.Options.PendingAtPrimaryMax, 2L * context.Options.Cluster.Replicas * context.Options.PendingBytesMax)])
+    : MachineLoop(context, BoundLanes(context))
 {
     private readonly ILoopObserver _observer = context.Observer;
 
     /// <summary>Tells the leader where its replica stands.</summary>
     public void Update(LeaderUpdate update) => Post(default, update);
 
-    // An update may say to drop a request. If it came first, that request would stay, and waste a turn of its client (C-9).
+    // An update may say to drop a request. If it came first, that request would stay, and be ordered in vain.
     protected override bool KeepsOrderWithHost => true;
 
-    protected override int LaneOf(in IncomingEnvelope envelope) => envelope.Origin == Id.Index ? 0 : -1;
+    protected override int LaneOf(in IncomingEnvelope envelope) => envelope.Origin;
 
     protected override void Step(Instant now, in Arrival arrival, Outbox outbox)
     {
@@ -33,11 +32,20 @@ internal sealed class LeaderLoop(Leader machine, LoopContext context)
                 machine.Step(now, LeaderInput.WallClock(arrival.Input.WallTime), outbox);
                 break;
             case InputKind.Request:
-                machine.Step(now, LeaderInput.Of(arrival.Input.Request), outbox);
+                machine.Step(now, LeaderInput.Of(arrival.Input.Request, new(arrival.Origin)), outbox);
                 break;
             default:
                 _observer.OnRejected(arrival.Origin, RejectReason.WrongSender); // authentic, but nothing that a leader can order
                 break;
         }
+    }
+
+    // The replica hands over every request that waits there, and some of them twice. The demands of each backup have their own lane.
+    private static LaneBounds[] BoundLanes(LoopContext context)
+    {
+        var lanes = new LaneBounds[context.Options.Cluster.Replicas];
+        Array.Fill(lanes, new(2 * Round.PlacesMax, 2L * context.Opener.Limits.EnvelopeBytesMax));
+        lanes[context.Replica.Index] = new(2 * context.Options.PendingMax, 2L * context.Options.PendingBytesMax);
+        return lanes;
     }
 }

@@ -24,6 +24,9 @@ internal sealed class PeerLane(LaneBounds bounds, PeerLane? main = null) : Lane(
     /// <summary>Every so many bytes cost one unit, because they are hashed and copied.</summary>
     public const int UnitBytes = 8192;
 
+    /// <summary>Every so many operations of a request cost one unit.</summary>
+    public const int UnitOperations = 128;
+
     /// <summary>How many units requests that the peer passes on leave for what it says itself.</summary>
     public const int Reserve = Burst / 2;
 
@@ -34,6 +37,13 @@ internal sealed class PeerLane(LaneBounds bounds, PeerLane? main = null) : Lane(
 
     /// <summary>True if the peer had to wait when this lane last had its turn.</summary>
     public bool IsHeld { get; private set; }
+
+    /// <summary>What the requests in a batch cost. Each is read and hashed, even if its signature is known.</summary>
+    public static int CostOfRequests(in Input input)
+    {
+        var batch = input.Kind switch { InputKind.PrePrepare => input.PrePrepare.Batch, InputKind.Batch => input.Batch.Batch, _ => null };
+        return batch?.Requests.Sum(static request => 1 + (request.Operations.Length / UnitOperations)) ?? 0;
+    }
 
     /// <summary>Returns true when one more envelope may be opened now.</summary>
     /// <param name="now">The time.</param>

@@ -106,7 +106,7 @@ internal sealed class Rehearsal : ILoopObserver
         {
         }
 
-        public void Order(Request request, string? traceParent) => _leader.Deliver(new(request.Envelope, Loop.Id.Index, Opened: request));
+        public void Order(Request request, ReplicaId askedBy, string? traceParent) => _leader.Deliver(new(request.Envelope, askedBy.Index, Opened: request));
 
         public void Inform(LeaderUpdate update) => _leader.Update(update);
 

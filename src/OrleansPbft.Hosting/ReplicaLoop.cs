@@ -64,7 +64,7 @@ internal sealed class ReplicaLoop : MachineLoop
 
     protected override void Lead(in Effect effect, string? traceParent)
     {
-        if (effect.Kind == EffectKind.Order) _leader.Order(effect.Request!, traceParent); // every Order has a request
+        if (effect.Kind == EffectKind.Order) _leader.Order(effect.Request!, effect.AskedBy, traceParent); // every Order has a request
         else _leader.Inform(effect.LeaderUpdate);
     }
 
@@ -72,14 +72,14 @@ internal sealed class ReplicaLoop : MachineLoop
 
     private static LaneBounds[] BoundLanes(ReplicaId self, ProtocolOptions options, WireLimits limits)
     {
-        // A peer's votes and proposals of two windows, and several of the largest envelopes. Then everything that it may pass on at once.
+        // A peer's votes and proposals of two windows, and several of the largest envelopes. Then some rounds of demands, which a delay may bring together.
         var replicas = options.Cluster.Replicas;
         var peer = new LaneBounds((8 * options.LogWindow) + options.PendingMax, (8L * limits.EnvelopeBytesMax) + options.PendingBytesMax, LaneOrigin.Peer);
         var lanes = new LaneBounds[(2 * replicas) + 1];
         for (var i = 0; i < replicas; i++)
         {
             lanes[i] = i == self.Index ? peer with { Origin = LaneOrigin.Own } : peer;
-            lanes[replicas + i] = i == self.Index ? default : new(options.PendingMax, options.PendingBytesMax, LaneOrigin.Peer, Main: i);
+            lanes[replicas + i] = i == self.Index ? default : new(8 * Round.PlacesMax, 8L * limits.EnvelopeBytesMax, LaneOrigin.Peer, Main: i);
         }
 
         lanes[^1] = new(2 * options.PendingMax, options.PendingBytesMax, LaneOrigin.Clients);

@@ -129,7 +129,7 @@ internal sealed class SealedCluster : IDisposable
             switch (effect.Kind)
             {
                 case EffectKind.Broadcast: node.Outgoing.Send(DestinationsOf(node, effect), effect); break;
-                case EffectKind.Order: Lead(node, LeaderInput.Of(effect.Request!)); break;
+                case EffectKind.Order: Lead(node, LeaderInput.Of(effect.Request!, effect.AskedBy)); break;
                 case EffectKind.InformLeader: Lead(node, LeaderInput.Of(effect.LeaderUpdate)); break;
                 case EffectKind.Reply: _replies.Add(effect.ReplyMessage); break;
             }

@@ -57,7 +57,7 @@ public sealed class InboundPipelineTests : IDisposable
 
     /// <summary>Verifying a signature costs more than a MAC. If a peer signs without need, fewer of its messages are opened. The primary has to sign.</summary>
     [Theory]
-    [InlineData(-1, 1 + (PeerLane.Burst / (1 + PeerLane.Verification)))]
+    [InlineData(-1, 1 + ((PeerLane.Burst - PeerLane.Verification) / (1 + PeerLane.Verification)))] // its key is imported once
     [InlineData(1, PeerLane.Burst)]
     public void A_peer_that_signs_without_need_has_fewer_messages_opened(int primary, int expected)
     {
@@ -107,6 +107,42 @@ public sealed class InboundPipelineTests : IDisposable
         Assert.True(pipeline.TryEnqueue(1, vote));
 
         Assert.Equal((0, 1), (pipeline.Waiting, pipeline.Backlog));
+    }
+
+    /// <summary>N-8: thousands of the largest requests would otherwise wait for a machine that is held up.</summary>
+    [Fact]
+    public void Opened_inputs_are_bounded_in_bytes()
+    {
+        var pipeline = Make(new(1000, 1L << 30));
+        var large = new IncomingEnvelope(new byte[1 << 20], 1, Opened: new Request(default, [], default));
+
+        for (var i = 0; i < 100; i++) Assert.True(pipeline.TryEnqueue(1, large));
+        Assert.Equal((32, 68), (pipeline.Backlog, pipeline.Waiting));
+        Take(pipeline);
+
+        Assert.Equal((32, 67), (pipeline.Backlog, pipeline.Waiting));
+    }
+
+    /// <summary>N-8: a faulty peer repeats a batch of many short requests. Their signatures are known, but to read them kept a backup behind the others.</summary>
+    [Fact]
+    public void A_peer_pays_for_each_request_in_a_batch()
+    {
+        var pipeline = Make(new(1000, 1L << 30, LaneOrigin.Peer));
+        var batch = BatchEncoding.Encode(default, [.. Enumerable.Repeat(new Request(default, [], new byte[1]), 511)]);
+
+        for (var i = 0; i < 100; i++) Assert.True(pipeline.TryEnqueue(1, new(new byte[1], 1, Opened: new FetchedBatch(new(1), batch, new(1)))));
+
+        Assert.Equal(PeerLane.Burst / 512, pipeline.Backlog);
+    }
+
+    /// <summary>C-9: a backup waits for what it demands. So the primary must never fall behind with verifying that.</summary>
+    [Fact]
+    public void The_demands_of_a_correct_backup_are_opened_as_fast_as_they_come()
+    {
+        var units = Round.PlacesMax * (1 + PeerLane.Verification); // small requests cost most
+
+        Assert.InRange(units / Round.Shortest.TotalSeconds, 0, PeerLane.PerSecond);
+        Assert.InRange(4 * units, 0, PeerLane.Burst - PeerLane.Reserve);
     }
 
     public void Dispose()

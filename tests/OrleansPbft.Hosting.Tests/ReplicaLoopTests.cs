@@ -63,7 +63,7 @@ public sealed class ReplicaLoopTests : ILeaderLink
         Assert.Equal(0, _loop.Inbound.Waiting);
     }
 
-    void ILeaderLink.Order(Request request, string? traceParent) => throw new NotSupportedException();
+    void ILeaderLink.Order(Request request, ReplicaId askedBy, string? traceParent) => throw new NotSupportedException();
 
     void ILeaderLink.Inform(LeaderUpdate update) => _told.Add(update);
 }

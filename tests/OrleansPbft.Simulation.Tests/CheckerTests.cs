@@ -256,14 +256,14 @@ public sealed class CheckerTests
     public void Bounds_fails_when_a_replica_keeps_more_than_its_options_allow()
     {
         var checker = new BoundsChecker(new() { Cluster = new(4), PendingMax = 5, CheckpointInterval = 4, LogWindow = 8, SessionsMax = 2, Pipeline = 3 });
-        checker.Check(R1, pending: 20, inFlight: 16, executedAbove: 16, sessions: 2);
-        checker.Check(R1, queued: 40, outstanding: 3);
+        checker.Check(R1, pending: 5, inFlight: 16, executedAbove: 16, sessions: 2);
+        checker.Check(R1, queued: 266, outstanding: 3);
 
-        Fails("Bounds", () => checker.Check(R1, pending: 21, inFlight: 0, executedAbove: 0, sessions: 0));
+        Fails("Bounds", () => checker.Check(R1, pending: 6, inFlight: 0, executedAbove: 0, sessions: 0));
         Fails("Bounds", () => checker.Check(R1, pending: 0, inFlight: 17, executedAbove: 0, sessions: 0));
         Fails("Bounds", () => checker.Check(R1, pending: 0, inFlight: 0, executedAbove: 17, sessions: 0));
         Fails("Bounds", () => checker.Check(R1, pending: 0, inFlight: 0, executedAbove: 0, sessions: 3));
-        Fails("Bounds", () => checker.Check(R1, queued: 41, outstanding: 0));
+        Fails("Bounds", () => checker.Check(R1, queued: 267, outstanding: 0));
         Fails("Bounds", () => checker.Check(R1, queued: 0, outstanding: 4));
     }
 

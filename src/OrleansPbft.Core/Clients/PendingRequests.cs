@@ -1,23 +1,25 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The requests that a replica has received and not executed, each with its own timer. Their number is limited and shared fairly
-/// (rules C-5, C-6; ADR 0015).</summary>
-/// <remarks>All timers run equally long, so they expire in the order in which they were started.</remarks>
+/// <summary>The requests that a replica has received and not executed. Their number is limited and shared fairly (rules C-5, C-6; ADR 0015).</summary>
+/// <remarks>Each has its own timer, or stands in the <see cref="Line"/> of a backup. All timers run equally long, so they expire in the order in which they were started.</remarks>
 internal sealed class PendingRequests(ProtocolOptions options)
 {
     private readonly Dictionary<RequestId, PendingRequest> _byId = [];
     private readonly Dictionary<ClientId, PendingClient> _byClient = [];
-    private readonly LinkedList<PendingClient> _unserved = []; // all clients; the one that waits longest for its turn comes first
     private TimeSpan _timeout = options.RequestTimeout;
-    private long _proposals;
     private bool _isPaused;
     private Instant _heldAt = Instant.Never; // when the timers were paused because nothing can be proposed
-    private readonly Room[] _ofBackups = new Room[options.Cluster.Replicas]; // what a primary has accepted because backups wait for it
-    private Room _own;
-    private PendingRequest? _first;
+    private long _bytes;
+    private PendingRequest? _first; // of those with a timer
     private PendingRequest? _last;
 
     public int Count => _byId.Count;
+
+    /// <summary>At a backup: which of them it demands of the primary, and which are next.</summary>
+    public DemandLine Line { get; } = new(options);
+
+    /// <summary>True unless all stand in line.</summary>
+    public bool HasTimers => _first is not null;
 
     /// <summary>How many wait longer than a correct primary would let them.</summary>
     public int Blamed { get; private set; }
@@ -28,29 +30,18 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// <summary>The request whose timer was started first. Null if none waits, or no timer runs.</summary>
     public PendingRequest? Oldest => _isPaused ? null : _first;
 
-    /// <summary>When the client that has waited longest for its turn began to wait. <see cref="Instant.Never"/> if nobody waits, if no timer runs, or if no
-    /// proposal could have included its request and did not.</summary>
-    /// <remarks>Before the primary hears of a request, it has proposed at most a pipeline of batches. The next batch has a turn for each client,
-    /// unless there are more clients than a batch holds.</remarks>
-    public Instant UnservedSince =>
-        _isPaused || _unserved.First is not { } first || _proposals - first.Value.ProposalsBefore <= options.Pipeline + (_byClient.Count / options.BatchMax)
-            ? Instant.Never
-            : first.Value.WaitsSince;
-
     public bool Contains(RequestId id) => _byId.ContainsKey(id);
 
-    public Request? Find(RequestId id) => _byId.GetValueOrDefault(id)?.Request;
-
     /// <inheritdoc cref="PendingRequest.OpenedBy"/>
-    public SequenceNumber? OpenedBy(RequestId id) => _byId[id].OpenedBy;
+    public SequenceNumber? OpenedBy(RequestId id) => _byId.GetValueOrDefault(id)?.OpenedBy;
 
     /// <summary>Returns true when there is room for one more request of a client.</summary>
     /// <remarks>A client may have as many requests waiting as there are free places. Each of its sessions may have as many as the client may still
     /// add. So one client that floods gets half of the room, and two get a third each.</remarks>
     public bool Admits(RequestId id, int bytes)
     {
-        var places = options.PendingMax - _own.Count;
-        var room = options.PendingBytesMax - _own.Bytes;
+        var places = options.PendingMax - Count;
+        var room = options.PendingBytesMax - _bytes;
         if (places < 1 || room < bytes) return false;
         if (!_byClient.TryGetValue(id.Client, out var client)) return true;
         if (client.Count >= places || client.Bytes + bytes > room) return false;
@@ -59,84 +50,60 @@ internal sealed class PendingRequests(ProtocolOptions options)
         return ofSession == 0 || ofSession < places - client.Count;
     }
 
-    /// <summary>Returns true when a primary has room for one more request that a backup passes on. That is as much room as the backup has itself.</summary>
-    public bool HasRoomFor(ReplicaId backup, int bytes) =>
-        _ofBackups[backup.Index].Count < options.PendingMax && _ofBackups[backup.Index].Bytes + bytes <= options.PendingBytesMax;
-
-    /// <summary>Notes that a backup passed on a request that waits here. Returns true if it has done so before.</summary>
-    public bool NotePassedOn(RequestId id, ReplicaId backup)
-    {
-        var pending = _byId[id];
-        var isRepeated = pending.PassedOnBy.Contains(backup);
-        pending.PassedOnBy = pending.PassedOnBy.With(backup);
-        return isRepeated;
-    }
-
-    /// <summary>Notes that a backup waits for this opening. It holds only one of each client, so it no longer waits for the others.</summary>
-    public void NoteOnlyOpening(RequestId id, ReplicaId backup)
-    {
-        if (!HasOpeningOf(id.Client)) return;
-        foreach (var other in _byClient[id.Client].Waiting)
-        {
-            if (other.Request.OpensSession && other.Request.Id != id) other.PassedOnBy = other.PassedOnBy.Without(backup);
-        }
-    }
-
-    /// <summary>Returns true when a backup has passed on a request that waits here.</summary>
-    public bool WasPassedOn(RequestId id) => _byId.GetValueOrDefault(id)?.PassedOnBy.Count > 0;
-
-    /// <summary>Notes that a request waits on although it was in a batch. Returns false if it has done so before.</summary>
-    public bool KeepOnce(RequestId id) => !_byId[id].WasKept && (_byId[id].WasKept = true);
-
     /// <summary>Finds the request that makes room for the first one of a client, which is always admitted: the last request of the client with the
-    /// most. If all have one each, the client that has waited longest is spared, because its wait exposes a primary that censors it.</summary>
-    /// <remarks>A waiting request that opens a session does not count. A faulty primary can repeat an old one, and then the client's real request
+    /// most. A client's only request is spared once it is demanded, because its wait exposes a primary that censors it.</summary>
+    /// <remarks>Waiting requests that open a session do not count. A faulty primary can repeat old ones, and then the client's real request
     /// would not be its first.</remarks>
     /// <returns>Null if the client has something waiting, or nobody has more than it asks for.</returns>
     public Request? InTheWayOf(RequestId id, int bytes)
     {
-        if (_byClient.TryGetValue(id.Client, out var own)) return id.Session == SessionId.None || !OnlyOpens(id.Client) ? null : LastOf(own);
-        var isFull = _own.Count >= options.PendingMax;
-        var first = _unserved.First?.Value;
-        var most = _unserved.Reverse().Where(client => isFull ? client.Count > 1 : client.Bytes > bytes && (client.Count > 1 || client != first))
-            .MaxBy(client => isFull ? client.Count : client.Bytes);
-        return most is null ? null : LastOf(most);
-    }
-
-    /// <summary>The client's last request that may make way. What a backup waits for does not.</summary>
-    private static Request? LastOf(PendingClient client)
-    {
-        var last = client.Waiting.Last;
-        while (last is not null && (last.Value.RoomOf is not null || last.Value.PassedOnBy.Count > 0)) last = last.Previous;
-        return last?.Value.Request;
-    }
-
-    /// <summary>Adds a request that has room, and starts its timer.</summary>
-    /// <param name="request">The request.</param>
-    /// <param name="now">The time.</param>
-    /// <param name="idle">The primary's idle time so far, in microseconds.</param>
-    /// <param name="openedBy">See <see cref="PendingRequest.OpenedBy"/>.</param>
-    /// <param name="roomOf">The backup whose room it takes; null for this replica's own.</param>
-    public void Add(Request request, Instant now, long idle, SequenceNumber? openedBy = null, ReplicaId? roomOf = null)
-    {
-        if (!_byClient.TryGetValue(request.Id.Client, out var client))
+        if (_byClient.TryGetValue(id.Client, out var own))
         {
-            _byClient.Add(request.Id.Client, client = new() { WaitsSince = now, ProposalsBefore = _proposals });
-            _unserved.AddLast(client.Place);
+            if (own.Sessions.GetValueOrDefault(SessionId.None) < own.Count) return null;
+            if (id.Session != SessionId.None) return own.Waiting.Last!.Value.Request;
+            if (own.Count > Round.OpeningsMax) return null;
         }
 
+        var (count, size) = ((own?.Count ?? 0) + 1, (own?.Bytes ?? 0) + bytes);
+        var lacksPlaces = Count >= options.PendingMax || _bytes + size <= options.PendingBytesMax;
+        var most = _byClient.Values
+            .Where(client => lacksPlaces ? client.Count > count : client.Bytes > size && (client.Count > 1 || !Line.Demanded.Contains(client.Waiting.Last!.Value)))
+            .MaxBy(client => (lacksPlaces ? client.Count : client.Bytes, client.Waiting.Last!.Value.Arrived));
+        return most?.Waiting.Last!.Value.Request;
+    }
+
+    /// <summary>Adds a request that has room. Start its timer next, or put it in line.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="now">The time.</param>
+    /// <param name="openedBy">See <see cref="PendingRequest.OpenedBy"/>.</param>
+    public PendingRequest Add(Request request, Instant now, SequenceNumber? openedBy = null)
+    {
+        if (!_byClient.TryGetValue(request.Id.Client, out var client)) _byClient.Add(request.Id.Client, client = new());
         client.Sessions[request.Id.Session] = client.Sessions.GetValueOrDefault(request.Id.Session) + 1;
-        var pending = new PendingRequest(request, client, now, now.Plus(_timeout))
-        {
-            IdleBefore = idle,
-            OpenedBy = openedBy,
-            RoomOf = roomOf,
-            PassedOnBy = roomOf is { } backup ? ReplicaSet.Empty.With(backup) : ReplicaSet.Empty,
-        };
+        var pending = new PendingRequest(request, client, now) { OpenedBy = openedBy };
         _byId.Add(request.Id, pending);
         pending.Place = client.Waiting.AddLast(pending);
-        Use(pending, 1);
+        _bytes += request.Envelope.Length;
+        client.Bytes += request.Envelope.Length;
+        return pending;
+    }
+
+    /// <summary>Starts the timer of a request that has none.</summary>
+    /// <param name="pending">The request.</param>
+    /// <param name="now">The time.</param>
+    /// <param name="idle">The primary's idle time so far, in microseconds.</param>
+    public void StartTimer(PendingRequest pending, Instant now, long idle)
+    {
+        pending.WasFetchedFor = false;
+        Reset(pending, now, idle);
         Append(pending);
+    }
+
+    /// <summary>Ends all timers and empties the line, because there is another primary.</summary>
+    public void StopTimers()
+    {
+        while (_first is { } pending) StopTimer(pending);
+        Line.Clear();
     }
 
     /// <summary>Removes a request that was executed, or never will be.</summary>
@@ -144,50 +111,17 @@ internal sealed class PendingRequests(ProtocolOptions options)
     public bool Remove(RequestId id)
     {
         if (!_byId.Remove(id, out var pending)) return false;
-        Unlink(pending);
-        Blame(pending, isBlamed: false);
+        StopTimer(pending);
+        Line.Remove(pending);
         var client = pending.Client;
         client.Waiting.Remove(pending.Place!);
-        Use(pending, -1);
+        _bytes -= pending.Request.Envelope.Length;
+        client.Bytes -= pending.Request.Envelope.Length;
         var ofSession = client.Sessions[id.Session] - 1;
         if (ofSession == 0) client.Sessions.Remove(id.Session);
         else client.Sessions[id.Session] = ofSession;
-        if (client.Count > 0) return true;
-        _byClient.Remove(id.Client);
-        _unserved.Remove(client.Place);
+        if (client.Count == 0) _byClient.Remove(id.Client);
         return true;
-    }
-
-    /// <summary>Empties the rooms for backups. They pass these requests on to the new primary themselves.</summary>
-    /// <remarks>A backup with more would blame the primary for what that one need not take, and would have no room for the victim of a censor.</remarks>
-    public void BecomeBackup()
-    {
-        foreach (var pending in _byId.Values.ToArray())
-        {
-            pending.PassedOnBy = ReplicaSet.Empty;
-            if (pending.RoomOf is not null) Remove(pending.Request.Id);
-        }
-    }
-
-    /// <summary>Returns true when everything that a client has waiting opens sessions.</summary>
-    public bool OnlyOpens(ClientId id) => _byClient.TryGetValue(id, out var client) && client.Sessions.GetValueOrDefault(SessionId.None) == client.Count;
-
-    /// <summary>Returns true when a client waits for a session.</summary>
-    public bool HasOpeningOf(ClientId id) => _byClient.TryGetValue(id, out var client) && client.Sessions.ContainsKey(SessionId.None);
-
-    /// <summary>Notes that a batch was proposed.</summary>
-    public void CountProposal() => _proposals++;
-
-    /// <summary>Notes that a request of the client was proposed. The client has had its turn, and waits for the next one.</summary>
-    public void Serve(ClientId id, Instant now, SequenceNumber batch = default)
-    {
-        if (!_byClient.TryGetValue(id, out var client)) return;
-        if (batch > client.LastTurn) (client.Turns, client.LastTurn) = (client.Turns + 1, batch);
-        client.ServedAt = client.WaitsSince = now;
-        client.WasHeld = false;
-        client.ProposalsBefore = _proposals;
-        _unserved.Remove(client.Place);
-        _unserved.AddLast(client.Place);
     }
 
     /// <summary>The next request whose timer has expired, or null. Call <see cref="StartAgain"/> or <see cref="Remove"/> next.</summary>
@@ -198,10 +132,8 @@ internal sealed class PendingRequests(ProtocolOptions options)
     {
         Unlink(pending);
         Blame(pending, isBlamed);
-        pending.Expiries++;
         pending.Started = now;
         pending.WasHeld = false;
-        if (pending.Place!.Previous is null) (pending.HurriedAt, pending.ExpiriesAsFirst) = (pending.HurriedAt ?? pending.Client.Turns, pending.ExpiriesAsFirst + 1);
         pending.Due = now.Plus(_timeout);
         Append(pending);
     }
@@ -215,7 +147,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
         if (!_isPaused) (_isPaused, _heldAt) = (true, now);
     }
 
-    /// <summary>Ends the pause, and returns how long it was. Every request and client that waits is given that much more time, but only once.</summary>
+    /// <summary>Ends the pause, and returns how long it was. Every request that has a timer is given that much more time, but only once.</summary>
     /// <remarks>If timers were restarted instead, a faulty primary could censor somebody for ever by filling its window often.</remarks>
     public TimeSpan GoOn(Instant now)
     {
@@ -229,12 +161,6 @@ internal sealed class PendingRequests(ProtocolOptions options)
             pending.Due = pending.Due.Plus(Later(pending.Started).Since(pending.Started));
             pending.Started = Later(pending.Started);
             pending.Since = Later(pending.Since);
-        }
-
-        foreach (var client in _unserved)
-        {
-            if (client.WasHeld) continue;
-            (client.WaitsSince, client.ServedAt, client.WasHeld) = (Later(client.WaitsSince), Later(client.ServedAt), true);
         }
 
         return stoodStill;
@@ -255,16 +181,8 @@ internal sealed class PendingRequests(ProtocolOptions options)
         {
             if (isOnce && pending.WasFetchedFor) continue;
             pending.WasFetchedFor = isOnce;
-            pending.Since = pending.Started = now;
-            pending.Due = now.Plus(timeout);
-            pending.Expiries = pending.ExpiriesAsFirst = 0;
-            pending.WasHeld = false;
-            Blame(pending, isBlamed: false);
-            pending.IdleBefore = idle;
-            pending.HurriedAt = null;
+            Reset(pending, now, idle);
         }
-
-        foreach (var client in _unserved) (client.WaitsSince, client.ProposalsBefore, client.WasHeld) = (now, _proposals, false);
     }
 
     /// <summary>Notes that the view works: from now on no timer runs longer than <paramref name="timeout"/>.</summary>
@@ -279,18 +197,28 @@ internal sealed class PendingRequests(ProtocolOptions options)
         }
     }
 
-    /// <summary>Adds up to <paramref name="most"/> waiting requests, in the order in which their timers were started.</summary>
+    /// <summary>Adds up to <paramref name="most"/> requests that have timers, in the order in which those were started.</summary>
     public void CopyTo(List<Request> requests, int most)
     {
         for (var pending = _first; pending is not null && requests.Count < most; pending = pending.Later) requests.Add(pending.Request);
     }
 
-    private void Use(PendingRequest pending, int count)
+    /// <summary>Returns all that wait. Those of each client are in the order in which they arrived.</summary>
+    public PendingRequest[] ToArray() => [.. _byClient.Values.SelectMany(static client => client.Waiting)];
+
+    private void Reset(PendingRequest pending, Instant now, long idle)
     {
-        var bytes = count * pending.Request.Envelope.Length;
-        ref var room = ref pending.RoomOf is { } backup ? ref _ofBackups[backup.Index] : ref _own;
-        room = new(room.Count + count, room.Bytes + bytes);
-        pending.Client.Bytes += bytes;
+        (pending.Since, pending.Started, pending.Due, pending.IdleBefore) = (now, now, now.Plus(_timeout), idle);
+        (pending.WasHeld, pending.WasRepeated, pending.PassedOver) = (false, false, 0);
+        Blame(pending, isBlamed: false);
+    }
+
+    private void StopTimer(PendingRequest pending)
+    {
+        if (pending.Due == Instant.Never) return;
+        pending.Due = Instant.Never;
+        Unlink(pending);
+        Blame(pending, isBlamed: false);
     }
 
     private void Blame(PendingRequest pending, bool isBlamed)
@@ -317,7 +245,4 @@ internal sealed class PendingRequests(ProtocolOptions options)
         else pending.Later.Earlier = pending.Earlier;
         pending.Earlier = pending.Later = null;
     }
-
-    /// <summary>How much of a room is taken.</summary>
-    private readonly record struct Room(int Count, long Bytes);
 }

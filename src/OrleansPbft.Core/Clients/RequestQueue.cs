@@ -5,14 +5,12 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// A turn is one request. Each further operation in it counts as <see cref="OperationBytes"/> more bytes, because it takes time however short it is.
 /// A request larger than <see cref="TurnBytes"/> puts its client in debt, and a client in debt skips turns until it has paid.
-/// So clients share bytes evenly too (deficit round robin). A debt that is not paid in time is forgiven, because backups know nothing of debts and
-/// would blame the primary for the wait (VC-10).
+/// So clients share bytes evenly too (deficit round robin).
 /// A client also has no more requests in flight than its <see cref="Share"/>. So one that floods does not fill every batch beside clients that ask
-/// for little. But a client with only openings in flight gets one request of a session at once: backups do not count an opening as its turn (C-9).
+/// for little.
 /// The replica bounds the queue: it hands over only what it admitted.
 /// </remarks>
-/// <param name="debtMax">How long a client pays for its last turn, at most.</param>
-internal sealed class RequestQueue(TimeSpan debtMax)
+internal sealed class RequestQueue
 {
     /// <summary>How many bytes a turn is worth. Requests up to this size all count the same.</summary>
     public const int TurnBytes = 4096;
@@ -26,7 +24,6 @@ internal sealed class RequestQueue(TimeSpan debtMax)
     private readonly Dictionary<ClientId, Lane> _byClient = [];
     private readonly Queue<Lane> _turns = [];
     private readonly List<Lane> _gone = [];
-    private Instant _now;
 
     /// <summary>How many requests wait.</summary>
     public int Count { get; private set; }
@@ -65,15 +62,13 @@ internal sealed class RequestQueue(TimeSpan debtMax)
     /// <param name="areShared">True if the shares apply. Otherwise a client may have any number of requests in flight.</param>
     public void ComputeShares(Instant now, bool areShared)
     {
-        _now = now;
         ForgetWhoIsGone(now);
         Share = areShared && _byClient.Count > 1 ? FindShare() : int.MaxValue;
         (Ready, ReadyBytes, ReadySince) = (0, 0, Instant.Never);
         foreach (var lane in _byClient.Values)
         {
             if (lane.IsEmpty) continue;
-            if (lane.Credit <= 0 && now >= lane.TakenAt.Plus(debtMax)) lane.Credit = 1;
-            var ready = (int)Math.Clamp((long)Share - lane.InFlight, lane.Owed is null ? 0 : 1, lane.Count);
+            var ready = (int)Math.Clamp((long)Share - lane.InFlight, 0, lane.Count);
             if (ready == 0)
             {
                 lane.HeldAt = now;
@@ -101,7 +96,7 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         for (var heldBack = 0; heldBack < _turns.Count;)
         {
             var lane = _turns.Peek();
-            var isHeldBack = !lane.IsEmpty && lane.InFlight >= Share && lane.Owed is null;
+            var isHeldBack = !lane.IsEmpty && lane.InFlight >= Share;
             if (lane is { Credit: > 0, IsEmpty: false } && !isHeldBack) return lane.Peek().Request;
             _turns.Dequeue();
             if (lane is { Credit: > 0, IsEmpty: true })
@@ -126,9 +121,7 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         var lane = _turns.Peek();
         var request = lane.Take().Request;
         Count--;
-        lane.TakenAt = _now;
         lane.Credit -= Math.Max(0, BytesOf(request) - TurnBytes);
-        if (lane.Owed is not null) return request; // its turn goes on
         _turns.Dequeue();
         lane.HasTurn = !lane.IsEmpty || lane.Credit <= 0;
         if (lane.HasTurn) _turns.Enqueue(lane);
@@ -141,7 +134,6 @@ internal sealed class RequestQueue(TimeSpan debtMax)
     {
         var lane = _byClient[id.Client]; // it stays while anything of it is in flight
         lane.InFlight--;
-        if (id.Session == SessionId.None) lane.OpeningsInFlight--;
         lane.Answered++;
         if (until > lane.Until) lane.Until = until;
     }
@@ -160,7 +152,7 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         return expected;
     }
 
-    /// <summary>Drops waiting requests that would be refused. They would cost their clients turns, and backups do not count those as turns (VC-10).</summary>
+    /// <summary>Drops waiting requests that need no turn any more.</summary>
     /// <param name="requests">Those to drop.</param>
     /// <param name="known">What is dropped is removed from this set.</param>
     public void Drop(IReadOnlyList<RequestId> requests, HashSet<RequestId> known)
@@ -171,10 +163,6 @@ internal sealed class RequestQueue(TimeSpan debtMax)
             if (_byClient.TryGetValue(client, out var lane)) Count -= lane.Drop(ids, known);
         }
     }
-
-    /// <summary>Gives a waiting request one of its client's next turns.</summary>
-    /// <remarks>A backup can hurry one request and one opening of a client at a time, and hurried requests get every second turn. So a faulty one holds up nobody.</remarks>
-    public void Hurry(RequestId id, ReplicaId backup) => _byClient.GetValueOrDefault(id.Client)?.Hurry(id, backup);
 
     public void Clear()
     {
@@ -228,8 +216,6 @@ internal sealed class RequestQueue(TimeSpan debtMax)
     {
         private readonly Dictionary<SessionId, LinkedListNode<LinkedList<Queued>>> _bySession = [];
         private readonly LinkedList<LinkedList<Queued>> _turns = [];
-        private readonly LinkedList<Queued> _hurried = [];
-        private bool _tookHurried; // in the last turn
         private readonly LinkedList<Queued> _byArrival = new();
 
         public ClientId Client => client;
@@ -244,13 +230,6 @@ internal sealed class RequestQueue(TimeSpan debtMax)
         /// <summary>How many requests were taken and not finished.</summary>
         public int InFlight { get; set; }
 
-        /// <summary>How many of those open a session.</summary>
-        public int OpeningsInFlight { get; set; }
-
-        /// <summary>If the client has only openings in flight: its next request of a session, or else an opening that a backup has hurried. Otherwise null.</summary>
-        public Queued? Owed => InFlight == 0 || OpeningsInFlight < InFlight ? null
-            : _turns.Select(static line => line.First!.Value).Concat(_hurried).FirstOrDefault(static one => !one.Request.OpensSession) ?? _hurried.First?.Value;
-
         /// <summary>How many were finished since the last <see cref="Expect"/>. The client may soon ask for as many more.</summary>
         public int Answered { get; set; }
 
@@ -259,9 +238,6 @@ internal sealed class RequestQueue(TimeSpan debtMax)
 
         /// <summary>Above 0 unless the client is in debt.</summary>
         public int Credit { get; set; } = 1;
-
-        /// <summary>When a request of the client was last taken.</summary>
-        public Instant TakenAt { get; set; } = new(long.MinValue);
 
         /// <summary>True while the client takes turns: something waits, or it is in debt.</summary>
         public bool HasTurn { get; set; }
@@ -283,32 +259,17 @@ internal sealed class RequestQueue(TimeSpan debtMax)
             Bytes += BytesOf(queued.Request);
         }
 
-        public Queued Peek() => Owed ?? ((_tookHurried ? null : _hurried.First) ?? _turns.First?.Value.First ?? _hurried.First!).Value;
+        public Queued Peek() => _turns.First!.Value.First!.Value;
 
         public Queued Take()
         {
             var queued = Peek();
-            if (queued != Owed) _tookHurried = queued.HurriedBy is not null;
-            if (queued.HurriedBy is null)
-            {
-                var turn = _bySession[queued.Request.Id.Session];
-                _turns.Remove(turn);
-                _turns.AddLast(turn);
-            }
-
+            var turn = _turns.First!;
+            _turns.RemoveFirst();
+            _turns.AddLast(turn);
             Remove(queued);
             InFlight++;
-            if (queued.Request.OpensSession) OpeningsInFlight++;
             return queued;
-        }
-
-        public void Hurry(RequestId id, ReplicaId backup)
-        {
-            if (_hurried.Any(queued => queued.HurriedBy == backup && queued.Request.OpensSession == (id.Session == SessionId.None))) return;
-            if (_byArrival.FirstOrDefault(queued => queued.Request.Id == id) is not { HurriedBy: null } late) return;
-            late.HurriedBy = backup;
-            LeaveLine(late);
-            _hurried.AddLast(late.InLine);
         }
 
         /// <summary>Drops requests, and returns how many of them waited.</summary>
@@ -326,16 +287,11 @@ internal sealed class RequestQueue(TimeSpan debtMax)
 
         private void Remove(Queued queued)
         {
-            LeaveLine(queued);
             _byArrival.Remove(queued.Place);
             Bytes -= BytesOf(queued.Request);
-        }
-
-        private void LeaveLine(Queued queued)
-        {
             var line = queued.InLine.List!;
             line.Remove(queued.InLine);
-            if (line != _hurried && line.Count == 0 && _bySession.Remove(queued.Request.Id.Session, out var turn)) _turns.Remove(turn);
+            if (line.Count == 0 && _bySession.Remove(queued.Request.Id.Session, out var turn)) _turns.Remove(turn);
         }
     }
 
@@ -353,12 +309,10 @@ internal sealed class RequestQueue(TimeSpan debtMax)
 
         public Instant Arrived { get; }
 
-        public ReplicaId? HurriedBy { get; set; }
-
         /// <summary>Its place among all that waits of its client.</summary>
         public LinkedListNode<Queued> Place { get; }
 
-        /// <summary>Its place in its session's queue, or among the hurried ones.</summary>
+        /// <summary>Its place in its session's queue.</summary>
         public LinkedListNode<Queued> InLine { get; }
     }
 }

@@ -8,8 +8,8 @@ internal sealed class Quota<TAsker>(ProtocolOptions options, int times)
     private readonly Dictionary<TAsker, int> _used = [];
     private Instant _since = new(long.MinValue / 2);
 
-    /// <summary>Counts once more for <paramref name="asker"/>. Returns false when it has had enough for now.</summary>
-    public bool TryUse(TAsker asker, Instant now)
+    /// <summary>Counts <paramref name="cost"/> more times for <paramref name="asker"/>. Returns false when it has had enough for now.</summary>
+    public bool TryUse(TAsker asker, Instant now, int cost = 1)
     {
         if (now >= _since.Plus(options.StatusInterval))
         {
@@ -18,8 +18,8 @@ internal sealed class Quota<TAsker>(ProtocolOptions options, int times)
         }
 
         var used = _used.GetValueOrDefault(asker);
-        if (used >= times) return false;
-        _used[asker] = used + 1;
+        if (used + cost > times) return false;
+        _used[asker] = used + cost;
         return true;
     }
 }

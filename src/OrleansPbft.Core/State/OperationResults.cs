@@ -85,6 +85,9 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     /// <summary>How many results did not fit.</summary>
     public int Misfits { get; private set; }
 
+    /// <summary>How many operations were rejected or failed.</summary>
+    public int Failures { get; private set; }
+
     /// <summary>True when so many results did not fit that no further operation is run.</summary>
     /// <remarks>A service makes a whole result before it is found to be too large. Without this limit, a small request for a thousand large results
     /// would cost every replica a sixth of a second.</remarks>
@@ -98,7 +101,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         _roomMax = Math.Max(64 << 10, 4 * bytesMax); // text writers ask for three times what they write
         _length = 0;
         _isShared = operations > 1;
-        Misfits = 0;
+        Misfits = Failures = 0;
         Reserve(OperationResults.HeaderBytes);
         BinaryPrimitives.WriteUInt32LittleEndian(_buffer, (uint)operations);
         _length = OperationResults.HeaderBytes;
@@ -125,6 +128,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     /// <summary>Ends the result with <paramref name="reason"/> in place of what was written. A reason that is too long for any request is left out.</summary>
     public void EndResult(OperationStatus status, ReadOnlySpan<byte> reason)
     {
+        if (status is OperationStatus.Rejected or OperationStatus.Failed) Failures++;
         _length = _resultStart + OperationResults.ResultHeaderBytes;
         if (reason.Length > _limit - _length)
         {

@@ -133,9 +133,6 @@ internal sealed class ReplicatedState
             ? id.Session != SessionId.None && session.StateOf(id.Number) is RequestState.New or RequestState.AboveWindow
             : !_sessions.IsGone(id) && !IsOldOpening(id) && (id.Session != SessionId.None || _sessions.Admits(id, LastTimestamp));
 
-    /// <summary>Returns true when a request names a session that has just ended, or has just been opened by another client. Only timers may depend on this.</summary>
-    internal bool HasJustDied(RequestId id) => _sessions.HasJustChanged(id.Session) && _sessions.IsGone(id);
-
     /// <summary>Returns true when a request would open a session, and is so old that somebody probably repeats it.</summary>
     private bool IsOldOpening(RequestId id) => id.Session == SessionId.None && SessionNonce.IsOld(id.Number, LastTimestamp);
 
@@ -148,7 +145,6 @@ internal sealed class ReplicatedState
         }
 
         LastExecuted = sequence;
-        _sessions.BeginBatch(sequence);
         if (batch.Requests.IsEmpty) return;
         using var culture = CommonCulture.Enter();
 
@@ -166,7 +162,8 @@ internal sealed class ReplicatedState
 
     /// <summary>Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/> (rule C-7).</summary>
     /// <param name="read">The read.</param>
-    /// <param name="bytesMade">How many bytes the service produced. Each result that did not fit counts as one of the largest size, and each step as a byte.</param>
+    /// <param name="bytesMade">How many bytes the service produced. Each result that did not fit counts as one of the largest size, each step as a byte,
+    /// and each operation that was rejected or failed as <see cref="ReadAdmission.FailureCost"/>.</param>
     internal byte[] Query(Read read, out long bytesMade)
     {
         using var culture = CommonCulture.Enter();
@@ -175,7 +172,7 @@ internal sealed class ReplicatedState
         foreach (var operation in read.Operations) Run(operation.Span, default, _readResults, isRead: true);
 
         var results = _readResults.ToArray();
-        bytesMade = results.Length + ((long)_readResults.Misfits * _options.ResultBytesMax);
+        bytesMade = results.Length + ((long)_readResults.Misfits * _options.ResultBytesMax) + ((long)_readResults.Failures * ReadAdmission.FailureCost);
         foreach (var service in _counted) bytesMade += service.Steps;
         return results;
     }

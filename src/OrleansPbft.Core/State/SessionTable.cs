@@ -18,8 +18,6 @@ internal sealed class SessionTable
     private readonly HashSet<SessionOrder> _withMany = []; // of the clients that have many
     private readonly List<Session> _dirty = [];
     private readonly List<SessionId> _ended = [];
-    private readonly Dictionary<SessionId, SequenceNumber> _changedAt = []; // opened or ended by the last batches. Not part of the state
-    private SequenceNumber _batch;
     private StateTree _tree = new();
     private long _uses;
 
@@ -40,20 +38,6 @@ internal sealed class SessionTable
     /// <summary>Returns true when <paramref name="id"/> names a session that will never be its client's: it has ended, or belongs to another client.</summary>
     public bool IsGone(RequestId id) => id.Session != SessionId.None && id.Session.Value <= LastOpened.Value && Find(id) is null;
 
-    /// <summary>Returns true when a session was opened or ended so recently that the primary may not have known it when it made its last proposal.</summary>
-    public bool HasJustChanged(SessionId id) => _changedAt.ContainsKey(id);
-
-    /// <summary>Notes that a batch is executed next.</summary>
-    public void BeginBatch(SequenceNumber sequence)
-    {
-        _batch = sequence;
-        if (_changedAt.Count == 0) return;
-        foreach (var (id, at) in _changedAt)
-        {
-            if (at.Plus(_options.Pipeline) <= sequence) _changedAt.Remove(id);
-        }
-    }
-
     /// <summary>Returns true when a session can be opened, even if another one must end for it.</summary>
     public bool Admits(RequestId opening, Instant time) => _sessions.Count < _options.SessionsMax || NextToEnd(opening, time) is not null;
 
@@ -71,7 +55,6 @@ internal sealed class SessionTable
         _sessions.Add(session.Id, session);
         _byNonce.Add((id.Client, id.Number), session);
         _dirty.Add(session);
-        _changedAt[session.Id] = _batch;
         Append(session);
         return session;
     }
@@ -95,7 +78,6 @@ internal sealed class SessionTable
         if (own.Count == 0) _byClient.Remove(session.Client);
         if (own.Count <= PartOfAll(Many)) _withMany.Remove(own);
         _ended.Add(session.Id);
-        _changedAt[session.Id] = _batch;
     }
 
     /// <summary>All sessions as a tree, with the counters for the next ones in its header. The cost depends on what changed (K-2).</summary>

@@ -16,17 +16,17 @@ internal sealed class BoundsChecker(ProtocolOptions options)
     /// <summary>Checks what a replica keeps.</summary>
     public void Check(ReplicaId replica, int pending, int inFlight, long executedAbove, int sessions)
     {
-        Require(replica, "pending requests", pending, options.PendingAtPrimaryMax);
+        Require(replica, "pending requests", pending, options.PendingMax);
         Require(replica, "sequence numbers in flight", inFlight, 2L * options.LogWindow);
         Require(replica, "sequence numbers executed above the stable checkpoint", executedAbove, 2L * options.LogWindow);
         Require(replica, "sessions", sessions, options.SessionsMax);
     }
 
     /// <summary>Checks what a leader keeps. The limit is twice the replica's, because the leader may get pending
-    /// requests again before it forgets the old ones.</summary>
+    /// requests again before it forgets the old ones. In addition it keeps a round for each backup.</summary>
     public void Check(ReplicaId replica, int queued, int outstanding)
     {
-        Require(replica, "requests queued at the leader", queued, 2L * options.PendingAtPrimaryMax);
+        Require(replica, "requests queued at the leader", queued, (2L * options.PendingMax) + (options.Cluster.Replicas * Round.Places(options)));
         Require(replica, "proposals outstanding", outstanding, options.Pipeline);
     }
 

@@ -116,68 +116,21 @@ public sealed class PendingRequestsTests
         Assert.Equal(1, bytes.Count);
     }
 
-    /// <summary>VC-10: a client waits for its turn from its first request on, and again after each turn. A client without waiting requests waits for no turn.</summary>
-    [Fact]
-    public void The_client_that_waits_longest_for_its_turn_is_known()
-    {
-        var pending = new PendingRequests(Options);
-        Propose(pending, 9);
-        Assert.Equal(Instant.Never, pending.UnservedSince);
-        Add(pending, 1, 1);
-        At(1);
-        Add(pending, 2, 1);
-        At(2);
-        Add(pending, 1, 2);
-        Propose(pending, Options.Pipeline);
-        Assert.Equal(Instant.Never, pending.UnservedSince); // all these proposals may be older than the request at the primary
-        Propose(pending, 1);
-        Assert.Equal(0.0, Seconds(pending.UnservedSince));
-
-        At(3);
-        pending.Serve(Make.Client(1), _now);
-        pending.Serve(Make.Client(7), _now); // this client has no waiting request
-        Assert.Equal(1.0, Seconds(pending.UnservedSince));
-        pending.Remove(IdOf(2, 1));
-        Assert.Equal(Instant.Never, pending.UnservedSince);
-        Propose(pending, Options.Pipeline + 1);
-        Assert.Equal(3.0, Seconds(pending.UnservedSince));
-        pending.Pause();
-        Assert.Equal(Instant.Never, pending.UnservedSince);
-        At(9);
-        pending.Restart(_now, TimeSpan.FromSeconds(1), idle: 0);
-        Assert.Equal(Instant.Never, pending.UnservedSince);
-        Propose(pending, Options.Pipeline + 1);
-        Assert.Equal(9.0, Seconds(pending.UnservedSince));
-    }
-
-    /// <summary>VC-10: if there are more clients than a batch holds, a turn may come a few proposals later.</summary>
-    [Fact]
-    public void A_client_may_wait_longer_for_its_turn_if_a_batch_cannot_hold_all_clients()
-    {
-        var pending = new PendingRequests(Options with { BatchMax = 2 });
-        for (var client = 1; client <= 6; client++) Add(pending, client, 1);
-
-        Propose(pending, Options.Pipeline + 3);
-        Assert.Equal(Instant.Never, pending.UnservedSince);
-        Propose(pending, 1);
-        Assert.Equal(0.0, Seconds(pending.UnservedSince));
-    }
-
     /// <summary>Each view starts without knowledge of how long and how often a request waited before.</summary>
     [Fact]
     public void A_new_view_forgets_how_long_and_how_often_a_request_waited()
     {
         var pending = new PendingRequests(Options);
-        pending.Add(new(IdOf(1, 1), [], new byte[Size]), _now, idle: 3);
+        pending.StartTimer(pending.Add(new(IdOf(1, 1), [], new byte[Size]), _now), _now, idle: 3);
         At(2);
         var first = pending.FindExpired(_now)!;
-        Assert.Equal((0, 3L, Make.Noon), (first.Expiries, first.IdleBefore, first.Started));
+        first.PassedOver = 1;
         pending.StartAgain(first, _now, isBlamed: false);
-        Assert.Equal((1, 3L, _now, Make.Noon), (first.Expiries, first.IdleBefore, first.Started, first.Since));
+        Assert.Equal((1, 3L, _now, Make.Noon), (first.PassedOver, first.IdleBefore, first.Started, first.Since));
 
         At(5);
         pending.Restart(_now, TimeSpan.FromSeconds(2), idle: 8);
-        Assert.Equal((0, 8L, _now, _now), (first.Expiries, first.IdleBefore, first.Started, first.Since));
+        Assert.Equal((0, 8L, _now, _now), (first.PassedOver, first.IdleBefore, first.Started, first.Since));
     }
 
     /// <summary>C-5: a timer expires exactly at its time. Then it starts again, behind the others.</summary>
@@ -283,17 +236,12 @@ public sealed class PendingRequestsTests
     private void Add(PendingRequests pending, int client, int number)
     {
         var request = new Request(IdOf(client, number), [], new byte[Size]);
-        pending.Add(request, _now, idle: 0);
+        pending.StartTimer(pending.Add(request, _now), _now, idle: 0);
         Assert.True(pending.Contains(request.Id));
     }
 
     private void AddTo(PendingRequests pending, long session, int number) =>
-        pending.Add(new(Make.Id(number, session), [], new byte[Size]), _now, idle: 0);
-
-    private static void Propose(PendingRequests pending, int batches)
-    {
-        for (var i = 0; i < batches; i++) pending.CountProposal();
-    }
+        pending.StartTimer(pending.Add(new(Make.Id(number, session), [], new byte[Size]), _now), _now, idle: 0);
 
     private PendingRequest? TakeExpired(PendingRequests pending)
     {

@@ -53,6 +53,40 @@ public sealed class ReadAdmissionTests
         Assert.True(admission.HasRoom(Make.Client(2), Make.Noon));
     }
 
+    /// <summary>A read that takes longer than a period was never refused, so one client could keep a replica busy with them.</summary>
+    [Fact]
+    public void A_client_pays_for_an_expensive_read_in_the_next_periods()
+    {
+        var admission = new ReadAdmission(Options with { PendingMax = 4096 });
+        Admitted(admission, client: 1, of: 1);
+        admission.Charge(Make.Client(1), 3 * 2048 * ReadAdmission.OperationCost); // three halves of the room
+
+        Assert.Equal((0, 1), (Admitted(admission, client: 1, of: 1, after: 0.1), Admitted(admission, client: 2, of: 1, after: 0.1)));
+        Assert.Equal(1, Admitted(admission, client: 1, of: 1, after: 0.15));
+    }
+
+    [Fact]
+    public void One_large_result_is_no_debt_however_small_the_room()
+    {
+        var admission = new ReadAdmission(Options);
+        Admitted(admission, client: 1, of: 1);
+        admission.Charge(Make.Client(1), Options.ResultBytesMax);
+
+        Assert.Equal(1, Admitted(admission, client: 1, of: 1, after: 0.05));
+    }
+
+    [Fact]
+    public void Operations_that_fail_make_a_read_expensive()
+    {
+        var replica = new ReplicaUnderTest();
+        replica.Step(Input.Of(Make.Read(1, client: 1, [.. Enumerable.Repeat("throw", 300)])));
+        replica.Tick(replica.Options.BusyRetryAfter);
+
+        var reply = Assert.Single(replica.Step(Input.Of(Make.Read(2))), static effect => effect.Kind == EffectKind.AnswerRead).ReadReplyMessage;
+
+        Assert.Equal(ReadStatus.Busy, reply.Status);
+    }
+
     /// <summary>A read that waits was charged when it arrived. However large it is, this charge must not cause its refusal when its turn comes.</summary>
     [Fact]
     public void A_read_is_not_refused_because_of_its_own_earlier_charge()

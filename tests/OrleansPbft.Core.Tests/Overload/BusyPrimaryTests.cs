@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>How a backup judges a primary that has more to do than it can (ADR 0015). A busy primary is not a faulty one, and a faulty one does not pass for busy.</summary>
+/// <summary>How a backup judges a primary that has more to do than it can (ADR 0035). A busy primary is not a faulty one, and a faulty one does not pass for busy.</summary>
 public sealed class BusyPrimaryTests
 {
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(100);
@@ -19,126 +19,79 @@ public sealed class BusyPrimaryTests
 
     private static Request Withheld => Make.Request(1, session: 50);
 
-    /// <summary>C-5, C-6, LESSONS B21: a client that already has its share of requests waiting gets no room for another one. That is not the primary's fault.</summary>
+    /// <summary>C-5, VC-10, LESSONS B49: a busy primary has <c>OrderingDelayMax</c>, here 20 batches, then a pipeline of batches and one for each replica. It does not
+    /// help that it serves other requests of the same client.</summary>
     /// <remarks>The same holds if this replica's own clock is wrong, so that it votes for none of the proposals.</remarks>
     [Theory]
-    [InlineData(0)]
-    [InlineData(1)]
-    public void A_busy_primary_that_serves_the_client_is_not_suspected(int hoursAhead)
+    [InlineData(1, 0)]
+    [InlineData(3, 0)]
+    [InlineData(1, 1)]
+    public void A_busy_primary_is_suspected_once_it_has_passed_a_demand_over(int served, int hoursAhead)
     {
         _ahead = TimeSpan.FromHours(hoursAhead);
         _backup.Step(Withheld);
-
-        for (var i = 1; i <= 55; i++)
+        for (var i = 1; i < 20 + 4 + 4; i++)
         {
-            Serve(client: 1);
+            Serve(served);
             Assert.Empty(_backup.Broadcast<Suspect>());
         }
+
+        Serve(served);
+
+        Assert.Equal(SuspicionCause.OrderingTooSlow, Cause());
     }
 
-    /// <summary>C-5: meanwhile the backup forwards the request each time its timer expires, so that it gets its place once there is room.</summary>
+    /// <summary>C-5: a demand may get lost. So it is repeated after half of <c>OrderingDelayMax</c>, and each time its timer expires.</summary>
     [Fact]
-    public void A_request_without_a_place_is_forwarded_each_time_its_timer_expires()
+    public void A_demand_is_repeated()
     {
         _backup.Step(Withheld);
-        var relays = 0;
+        List<int> repeats = [];
         for (var i = 1; i <= 60; i++)
         {
             Serve(client: 1);
-            relays += _backup.Effects.Count(static e => e.Kind == EffectKind.Relay && e.Request?.Id == Withheld.Id);
+            if (_backup.Effects.Any(static e => e.Kind == EffectKind.Relay && e.Request?.Id == Withheld.Id)) repeats.Add(i);
         }
 
-        Assert.Equal(3, relays);
+        Assert.Equal([10, 20, 40, 60], repeats);
     }
 
-    /// <summary>C-5, LESSONS B49: a client that gets no turn is censored, however busy the primary is with others.</summary>
+    /// <summary>C-9: the primary serves what is demanded. It may never have heard of the requests that stand in line.</summary>
     [Fact]
-    public void A_busy_primary_that_leaves_out_a_client_is_suspected()
+    public void A_primary_is_not_suspected_for_requests_that_stand_in_line()
     {
-        _backup.Step(Make.Open(client: 3)); // waits, and is served
-        _backup.Step(Withheld);
-        for (var i = 1; i < 20; i++) Serve(client: 3);
-        Assert.Empty(_backup.Broadcast<Suspect>());
+        Queue<Request> demanded = [];
+        for (var session = 100; session < 300; session++) Note(_backup.Step(Large(session)));
 
-        Serve(client: 3);
-
-        Assert.Equal(SuspicionCause.RequestOverdue, Cause());
-    }
-
-    /// <summary>VC-10: with a shorter <c>OrderingDelayMax</c>, the primary is suspected sooner.</summary>
-    [Fact]
-    public void A_primary_that_gives_a_client_no_turn_within_the_ordering_delay_is_suspected()
-    {
-        var backup = new ReplicaUnderTest(configure: static o => o with { CheckpointInterval = 256, LogWindow = 512 }).WithSession();
-        var open = Make.PrePrepare(2);
-        backup.Step(open);
-        backup.Step(Make.Request(1));
-        backup.Step(Make.Request(2, client: 3));
-        for (var n = 3; n <= 11; n++)
+        for (var i = 1; i <= 200; i++)
         {
-            backup.Now = backup.Now.Plus(Step);
-            Assert.Empty(backup.Broadcast<Suspect>());
-            var next = Make.PrePrepare(n, Make.Batch(backup.Now, Make.Request(n, client: 3)));
-            backup.Step(next);
-            backup.Execute(open);
-            open = next;
-        }
-
-        Assert.Equal((long)SuspicionCause.OrderingTooSlow, Assert.Single(backup.Tick(Step), IsSuspected).Event.Amount);
-    }
-
-    /// <summary>C-5, LESSONS B49: the primary may not withhold one request for ever because it serves others of the same client.</summary>
-    [Fact]
-    public void A_primary_that_withholds_one_request_is_suspected_after_nine_timers()
-    {
-        _backup.Step(Withheld);
-        for (var i = 1; i < 180; i++)
-        {
-            Serve(client: 1);
-            Assert.Empty(_backup.Broadcast<Suspect>());
-        }
-
-        Serve(client: 1);
-
-        Assert.Equal(SuspicionCause.RequestOverdue, Cause());
-    }
-
-    /// <summary>C-5: requests that settle without a turn make their client look served. A censor must not be excused by that for ever.</summary>
-    [Fact]
-    public void A_primary_that_gives_a_client_too_few_turns_is_suspected_after_33_timers()
-    {
-        var (began, checkpointed) = (_backup.Now, default(Digest));
-        _backup.Step(Withheld);
-        for (var i = 0; i < 800 && !_backup.Effects.Any(IsSuspected); i++)
-        {
-            if (i % 10 == 5) _backup.Step(Make.Request(1, session: 1_000_000 + i));
-            if (i == 300) _backup.StepAll(Enumerable.Range(0, 4).Select(from => new Checkpoint(new(256), checkpointed, new(from))));
-            Serve(client: i == 10 ? 1 : 3);
-            if (_backup.Replica.LastExecuted.Value == 256) checkpointed = _backup.State.ComputeDigest();
-        }
-
-        Assert.Equal(SuspicionCause.RequestOverdue, Cause());
-        Assert.Equal(33 * _backup.Options.RequestTimeout, _backup.Now.Since(began));
-    }
-
-    /// <summary>C-5, C-6, ADR 0017: a request that waits behind many others of its client is not withheld until those had their turns. Once it is
-    /// next, the primary has one more timer.</summary>
-    [Fact]
-    public void A_primary_is_not_suspected_for_a_request_that_waits_behind_others_of_its_client()
-    {
-        const int Ahead = 205;
-        for (var i = 1; i <= Ahead; i++) _backup.Step(Make.Request(1, session: 500 + i));
-        _backup.Step(Make.Request(1, session: 999));
-        for (var i = 1; i < 240; i++)
-        {
-            if (i <= Ahead) Serve(Make.Request(1, session: 500 + i));
-            else Serve(client: 1);
+            if (demanded.TryDequeue(out var request)) Serve(request);
+            else Serve(client: 3);
+            Note(_backup.Effects);
             Assert.DoesNotContain(_backup.Effects, IsSuspected);
         }
 
+        Assert.InRange(_backup.Replica.Pending, 1, 100); // some have waited for all of the 20 s
+
+        static Request Large(int session) => new(Make.Id(1, session), [new byte[1]], new byte[200_000]);
+
+        void Note(Effect[] effects)
+        {
+            foreach (var relay in effects.Where(static e => e.Kind == EffectKind.Relay && e.Request is not null)) demanded.Enqueue(relay.Request!);
+        }
+    }
+
+    /// <summary>VC-10: a faulty primary passes a request on to a backup that has not seen its session open, and makes it look as if that might take long.</summary>
+    [Fact]
+    public void A_request_that_came_before_its_session_is_demanded_when_it_comes_again()
+    {
+        var early = Make.Request(1, session: 1000, client: 2);
+        _backup.Step(Make.PrePrepare(900));
+        Assert.DoesNotContain(_backup.Step(early), static e => e.Kind == EffectKind.Relay);
+        Serve(Make.Open(client: 2));
         Serve(client: 1);
 
-        Assert.Equal(SuspicionCause.RequestOverdue, Cause());
+        Assert.Same(early, Assert.Single(_backup.Step(early), static e => e.Kind == EffectKind.Relay).Request);
     }
 
     /// <summary>VC-10, LESSONS B48: a primary that proposes nothing while requests wait is not busy but slow.</summary>
@@ -227,7 +180,7 @@ public sealed class BusyPrimaryTests
     {
         _backup.Step(Withheld);
         var isSuspected = false;
-        for (var i = 1; i <= 21 && !isSuspected; i++)
+        for (var i = 1; i <= 28 && !isSuspected; i++)
         {
             Serve(client: 3);
             isSuspected = _backup.Effects.Any(IsSuspected);

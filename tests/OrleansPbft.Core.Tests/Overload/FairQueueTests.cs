@@ -3,7 +3,7 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>C-6 at the primary: whose turn it is (ADR 0015).</summary>
 public sealed class FairQueueTests
 {
-    private readonly RequestQueue _queue = new(debtMax: TimeSpan.FromSeconds(0.25));
+    private readonly RequestQueue _queue = new();
 
     /// <summary>C-6: a client with a thousand requests gets one turn for each turn of a client with one.</summary>
     [Fact]

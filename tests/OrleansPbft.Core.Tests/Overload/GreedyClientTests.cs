@@ -19,7 +19,7 @@ public sealed class GreedyClientTests
         others.Ask();
         cluster.Pass(TimeSpan.FromSeconds(0.5), others.AskAgain, step); // now it is busy
 
-        for (var number = 1; number <= 1000; number++)
+        for (var number = 1; number <= 1300; number++)
         {
             for (var to = 0; to < 4; to++) cluster.Submit(Make.Request(number), to);
         }

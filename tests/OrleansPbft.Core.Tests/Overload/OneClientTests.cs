@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>C-9: one faulty client or backup cannot have a correct primary replaced by what the backups pass on (ADR 0031).</summary>
+/// <summary>C-9: one faulty client or backup cannot have a correct primary replaced by what the backups pass on (ADR 0035).</summary>
 public sealed class OneClientTests
 {
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);
@@ -25,7 +25,7 @@ public sealed class OneClientTests
 
     /// <summary>The client has so much waiting at the primary that it takes half a minute, and the backups know only its last request.</summary>
     [Fact]
-    public void A_request_that_a_backup_passes_on_again_goes_before_the_others_of_its_client()
+    public void A_demand_goes_before_the_others_of_its_client()
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { BatchMax = 1, Pipeline = 1, SessionWindow = 1024 }) { Latency = 2 * Step };
         cluster.Submit(Make.Open());
@@ -34,25 +34,11 @@ public sealed class OneClientTests
         for (var number = 1; number < 1000; number++) cluster.Submit(Make.Request(number), to: 0);
         cluster.SubmitToBackups(Make.Request(1000));
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(2.5), () => cluster[1].Replica.Pending == 0 && cluster[1].Replica.LastExecuted.Value > 2, Step));
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(0.5), () => cluster[1].Replica.Pending == 0 && cluster[1].Replica.LastExecuted.Value > 2, Step));
         Assert.True(cluster[0].Replica.Pending > 800);
     }
 
-    /// <summary>N-8: the room for a backup is as large as its own, and a faulty one fills no other.</summary>
-    [Fact]
-    public void A_backup_that_passes_on_too_much_fills_only_its_own_room_at_the_primary()
-    {
-        var primary = new ReplicaUnderTest(self: 0, configure: static o => o with { PendingMax = 8 }).WithSession();
-
-        for (var number = 1; number <= 40; number++) primary.Step(Input.Of(Make.Request(number), new(3)));
-        Assert.Equal(8, primary.Replica.Pending);
-        primary.Step(Input.Of(Make.Request(41), new(2)));
-        primary.Step(Make.Open(client: 2));
-
-        Assert.Equal(10, primary.Replica.Pending);
-    }
-
-    /// <summary>The primary takes only 16 openings from a backup in an interval. Both backups blamed it for the next one.</summary>
+    /// <summary>The primary takes only some openings from a backup in an interval. Both backups blamed it for the next one.</summary>
     [Fact]
     public void Openings_one_after_another_depose_nobody()
     {
@@ -87,35 +73,6 @@ public sealed class OneClientTests
         Assert.Equal((View.Initial, true), (cluster[3].Replica.View, cluster[0].Replica.Pending <= 10));
     }
 
-    /// <summary>A liar hurried a client's old openings, one after another. They took all its turns, and its real request starved.</summary>
-    [Fact]
-    public void Hurried_requests_get_every_second_turn_and_each_backup_hurries_one_at_a_time()
-    {
-        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(1));
-        for (var number = 1; number <= 9; number++) queue.Add(Make.Request(number), Make.Noon);
-
-        queue.Hurry(Make.Id(7), backup: new(3));
-        queue.Hurry(Make.Id(8), backup: new(3));
-        queue.Hurry(Make.Id(9), backup: new(2));
-
-        Assert.Equal([7, 1, 9, 2, 3], Enumerable.Range(0, 5).Select(_ => queue.Take().Id.Number));
-    }
-
-    /// <summary>Backups repeat openings early. A client could have one take the place that its oldest request needs.</summary>
-    [Fact]
-    public void A_backup_hurries_a_request_beside_an_opening()
-    {
-        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(1));
-        for (var number = 1; number <= 9; number++) queue.Add(Make.Request(number), Make.Noon);
-        var opening = Make.Open();
-        queue.Add(opening, Make.Noon);
-
-        queue.Hurry(opening.Id, backup: new(3));
-        queue.Hurry(Make.Id(9), backup: new(3));
-
-        Assert.Equal([opening.Id.Number, 1, 2, 9], Enumerable.Range(0, 4).Select(_ => queue.Take().Id.Number));
-    }
-
     /// <summary>The client fills the table of sessions, and queues openings at the primary that will be refused. They took all its turns.</summary>
     [Fact]
     public void Refused_openings_at_the_primary_depose_nobody()
@@ -132,14 +89,12 @@ public sealed class OneClientTests
         cluster.Pass(Step, others.AskAgain, Ms);
         cluster.SubmitToBackups(Make.Open(1, 1_000_000));
 
-        cluster.Pass(400 * Ms, others.AskAgain, Ms);
-        Assert.InRange(cluster[0].Replica.Pending, 0, 11); // the others' requests, and perhaps the last opening
         Assert.False(IsDeposedWithin(10, cluster, others, Ms));
     }
 
-    /// <summary>The client replaces its opening at the backups just after each expiry. So the primary always hurried one that they no longer waited for.</summary>
+    /// <summary>The client gives the backups a newer opening just after each expiry, and keeps hundreds waiting at the primary.</summary>
     [Fact]
-    public void Replaced_openings_depose_nobody()
+    public void Ever_newer_openings_depose_nobody()
     {
         var cluster = new ClusterUnderTest(configure: Usual) { Latency = 2 * Step };
         var others = TenOthers(cluster);
@@ -161,13 +116,12 @@ public sealed class OneClientTests
         Assert.Equal(View.Initial, cluster[1].Replica.View);
     }
 
-    /// <summary>Backups do not count an opening as a turn of a client that waits for something else. Where batches are slow, the client's own openings,
-    /// in line and hurried, took so many of its turns that they blamed the primary.</summary>
+    /// <summary>Where batches are slow, the client's own openings took so many of its turns that the backups blamed the primary.</summary>
     [Theory]
     [InlineData(100)]
     [InlineData(200)]
     [InlineData(300)]
-    public void Openings_do_not_take_the_turns_of_their_clients_requests(int latency)
+    public void Openings_that_take_the_turns_of_their_client_depose_nobody(int latency)
     {
         var cluster = new ClusterUnderTest(configure: Usual) { Latency = 2 * Step };
         var others = TenOthers(cluster);
@@ -187,80 +141,6 @@ public sealed class OneClientTests
         }
 
         Assert.Equal(View.Initial, cluster[1].Replica.View);
-    }
-
-    /// <summary>The client's opening is proposed just before its request comes from the backups. It took the client's whole share until it was executed.</summary>
-    [Fact]
-    public void An_opening_in_flight_does_not_hold_back_a_request_of_its_client()
-    {
-        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(1));
-        for (var client = 1; client <= 11; client++) queue.Add(Make.Open(client), Make.Noon);
-        while (queue.Peek() is not null) queue.Take();
-        for (var number = 1; number <= 2; number++) queue.Add(Make.Request(number), Make.Noon);
-
-        queue.ComputeShares(Make.Noon, areShared: true);
-
-        Assert.Equal((1, 1, Make.Id(1)), (queue.Share, queue.Ready, queue.Take().Id));
-        Assert.Null(queue.Peek());
-    }
-
-    /// <summary>The client gives each backup another opening that will be refused. None counts as a turn, and the last waited for all the others.</summary>
-    [Fact]
-    public void Hurried_openings_do_not_wait_for_each_other()
-    {
-        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(1));
-        for (var client = 1; client <= 11; client++) queue.Add(Make.Open(client), Make.Noon);
-        while (queue.Peek() is not null) queue.Take();
-        Request[] openings = [.. Enumerable.Range(100, 4).Select(static nonce => Make.Open(1, nonce))];
-        foreach (var opening in openings) queue.Add(opening, Make.Noon);
-        for (var backup = 1; backup <= 3; backup++) queue.Hurry(openings[backup].Id, new(backup));
-
-        queue.ComputeShares(Make.Noon, areShared: true);
-
-        Assert.Equal(openings[1..], openings[1..].Select(_ => queue.Take()));
-        Assert.Null(queue.Peek());
-    }
-
-    /// <summary>With more clients than a batch holds, the opening would be executed before its client's next turn.</summary>
-    [Fact]
-    public void A_request_follows_an_opening_of_its_client_in_the_same_turn()
-    {
-        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(1));
-        Request[] requests = [Make.Open(), Make.Open(nonce: 8), Make.Request(1), Make.Open(client: 2)];
-        foreach (var request in requests) queue.Add(request, Make.Noon);
-
-        Assert.Equal([requests[0], requests[2], requests[3], requests[1]], requests.Select(_ => queue.Take()));
-    }
-
-    /// <summary>Slow batches may be executed in bunches. The primary looked for dead requests only after the first of a bunch, so a client that ended one of its
-    /// sessions after another had its turns wasted until the backups blamed the primary.</summary>
-    [Fact]
-    public void Dead_requests_are_dropped_after_each_batch_of_a_full_pipeline()
-    {
-        var primary = new ReplicaUnderTest(self: 0, configure: Usual);
-        var n = 0;
-        for (var session = 1; session <= primary.Options.Pipeline; session++)
-        {
-            primary.Execute(Make.PrePrepare(++n, Make.Open(nonce: session)));
-            primary.Step(Make.Request(1, session));
-
-            primary.Execute(Make.PrePrepare(++n, Make.Request(5000, session))); // beyond its window, which ends the session
-
-            Assert.Equal(0, primary.Replica.Pending);
-        }
-    }
-
-    /// <summary>A client queues requests for the sessions that others will open next. Each looked alive until its turn had come.</summary>
-    [Fact]
-    public void A_request_is_dropped_as_soon_as_another_client_has_opened_its_session()
-    {
-        var primary = new ReplicaUnderTest(self: 0);
-        primary.Step(Make.Request(1, session: 1, client: 2));
-        Assert.Equal(1, primary.Replica.Pending);
-
-        primary.Execute(Make.PrePrepare(1, Make.Open(client: 1)));
-
-        Assert.Equal(0, primary.Replica.Pending);
     }
 
     /// <summary>A request is ordered and refused just before its session opens. Backups execute that first, get the request again, and pass it on. The primary
@@ -285,18 +165,7 @@ public sealed class OneClientTests
         Assert.False(IsDeposedWithin(5, cluster, others, Step));
     }
 
-    [Fact]
-    public void A_request_whose_session_never_opens_is_ordered_at_most_twice()
-    {
-        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Step };
-
-        cluster.PassOn(Make.Request(1, session: 99), from: 3, to: 0);
-        cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
-
-        Assert.Equal((2, 0), (cluster[0].Replica.LastExecuted.Value, cluster[0].Replica.Pending));
-    }
-
-    /// <summary>The client has much waiting at the primary, and gives each backup other requests. All hurry one at once, which takes long on slow links.</summary>
+    /// <summary>The client has much waiting at the primary, and gives each backup other requests. All demand them at once, which takes long on slow links.</summary>
     [Theory]
     [InlineData(4, 100)]
     [InlineData(7, 40)]
@@ -361,6 +230,106 @@ public sealed class OneClientTests
 
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[1].Replica.View > View.Initial, Step));
     }
+
+    /// <summary>The backups commit among themselves at once, so the primary looks idle to them nearly all the time. It took one backup's demands in each round trip.</summary>
+    [Theory]
+    [InlineData(4, 100)]
+    [InlineData(7, 100)]
+    [InlineData(7, 250_000)]
+    public void A_primary_that_is_far_from_its_backups_is_not_suspected(int replicas, int bytes)
+    {
+        var cluster = new ClusterUnderTest(replicas, Usual) { Latency = Ms };
+        cluster.Open(1, Ms);
+        cluster.Delay = static (from, to) => from >= 0 && from != to && (from == 0 || to == 0) ? 100 * Ms : default;
+
+        for (var number = 1; number <= 60; number++)
+        {
+            cluster.Submit(Sized(Make.Id(number), bytes), to: 1 + (number % (replicas - 1)));
+            cluster.Pass(20 * Ms, step: Ms);
+        }
+
+        cluster.Pass(TimeSpan.FromSeconds(8), step: Step);
+        Assert.All(Enumerable.Range(0, replicas), i => Assert.Empty(cluster.Events(i, ProtocolEventKind.Suspected)));
+        Assert.Equal(60, cluster[1].Service.Applied.Count);
+    }
+
+    /// <summary>A batch holds four of these requests, so a turn for each client takes 50 batches. The backups know only the last few clients.</summary>
+    [Fact]
+    public void Many_clients_with_large_requests_depose_nobody()
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Ms };
+        for (var client = 1; client <= 200; client++) cluster.Submit(Make.Open(client), to: 0);
+        cluster.PassUnrecorded(0.1, Ms);
+        cluster.Latency = 100 * Ms;
+
+        for (var client = 1; client <= 200; client++) cluster.Submit(Sized(Make.Id(1, session: client, client), 250_000), to: 0);
+        for (var client = 195; client <= 200; client++) cluster.SubmitToBackups(Sized(Make.Id(1, session: client, client), 250_000));
+
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[1].Service.Applied.Count == 200, 2 * Step));
+        Assert.All(Enumerable.Range(0, 4), i => Assert.Empty(cluster.Events(i, ProtocolEventKind.Suspected)));
+    }
+
+    /// <summary>The primary verifies only 400 requests a second for a backup. The client gives a backup thousands, ends their sessions, and adds a real one. Then it
+    /// does the same at another backup.</summary>
+    [Fact]
+    public void Requests_that_the_primary_is_slow_to_verify_depose_nobody()
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Ms };
+        var others = TenOthers(cluster);
+        var sessions = Enumerable.Range(1, 65).Select(nonce => cluster.Open(1, Ms, nonce)).ToArray();
+        var verifiedAt = new Instant[4];
+        cluster.Forget();
+        others.Ask();
+        cluster.Holds = (from, to, input) =>
+        {
+            if (from < 0 || to != 0 || input.Kind != InputKind.Request) return default;
+            verifiedAt[from] = (verifiedAt[from] > cluster.Now ? verifiedAt[from] : cluster.Now).Plus(2.5 * Ms);
+            return verifiedAt[from].Since(cluster.Now);
+        };
+
+        for (var to = 1; to <= 2; to++)
+        {
+            var doomed = sessions[((to - 1) * 32)..(to * 32)];
+            for (var i = 0; i < 1900; i++) cluster.Submit(Make.Request(1 + (i / 32), doomed[i % 32]), to);
+            foreach (var session in doomed) cluster.Submit(Make.Request(5000, session), to: 0); // beyond its window, which ends the session
+            cluster.Submit(Make.Request(to, sessions[^1]), to);
+        }
+
+        Assert.False(IsDeposedWithin(6, cluster, others, Ms));
+        Assert.Equal(0, cluster[1].Replica.Pending + cluster[2].Replica.Pending);
+    }
+
+    /// <summary>Each of these short requests made the primary seal the whole result, and its votes waited behind thousands of them.</summary>
+    [Fact]
+    public void A_client_gets_large_results_from_the_cache_only_at_a_limited_rate()
+    {
+        var primary = new ReplicaUnderTest(self: 0, configure: static o => o with { PendingMax = 64 }).WithSession(); // one result takes all the room
+        var (request, ofAnother) = (Make.Request(1, operations: new string('x', 100_000)), Make.Request(1, session: 2, client: 2, new string('y', 100_000)));
+        primary.Execute(Make.PrePrepare(2, request, Make.Open(client: 2), ofAnother));
+
+        Assert.Equal((1, 1), (Enumerable.Range(0, 100).Sum(_ => Answers(request)), Answers(ofAnother)));
+        primary.Tick(primary.Options.BusyRetryAfter);
+        Assert.Equal(1, Answers(request));
+
+        int Answers(Request again) => primary.Step(again).Count(static effect => effect.Kind == EffectKind.Reply);
+    }
+
+    /// <summary>Each batch takes 200 ms to execute. The primary took that for its own idleness, and suspected itself because the client's last request waited.</summary>
+    [Fact]
+    public void A_primary_that_is_busy_executing_does_not_suspect_itself()
+    {
+        var primary = new ReplicaUnderTest(self: 0, configure: Usual).WithSession();
+        primary.Step(Make.Request(60));
+
+        for (var n = 2; n <= 30; n++)
+        {
+            primary.Execute(Make.PrePrepare(n, Make.Request(n)));
+            primary.Tick(200 * Ms);
+            Assert.Empty(primary.Broadcast<Suspect>());
+        }
+    }
+
+    private static Request Sized(RequestId id, int bytes) => new(id, [new byte[1]], new byte[bytes]);
 
     private static Request Opening(Instant now, int minutesAhead, int bits) => Make.Open(1, SessionNonce.Draw(now.Plus(TimeSpan.FromMinutes(minutesAhead)), bits));
 

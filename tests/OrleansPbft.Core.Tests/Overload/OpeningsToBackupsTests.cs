@@ -37,19 +37,6 @@ public sealed class OpeningsToBackupsTests
         Assert.Equal(200, cluster[2].Replica.Sessions);
     }
 
-    /// <summary>The primary ignores the first three copies, for reasons that the backup cannot see.</summary>
-    [Fact]
-    public void A_backup_repeats_an_opening_before_it_blames_the_primary()
-    {
-        var cluster = new ClusterUnderTest { Latency = Step };
-        var copies = 0;
-        cluster.Loses = (_, to, input) => to == 0 && input.Kind == InputKind.Request && ++copies <= 3;
-
-        cluster.Submit(Make.Open(), to: 2);
-
-        Assert.True(cluster.Pass(0.9 * cluster[2].Options.OrderingDelayMax, () => cluster[2].Replica.Sessions == 1, Step));
-    }
-
     [Fact]
     public void The_next_opening_of_a_client_is_passed_on_as_soon_as_the_last_one_is_executed()
     {
@@ -58,19 +45,6 @@ public sealed class OpeningsToBackupsTests
         for (var nonce = 1; nonce <= 2; nonce++) cluster.Submit(Make.Open(client: 1, nonce), to: 2);
 
         Assert.True(cluster.Pass(20 * Step, () => cluster[2].Replica.Sessions == 2, Step));
-    }
-
-    /// <summary>A faulty backup could keep any number waiting at the primary otherwise, and each would waste a turn of the client.</summary>
-    [Fact]
-    public void The_primary_keeps_only_the_last_opening_of_a_client_for_a_backup()
-    {
-        var pending = new PendingRequests(new() { Cluster = new(4) });
-        var (backup, first, second) = (new ReplicaId(3), Make.Open(1, 1), Make.Open(1, 2));
-        pending.Add(first, Make.Noon, idle: 0, roomOf: backup);
-
-        pending.NoteOnlyOpening(second.Id, backup);
-
-        Assert.False(pending.WasPassedOn(first.Id));
     }
 
     [Fact]
@@ -90,18 +64,18 @@ public sealed class OpeningsToBackupsTests
     }
 
     [Fact]
-    public void A_backup_waits_for_one_opening_of_a_client_and_keeps_the_newest_other_one_in_line()
+    public void A_backup_keeps_only_the_newest_opening_of_a_client_in_line()
     {
         var backup = new ReplicaUnderTest();
-        var (first, older, newer) = (Opening(minutesAgo: 3), Opening(minutesAgo: 2), Opening(minutesAgo: 0));
-        backup.Step(first);
+        var (older, newer) = (Opening(minutesAgo: 2), Opening(minutesAgo: 0));
+        for (var client = 2; client < 2 + Round.OpeningsMax; client++) backup.Step(Make.Open(client));
         backup.Step(older);
         Assert.Empty(backup.Replies);
 
         backup.Step(newer);
 
         Assert.Equal([(older.Id, ReplyStatus.Busy)], backup.Replies.Select(static reply => (reply.Request, reply.Status)));
-        Assert.Equal(1, backup.Replica.Pending);
+        Assert.Equal(Round.OpeningsMax + 1, backup.Replica.Pending);
 
         Request Opening(int minutesAgo) => Make.Open(1, SessionNonce.Draw(backup.Now.Plus(TimeSpan.FromMinutes(-minutesAgo)), 1));
     }
@@ -113,26 +87,14 @@ public sealed class OpeningsToBackupsTests
         var cluster = new ClusterUnderTest(configure: static o => o with { SessionsMax = 2 });
         for (var client = 2; client <= 3; client++) cluster.Open(client, Step); // unused, so only a timely opening may end them
         cluster.Forget();
-        var ahead = Enumerable.Range(1, 3).Select(bits => Make.Open(1, SessionNonce.Draw(cluster.Now.Plus(TimeSpan.FromHours(1)), bits))).ToArray();
+        var ahead = Enumerable.Range(1, Round.OpeningsMax + 2).Select(bits => Make.Open(1, SessionNonce.Draw(cluster.Now.Plus(TimeSpan.FromHours(1)), bits))).ToArray();
         cluster.Cut.Add(0);
 
         foreach (var opening in ahead) cluster.Give(2, Input.Of(opening));
 
         var reply = Assert.Single(cluster.RepliesOf(2));
-        Assert.Equal((ahead[2].Id, ReplyStatus.SessionUnknown), (reply.Request, reply.Status));
+        Assert.Equal((ahead[^1].Id, ReplyStatus.SessionUnknown), (reply.Request, reply.Status));
         Assert.NotNull(SessionNonce.DecodeTime(reply.Results.Span));
-    }
-
-    [Fact]
-    public void The_line_is_bounded()
-    {
-        var backup = new ReplicaUnderTest(configure: static o => o with { PendingMax = 8 });
-        for (var client = 1; client <= 5 + 8; client++) backup.Step(Make.Open(client));
-        Assert.Empty(backup.Replies);
-
-        backup.Step(Make.Open(client: 14));
-
-        Assert.Equal(ReplyStatus.Busy, Assert.Single(backup.Replies).Status);
     }
 
     /// <summary>The client does the same again and again for ten minutes.</summary>

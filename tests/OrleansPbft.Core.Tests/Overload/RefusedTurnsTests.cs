@@ -48,64 +48,6 @@ public sealed class RefusedTurnsTests
         Assert.False(cluster.Pass(TimeSpan.FromSeconds(2), () => others.AskAgain() || cluster[1].Replica.View != View.Initial, step), cluster.ToString());
     }
 
-    /// <summary>VC-10: a request was executed without effect, because it was below its session's window. The leader is told at once which other requests would have none.</summary>
-    [Fact]
-    public void A_wasted_turn_makes_the_leader_drop_requests_that_would_waste_more_turns()
-    {
-        var primary = new ReplicaUnderTest(self: 0).WithSession();
-        var window = primary.Options.SessionWindow;
-        foreach (var number in new[] { 1, 2 }) primary.Step(Make.Request(number));
-        primary.Execute(Make.PrePrepare(2, Make.Request(window), Make.Request(2 * window)));
-
-        primary.Execute(Make.PrePrepare(3, Make.Request(1)));
-
-        var told = primary.Effects.Where(static effect => effect.Kind == EffectKind.InformLeader).SelectMany(static effect => effect.LeaderUpdate.Forgotten ?? []);
-        Assert.Equal([Make.Id(2)], told);
-    }
-
-    /// <summary>Client 1 waits, and all its turns go to requests for sessions of other clients. A correct primary can propose such a request while another
-    /// batch opens the session. Later it must know better, or it could censor a client with that client's old requests.</summary>
-    [Theory]
-    [InlineData(1, false)]
-    [InlineData(4, false)]
-    [InlineData(5, true)]
-    public void A_dead_request_is_a_turn_only_if_the_primary_cannot_have_known(int batchesSinceItDied, bool isBlamed)
-    {
-        var backup = new ReplicaUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }).WithSession();
-        var suspected = false;
-        for (var n = 2; n <= 20; n++) // each batch opens session n
-        {
-            if (n == 8) backup.Step(Make.Request(1));
-            Request[] dead = n < 8 ? [] : [Make.Request(1, session: n - batchesSinceItDied)];
-            var proposal = Make.PrePrepare(n, Make.Batch(backup.Now, [Make.Open(client: n), .. dead]));
-            backup.Step(proposal);
-            suspected |= backup.Tick(TimeSpan.FromMilliseconds(200)).Any(static effect => effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Suspected });
-            backup.Execute(proposal);
-        }
-
-        Assert.Equal(isBlamed, suspected);
-    }
-
-    /// <summary>A request falls below its session's window while it waits. Its turn is one all the same, or the client's next request would inherit its wait.</summary>
-    [Fact]
-    public void A_dead_request_that_a_backup_waits_for_is_a_turn()
-    {
-        var backup = new ReplicaUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }).WithSession();
-        var window = backup.Options.SessionWindow;
-        backup.Step(Make.Request(1));
-        backup.Execute(Make.PrePrepare(2, Make.Request(window), Make.Request(2 * window)));
-
-        for (var n = 3; n <= 16; n++)
-        {
-            if (n == 9) backup.Step(Make.Request((2 * window) + 1));
-            var proposal = Make.PrePrepare(n, Make.Batch(backup.Now, n == 10 ? Make.Request(1) : Make.Open(client: n)));
-            backup.Step(proposal);
-            backup.Tick(TimeSpan.FromMilliseconds(100));
-            Assert.Empty(backup.Broadcast<Suspect>());
-            backup.Execute(proposal);
-        }
-    }
-
     /// <summary>C-2, C-6: sessions are numbered in order, so a faulty client can name one before another client opens it. The other client still gets its turns.</summary>
     [Fact]
     public void A_client_loses_no_turn_when_another_client_names_its_session()

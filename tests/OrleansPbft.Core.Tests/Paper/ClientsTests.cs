@@ -17,7 +17,9 @@ public sealed class ClientsTests
         Assert.Equal(new ReplicaId(0), passedOn.To);
         Assert.Same(request, passedOn.Request);
         Assert.Same(request, ordered.Request);
-        Assert.Equal(backup.Now.Plus(backup.Options.RequestTimeout), Assert.Single(backup.Effects, e => e.Kind == EffectKind.WakeAt).At);
+        Assert.Equal(backup.Now.Plus(backup.Options.OrderingDelayMax / 2), Assert.Single(backup.Effects, e => e.Kind == EffectKind.WakeAt).At);
+        var due = backup.Now.Plus(backup.Options.RequestTimeout);
+        Assert.Equal(due, Assert.Single(backup.Tick(backup.Options.OrderingDelayMax / 2), e => e.Kind == EffectKind.WakeAt).At);
     }
 
     /// <summary>C-5, LESSONS B49: a request's timer is not reset when other requests make progress.</summary>
@@ -357,7 +359,7 @@ public sealed class ClientsTests
         backup.Execute(Make.PrePrepare(2, Make.Open(client: 2)));
         Assert.Equal(1, backup.Replica.Pending);
 
-        backup.Tick(backup.Options.RequestTimeout - TimeSpan.FromMilliseconds(1));
+        backup.Tick((backup.Options.OrderingDelayMax / 2) - TimeSpan.FromMilliseconds(1));
         Assert.Equal(1, backup.Replica.Pending);
         backup.Tick(TimeSpan.FromMilliseconds(1));
 

@@ -54,12 +54,12 @@ public sealed partial class LeaderTests
         var leader = new Leader(new(0), _options with { PendingMax = 5, BatchMax = 1, Pipeline = 1 });
         leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), SequenceNumber.Zero, SequenceNumber.Zero, default)), _outbox);
         for (var i = 1; i <= 50; i++) leader.Step(_now, LeaderInput.Of(Make.Request(i)), _outbox);
-        Assert.Equal((1, 40), (leader.Outstanding, leader.Queued));
+        Assert.Equal((1, 10), (leader.Outstanding, leader.Queued));
 
         leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), SequenceNumber.Zero, default)), _outbox);
-        Assert.Equal((1, 39), (leader.Outstanding, leader.Queued));
+        Assert.Equal((1, 9), (leader.Outstanding, leader.Queued));
         leader.Step(_now, LeaderInput.Of(Make.Request(50)), _outbox);
-        Assert.Equal(40, leader.Queued);
+        Assert.Equal(10, leader.Queued);
     }
 
     /// <summary>N-7: while proposals are in flight, requests wait until a batch is full.</summary>
@@ -96,7 +96,7 @@ public sealed partial class LeaderTests
     [Fact]
     public void The_oldest_request_decides_when_a_batch_closes()
     {
-        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(0.25));
+        var queue = new RequestQueue();
         queue.Add(Make.Request(1, client: 1), new(10));
         queue.Add(Make.Request(2, client: 1), new(20));
         queue.Add(Make.Request(1, client: 2), new(30));
@@ -120,7 +120,7 @@ public sealed partial class LeaderTests
     [Fact]
     public void The_queue_gives_each_client_its_turn()
     {
-        var queue = new RequestQueue(debtMax: TimeSpan.FromSeconds(0.25));
+        var queue = new RequestQueue();
         for (var client = 1; client <= 3; client++)
         {
             for (var number = 1; number <= 4 - client; number++) queue.Add(Make.Request(number, client: client), new(client));

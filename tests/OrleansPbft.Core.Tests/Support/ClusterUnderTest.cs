@@ -42,6 +42,9 @@ internal sealed class ClusterUnderTest
     /// <summary>How much longer messages take from one replica to another.</summary>
     public Func<int, int, TimeSpan> Delay { get; set; } = static (_, _) => default;
 
+    /// <summary>How much longer still a message takes, by sender, receiver and message.</summary>
+    public Func<int, int, Input, TimeSpan> Holds { get; set; } = static (_, _, _) => default;
+
     /// <summary>Replicas that neither hear nor say anything.</summary>
     public HashSet<int> Cut { get; } = [];
 
@@ -248,7 +251,7 @@ internal sealed class ClusterUnderTest
                     break;
                 case EffectKind.Send: Deliver(index, effect.To.Index, Sealed(effect)); break;
                 case EffectKind.Relay: Deliver(index, effect.To.Index, effect.AsInput()); break;
-                case EffectKind.Order: Lead(index, LeaderInput.Of(effect.Request!)); break;
+                case EffectKind.Order: Lead(index, LeaderInput.Of(effect.Request!, effect.AskedBy)); break;
                 case EffectKind.InformLeader: Lead(index, LeaderInput.Of(effect.LeaderUpdate)); break;
             }
         }
@@ -256,7 +259,7 @@ internal sealed class ClusterUnderTest
 
     private void Deliver(int from, int to, in Input input)
     {
-        var at = Now.Plus(Latency + Delay(from, to));
+        var at = Now.Plus(Latency + Delay(from, to) + Holds(from, to, input));
         var arriving = from >= 0 && input.Kind == InputKind.Request ? Input.Of(input.Request, new(from)) : input;
         _sent.Enqueue((from, to, arriving, at), (at.Microseconds, _places++));
     }

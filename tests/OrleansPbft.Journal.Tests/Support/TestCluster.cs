@@ -132,7 +132,7 @@ internal sealed class TestCluster
                     break;
                 case EffectKind.Send: _sent.Enqueue((index, effect.To.Index, Sealed(effect))); break;
                 case EffectKind.Relay: _sent.Enqueue((index, effect.To.Index, effect.AsInput())); break;
-                case EffectKind.Order: Lead(index, LeaderInput.Of(effect.Request!)); break;
+                case EffectKind.Order: Lead(index, LeaderInput.Of(effect.Request!, effect.AskedBy)); break;
                 case EffectKind.InformLeader: Lead(index, LeaderInput.Of(effect.LeaderUpdate)); break;
             }
         }
