@@ -18,6 +18,7 @@ internal static partial class ProtocolLog
             case ProtocolEventKind.TransferOvertaken: log.TransferOvertaken(replica, what.Sequence); break;
             case ProtocolEventKind.DonorDropped: log.DonorDropped(replica, what.About, what.Sequence); break;
             case ProtocolEventKind.Suspected: log.Suspected(replica, what.View, what.About, (SuspicionCause)what.Amount); break;
+            case ProtocolEventKind.ViewGivenUp: log.ViewGivenUp(replica, what.View); break;
             case ProtocolEventKind.ViewChangeStarted: log.ViewChangeStarted(replica, what.View); break;
             case ProtocolEventKind.ViewEntered: log.ViewEntered(replica, what.View, what.About, what.Sequence, what.Amount); break;
             case ProtocolEventKind.LearnerJoined: log.LearnerJoined(replica); break;
@@ -78,6 +79,9 @@ internal static partial class ProtocolLog
 
     private static void Suspected(this ILogger log, ReplicaId replica, View view, ReplicaId primary, SuspicionCause cause) =>
         log.OfView(new(2008, nameof(Suspected)), LogLevel.Warning, "{Replica} suspects {View}, whose primary is {Primary}: {Cause}", replica, view, primary, cause);
+
+    private static void ViewGivenUp(this ILogger log, ReplicaId replica, View view) =>
+        log.OfView(new(2021, nameof(ViewGivenUp)), LogLevel.Warning, "{Replica} has given up {View}, and leaves it once a quorum has", replica, view);
 
     private static void ViewChangeStarted(this ILogger log, ReplicaId replica, View view) =>
         log.OfView(new(2009, nameof(ViewChangeStarted)), LogLevel.Warning, "{Replica} changes to {View}", replica, view);

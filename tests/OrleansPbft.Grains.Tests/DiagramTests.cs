@@ -117,6 +117,7 @@ public sealed class DiagramTests
         Assert.Contains(change.Events, static what => what.Text.StartsWith("suspects view 0", StringComparison.Ordinal));
         Assert.True(request.View >= 1);
         Assert.Contains(silo.History.List(100, TraceDocument.ViewChangeKind).Items, static item => item.Id == "v1");
+        Assert.Contains(silo.History.NewestEvents(1000), static what => what is { Kind: "ViewGivenUp", View: 0, Replica: 1 });
         Assert.Contains(silo.History.NewestEvents(1000), static what => what is { Kind: "ViewEntered", View: 1, About: 1 });
     }
 

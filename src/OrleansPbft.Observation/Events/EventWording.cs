@@ -68,6 +68,7 @@ internal static class EventWording
         EventKind.DonorDropped => $"no longer asks replica {what.About} for the state at n {what.Sequence}",
         EventKind.StateDiverged => $"has a different state at n {what.Sequence} than a quorum certified, and neither votes nor replies until it is repaired",
         EventKind.Suspected => $"suspects view {what.View}: {Say((SuspicionCause)what.Amount)}",
+        EventKind.ViewGivenUp => $"has given up view {what.View}, and leaves it once a quorum has",
         EventKind.ViewChangeStarted => $"left its view and changes to view {what.View}",
         EventKind.ViewEntered => $"entered view {what.View}, led by replica {what.About}",
         EventKind.BatchFetched => $"asks for the batch at n {what.Sequence}, which view {what.View} carries over",
@@ -98,7 +99,7 @@ internal static class EventWording
         EventKind.StateDiverged or EventKind.StatesDiffer or EventKind.DifferenceFound or EventKind.Accused
             or EventKind.MadeFaulty or EventKind.AnsweredDifferently or EventKind.Halted => EventDocument.Fault,
         EventKind.RefusedBusy or EventKind.RequestOverdue or EventKind.TransferStarted or EventKind.DonorDropped
-            or EventKind.Suspected or EventKind.ViewChangeStarted or EventKind.LearnerJoined => EventDocument.Warning,
+            or EventKind.Suspected or EventKind.ViewGivenUp or EventKind.ViewChangeStarted or EventKind.LearnerJoined => EventDocument.Warning,
         _ => EventDocument.Info,
     };
 }

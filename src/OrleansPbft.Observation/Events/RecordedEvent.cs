@@ -17,6 +17,7 @@ internal enum EventKind : byte
     DonorDropped = ProtocolEventKind.DonorDropped,
     StateDiverged = ProtocolEventKind.StateDiverged,
     Suspected = ProtocolEventKind.Suspected,
+    ViewGivenUp = ProtocolEventKind.ViewGivenUp,
     ViewChangeStarted = ProtocolEventKind.ViewChangeStarted,
     ViewEntered = ProtocolEventKind.ViewEntered,
     BatchFetched = ProtocolEventKind.BatchFetched,
