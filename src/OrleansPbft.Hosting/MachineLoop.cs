@@ -14,6 +14,9 @@ internal abstract class MachineLoop
     // How far the wall clock may drift from the steady clock before the machine is told again, in microseconds.
     private const long WallClockSlack = 10_000;
 
+    // Nothing leaves during a drain, not even a heartbeat. So a drain of slow inputs ends after this time.
+    private static readonly TimeSpan DrainMax = TimeSpan.FromMilliseconds(20);
+
     private readonly LoopContext _context;
     private readonly JournaledOutbox _leaving;
     private readonly JournaledOutbox.Performer _perform;
@@ -158,15 +161,15 @@ internal abstract class MachineLoop
     {
         var isStart = !_isStarted;
         var inputs = 0;
+        var began = _context.Clock.Now;
         var fault = _context.Faults?.Current;
         lock (Stepping)
         {
             if (isStart)
             {
                 _isStarted = true;
-                var now = _context.Clock.Now;
-                Start(now, _leaving.Outbox);
-                _context.Observer.OnStepped(now, default, _leaving.Outbox.Effects);
+                Start(began, _leaving.Outbox);
+                _context.Observer.OnStepped(began, default, _leaving.Outbox.Effects);
                 TellWallClock();
             }
 
@@ -175,7 +178,9 @@ internal abstract class MachineLoop
                 if (inputs++ == 0) TellWallClock();
                 if (arrival.IsMessage && fault?.Takes(arrival.Input) == false) continue;
                 if (arrival.Input.Kind == InputKind.Tick) _wakeAt = Instant.Never;
-                Step(_context.Clock.Now, arrival);
+                var now = _context.Clock.Now;
+                Step(now, arrival);
+                if (now.Since(began) >= DrainMax) break;
             }
         }
 

@@ -5,12 +5,16 @@ namespace OrleansPbft.Hosting;
 
 /// <summary>Seals what a machine sends and lets it leave, in order and outside the grain's turns.</summary>
 /// <remarks>Everything that is taken at a time is sealed together. In a cluster with MACs, each receiver gets one MAC; otherwise, all replies share
-/// one signature. Replies leave last, because a vote moves the whole cluster, and a reply only one client.</remarks>
+/// one signature. Replies leave last, because a vote moves the whole cluster, and a reply only one client. Large results leave in slices, so that
+/// later votes and heartbeats do not wait for all of them.</remarks>
 internal sealed class OutboundPipeline : IThreadPoolWorkItem
 {
     // The machine must wait if more than this many effects, or bytes of results, wait to be sealed.
     private const int WaitingMax = 8192;
     private const long ResultBytesMax = 64 << 20;
+
+    // After this many bytes of results, the pipeline looks for messages to peers again.
+    private const int SliceBytes = 4 << 20;
 
     private readonly LoopContext _context;
     private readonly Action<Exception> _onBroken;
@@ -19,7 +23,7 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
     private readonly List<Reply> _replies = []; // only for the thread that runs Execute, like _readReplies and _sealing
     private readonly List<ReadReply> _readReplies = [];
     private long _addedBytes; // of results; only for the machine's loop
-    private long _waitingBytes; // gate
+    private long _waitingBytes; // gate; of results that are not sealed yet, taken or not
     private List<Outgoing> _waiting = []; // gate
     private List<Outgoing> _sealing = [];
     private ActiveFault? _fault; // the replica's fault while the effects taken are sent
@@ -98,7 +102,7 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
             var now = _context.Clock.Now; // taken before anything can arrive
             foreach (ref readonly var outgoing in CollectionsMarshal.AsSpan(_sealing)) Send(outgoing, now);
             _context.Outgoing.Flush();
-            SendReplies();
+            MakeRoom(SendReplies());
             _sealing.Clear();
             _context.Run(this); // lets others have the thread, then looks for more
         }
@@ -110,23 +114,25 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
 
     private bool TryTake()
     {
+        lock (_gate)
+        {
+            (_waiting, _sealing) = (_sealing, _waiting);
+            _scheduled = _sealing.Count + _replies.Count > 0;
+            return _scheduled;
+        }
+    }
+
+    private void MakeRoom(long sealedBytes)
+    {
         TaskCompletionSource? room;
         lock (_gate)
         {
-            if (_waiting.Count == 0)
-            {
-                _scheduled = false;
-                return false;
-            }
-
-            (_waiting, _sealing) = (_sealing, _waiting);
-            _waitingBytes = 0;
-            room = _room;
-            _room = null;
+            _waitingBytes -= sealedBytes;
+            if (!HasRoom) return;
+            (room, _room) = (_room, null);
         }
 
         room?.SetResult();
-        return true;
     }
 
     private void Send(in Outgoing outgoing, Instant now)
@@ -171,10 +177,14 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
         return toSelf ? all : all.Without(_context.Replica);
     }
 
-    private void SendReplies()
+    /// <summary>Sends the answers to reads and a slice of the replies. Returns the bytes of their results.</summary>
+    private long SendReplies()
     {
-        if (_replies.Count + _readReplies.Count == 0) return;
-        var replies = CollectionsMarshal.AsSpan(_replies);
+        if (_replies.Count + _readReplies.Count == 0) return 0;
+        var (count, bytes) = (0, 0L);
+        while (count < _replies.Count && bytes < SliceBytes) bytes += _replies[count++].Results.Length;
+        foreach (var answer in _readReplies) bytes += answer.Results.Length;
+        var replies = CollectionsMarshal.AsSpan(_replies)[..count];
         var fate = ReplyFate.Sent;
         var now = _context.Clock.Now;
         _context.Observer.OnReplying(replies);
@@ -188,8 +198,9 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
         }
 
         _context.Observer.OnReplied(now, replies, fate);
-        _replies.Clear();
+        _replies.RemoveRange(0, count);
         _readReplies.Clear();
+        return bytes;
     }
 
     private readonly struct Outgoing(in Effect effect, string? traceParent)

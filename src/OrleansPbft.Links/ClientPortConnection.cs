@@ -6,9 +6,11 @@ namespace OrleansPbft.Links;
 
 /// <summary>One open connection of a client port. One loop reads and verifies, another sends.</summary>
 /// <remarks>The reading loop verifies each request before it reads on. So a client that sends
-/// faster than this fills only its own TCP window.</remarks>
+/// faster than this fills only its own TCP window. Only a few connections of a port verify at a time, and the others wait for one of the
+/// <paramref name="turns"/>. If hundreds waited in the thread pool, the replica's own work would wait behind them, and its peers would think it faulty.</remarks>
 internal sealed class ClientPortConnection(
-    WebSocket socket, Caller caller, IClientGateway gateway, ClientPortOptions options, RejectBudget budget, ClientPace pace, ClientPortMetrics metrics, TimeProvider time)
+    WebSocket socket, Caller caller, IClientGateway gateway, ClientPortOptions options, RejectBudget budget, ClientPace pace, SemaphoreSlim turns,
+    ClientPortMetrics metrics, TimeProvider time)
     : IReplyReceiver, IDisposable
 {
     // A connection that would have to pause for longer than this, because of rejected envelopes, is closed.
@@ -38,6 +40,7 @@ internal sealed class ClientPortConnection(
     private RequestId _lastRequest; // the request in _lastEnvelope
     private ReplicaSet _lastTo; // the replicas that got _lastEnvelope
     private TimeSpan _pause; // to wait before the next frame is read
+    private int _frames; // since others last got the thread
     private int _rejects;
     private int _heldBack; // since the last pause, less what other frames made up for
 
@@ -159,13 +162,28 @@ internal sealed class ClientPortConnection(
             var position = 0;
             do
             {
-                if (OnFrames(reader.Message, ref position) is { } cause) return cause;
+                if (_frames >= FramesPerTurn || !turns.Wait(0)) await WaitForTurnAsync();
+                try
+                {
+                    if (OnFrames(reader.Message, ref position) is { } cause) return cause;
+                }
+                finally
+                {
+                    turns.Release();
+                }
+
                 if (_pause > TimeSpan.Zero) await PauseAsync();
-                else if (position < reader.Message.Length) await Task.Yield();
             }
             while (position < reader.Message.Length);
             _lastEnvelope = default;
         }
+    }
+
+    private async Task WaitForTurnAsync()
+    {
+        await turns.WaitAsync(_abort.Token);
+        await Task.Yield(); // behind all other work of the pool, which a continuation would overtake
+        _frames = 0;
     }
 
     private Task PauseAsync()
@@ -199,8 +217,9 @@ internal sealed class ClientPortConnection(
     private CloseCause? OnFrames(ReadOnlyMemory<byte> message, ref int position)
     {
         var frames = new WireReader(message[position..]);
-        for (var i = 0; i < FramesPerTurn; i++)
+        while (_frames < FramesPerTurn)
         {
+            _frames++;
             LinkNotice.TryReadTrace(ref frames, out var traceParent);
             var reason = LinkFrame.TryRead(ref frames, _limits.Replicas, _limits.RequestBytesMax, out var to, out var envelope);
             if (reason != RejectReason.None)

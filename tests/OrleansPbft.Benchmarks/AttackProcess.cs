@@ -11,7 +11,7 @@ namespace OrleansPbft.Benchmarks;
 internal sealed class AttackProcess : IAsyncDisposable
 {
     /// <summary>Attacks by clients.</summary>
-    public static readonly string[] OnSilos = ["garbage", "signatures", "requests", "sessions", "connections", "messages"];
+    public static readonly string[] OnSilos = ["garbage", "signatures", "requests", "verifications", "sessions", "connections", "messages"];
 
     /// <summary>Attacks by the last replica of a federation.</summary>
     public static readonly string[] OfPeers = ["peer-garbage", "peer-signatures", "peer-votes"];
@@ -93,6 +93,7 @@ internal sealed class AttackProcess : IAsyncDisposable
         "garbage" => attacker.Garbage(),
         "signatures" => attacker.Signatures(key),
         "requests" => await attacker.RequestsAsync(key),
+        "verifications" => await attacker.VerificationsAsync(key),
         "sessions" => attacker.Sessions(key),
         "connections" => attacker.Connections(),
         "messages" => attacker.Messages(),

@@ -51,6 +51,16 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
         return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, messages, stop);
     }
 
+    /// <summary>Valid requests of a session that has ended, over many connections. There are so many that each has to be verified.</summary>
+    public async Task<Func<CancellationToken, Task>> VerificationsAsync(KeyPair key)
+    {
+        var sealer = new ClientSealer(cluster.Id, key, _limits);
+        var session = await OpenSessionAsync(sealer);
+        var put = KeyValueOperation.Put("flood", new byte[16]);
+        var messages = Pack(Enumerable.Range(1, 10 * Prepared).Select(i => sealer.SealRequest(session, Prepared + i, [put]).Envelope), to: 0); // the first ends the session
+        return stop => Task.WhenAll(messages.Chunk(4).Select(own => AgainAsync(clientPort, LinkFrame.Subprotocol, own, stop)));
+    }
+
     /// <summary>Opens one session after another.</summary>
     public Func<CancellationToken, Task> Sessions(KeyPair key)
     {

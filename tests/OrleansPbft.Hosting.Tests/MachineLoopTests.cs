@@ -63,6 +63,19 @@ public sealed class MachineLoopTests
         Assert.Equal((1, 0, 0), (_watch.Steps.Count(static step => step.Input.Kind == InputKind.Request), leader.Queued, leader.Outstanding));
     }
 
+    /// <summary>VC-13: a client sent slow reads, and the primary said nothing until it had answered 64 of them.</summary>
+    [Fact]
+    public void A_drain_of_slow_inputs_ends_early()
+    {
+        _watch.Steps.Clear();
+        _watch.DuringStep = () => _time.Advance(TimeSpan.FromMilliseconds(10));
+        for (var i = 0; i < 10; i++) _loop.Tick();
+
+        Assert.Equal(LoopWait.Turn, _loop.Advance());
+
+        Assert.Equal(3, _watch.Steps.Count);
+    }
+
     [Fact]
     public async Task A_full_disk_silences_the_machine_until_there_is_room()
     {

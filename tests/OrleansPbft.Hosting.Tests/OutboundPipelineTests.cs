@@ -23,6 +23,28 @@ public sealed class OutboundPipelineTests
         Assert.False(pipeline.HasRoom);
     }
 
+    /// <summary>VC-13: a batch can have 64 MiB of results. The backups would hear nothing until all of them were sealed.</summary>
+    [Fact]
+    public void A_heartbeat_waits_only_for_a_slice_of_large_results()
+    {
+        var (pool, sent) = (new Queue<IThreadPoolWorkItem>(), new SentMessages());
+        var context = Loops.MakeContext(new(), new RequestOpener(), new ManualTime()) with { Run = pool.Enqueue, Outgoing = sent };
+        var pipeline = new OutboundPipeline(context, static failure => throw failure);
+        var reply = Reply.To(new(default, [], default), default, default, default, ReplyStatus.Executed, new byte[1 << 20], default);
+        for (var i = 0; i < 100; i++) pipeline.Add(Effect.Answer(reply));
+        pipeline.Flush();
+        var room = pipeline.WhenRoomAsync();
+        pool.Dequeue().Execute();
+
+        pipeline.Add(Effect.Broadcast(new Suspect(default, default)));
+        pipeline.Flush();
+        pool.Dequeue().Execute();
+
+        Assert.Equal((1, 8, false), (sent.Messages.Count, sent.Replies, room.IsCompleted));
+        while (pool.TryDequeue(out var work)) work.Execute();
+        Assert.Equal((100, true), (sent.Replies, room.IsCompleted));
+    }
+
     private static Effect LargeAnswer()
     {
         var options = new ProtocolOptions { Cluster = new(1), ResultBytesMax = 40 << 20, SessionReplyBytesMax = 40 << 20 };

@@ -8,11 +8,13 @@ internal sealed class SentMessages : IOutgoingEnvelopes
 {
     public List<(ReplicaSet To, IPeerMessage Message)> Messages { get; } = [];
 
+    public int Replies { get; private set; }
+
     public void Send(ReplicaSet to, in Effect effect, string? traceParent) => Messages.Add((to, effect.Message));
 
     public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => throw new NotSupportedException();
 
-    public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads) => throw new NotSupportedException();
+    public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads) => Replies += replies.Length;
 
     public void Flush()
     {
