@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <content>What a backup demands of the primary (rules C-5, C-9, VC-10; ADR 0035).</content>
+/// <content>What a backup demands of the primary (rules C-5, C-9, VC-10; ADR 0036).</content>
 /// <remarks>A backup passes on only a <see cref="Round"/> of its requests at a time. A correct primary proposes those before all others, so nothing that a client
 /// does can make it late with them. The other requests stand in line, and nobody is blamed for their wait.</remarks>
 internal sealed partial class Replica

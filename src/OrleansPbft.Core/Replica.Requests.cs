@@ -128,7 +128,7 @@ internal sealed partial class Replica
     /// If we were only behind, the client asks again.</remarks>
     private bool NamesNoSession(RequestId id) => _pending.OpenedBy(id) <= LastExecuted;
 
-    /// <summary>Returns true when a primary that is correct, but busy, may have let this request wait so long (ADR 0035).</summary>
+    /// <summary>Returns true when a primary that is correct, but busy, may have let this request wait so long (ADR 0036).</summary>
     /// <remarks>Such a primary always has something proposed, and its proposals are executed.</remarks>
     private bool IsForBusyness(PendingRequest overdue) => _orderedAt > overdue.Started && !WasIdleFor(overdue);
 

@@ -38,6 +38,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     private long _backlogBytes;
     private readonly List<Input> _inputs = []; // of the envelope that is being opened
     private PeerLane? _openedOf; // only for the thread that runs Execute: the lane of the last envelope,
+    private bool _isOfPrimary; // whether that is the primary's,
     private int _surcharge; // and its cost beyond one unit
     private volatile int _primary = -1;
 
@@ -188,8 +189,8 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
         {
             if (_openedOf is not null)
             {
-                _openedOf.OnOpened(_surcharge);
-                _total += _surcharge;
+                _openedOf.OnOpened(_surcharge, isFree: _isOfPrimary);
+                _total += _surcharge; // the primary's too: it may be the only other peer that speaks
                 (_openedOf, _surcharge) = (null, 0);
             }
 
@@ -222,7 +223,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
             _turn = index + 1 == _lanes.Length ? 0 : index + 1;
             if (lane.Count == 0 || (lane is PeerLane held && !held.MayOpen(now, _total))) continue;
             (lane as PeerLane)?.OnOpened(1);
-            _openedOf = index == _primary ? null : lane as PeerLane;
+            (_openedOf, _isOfPrimary) = (lane as PeerLane, index == _primary);
             return lane.TryTake(out envelope);
         }
 

@@ -54,17 +54,17 @@ internal sealed class PeerLane(LaneBounds bounds, PeerLane? main = null) : Lane(
         return !IsHeld;
     }
 
-    /// <summary>Counts units that were opened.</summary>
-    public void OnOpened(int units)
+    /// <summary>Counts units that were opened. Free ones take nothing from what this peer may have, and add nothing to it.</summary>
+    public void OnOpened(int units, bool isFree = false)
     {
         if (main is not null)
         {
-            main.OnOpened(units);
+            main.OnOpened(units, isFree);
             return;
         }
 
         _opened += units;
-        _allowance -= units;
+        if (!isFree) _allowance -= units;
     }
 
     private double Renew(Instant now, long opened)

@@ -135,6 +135,21 @@ public sealed class InboundPipelineTests : IDisposable
         Assert.Equal(PeerLane.Burst / 512, pipeline.Backlog);
     }
 
+    /// <summary>N-8: a faulty backup tells this replica nothing. The other backup's votes were held up, because the primary's counted for little.</summary>
+    [Fact]
+    public void A_peer_may_sign_as_much_as_the_primary()
+    {
+        var pipeline = Make(new(LaneMax, 100_000, LaneOrigin.Peer));
+        pipeline.Primary = 0;
+
+        for (var i = 1; i <= 1500; i++) // more than a peer may sign at once
+        {
+            for (var from = 0; from <= 1; from++) Assert.True(pipeline.TryEnqueue(from, VoteOf(from, sequence: i)));
+        }
+
+        Assert.Equal(0, pipeline.Waiting);
+    }
+
     /// <summary>C-9: a backup waits for what it demands. So the primary must never fall behind with verifying that.</summary>
     [Fact]
     public void The_demands_of_a_correct_backup_are_opened_as_fast_as_they_come()

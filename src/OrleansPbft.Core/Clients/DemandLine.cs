@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What a backup demands of the primary, and the line of requests that wait for that (rule C-9, ADR 0035).</summary>
+/// <summary>What a backup demands of the primary, and the line of requests that wait for that (rule C-9, ADR 0036).</summary>
 /// <remarks>A request is demanded as soon as it finds places in the current <see cref="Round"/>. The next round begins when nothing of this one waits any more,
 /// and its time is over. Clients take turns in the line, and a request that costs more waits longer for its turn (fair queueing).</remarks>
 internal sealed class DemandLine(ProtocolOptions options)

@@ -1,8 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What the backups demand of a leader (rule C-9, ADR 0035). Batches begin with that.</summary>
+/// <summary>What the backups demand of a leader (rule C-9, ADR 0036). Batches begin with that.</summary>
 /// <remarks>Of each backup, the newest requests are kept that fit into a <see cref="Round"/>. A correct backup waits for no others, and a faulty one pushes
-/// out only its own. If a batch cannot hold everything, the backups take turns, and so do the requests that came from clients directly. So a demand is in one of the next n batches.</remarks>
+/// out only its own. If a batch cannot hold everything, the backups take turns, and so do the requests that came from clients directly. So a demand is in one
+/// of the next n batches.</remarks>
 internal sealed class Demands(ReplicaId self, ProtocolOptions options)
 {
     private readonly List<Request>[] _ofBackups = [.. Enumerable.Range(0, options.Cluster.Replicas).Select(static _ => new List<Request>())];

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>How much a backup may demand of the primary at a time, and how often (rule C-9, ADR 0035). Backups and leaders both count with this.</summary>
+/// <summary>How much a backup may demand of the primary at a time, and how often (rule C-9, ADR 0036). Backups and leaders both count with this.</summary>
 internal static class Round
 {
     /// <summary>The most places that a round has. A small request takes one.</summary>

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>C-9, ADR 0035: a backup demands a round of requests at a time, and a leader proposes those first.</summary>
+/// <summary>C-9, ADR 0036: a backup demands a round of requests at a time, and a leader proposes those first.</summary>
 public sealed class DemandTests
 {
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);
@@ -195,6 +195,19 @@ public sealed class DemandTests
 
         Assert.False(pending.Admits(second.Id, second.Envelope.Length));
         Assert.Null(pending.InTheWayOf(second.Id, second.Envelope.Length));
+    }
+
+    /// <summary>C-5, C-6: the friends of a censor fill the room with smaller requests.</summary>
+    [Fact]
+    public void A_clients_only_request_does_not_make_way_once_it_is_demanded()
+    {
+        var pending = new PendingRequests(Options with { PendingBytesMax = 1000 });
+        pending.Line.Add(pending.Add(Sized(1, bytes: 950), _now));
+        Assert.Equal(Make.Id(1), pending.InTheWayOf(Make.Id(1, client: 2), 100)?.Id);
+
+        pending.Line.DemandNext(_now);
+
+        Assert.Null(pending.InTheWayOf(Make.Id(1, client: 2), 100));
     }
 
     /// <summary>C-6: a faulty primary repeats old openings of a client, and its friends keep the room full.</summary>

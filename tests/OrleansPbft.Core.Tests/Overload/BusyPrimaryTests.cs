@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>How a backup judges a primary that has more to do than it can (ADR 0035). A busy primary is not a faulty one, and a faulty one does not pass for busy.</summary>
+/// <summary>How a backup judges a primary that has more to do than it can (ADR 0036). A busy primary is not a faulty one, and a faulty one does not pass for busy.</summary>
 public sealed class BusyPrimaryTests
 {
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(100);

@@ -40,6 +40,7 @@ public sealed class CarriedTurnsTests
         var isExecuted = cluster.Pass(TimeSpan.FromSeconds(1.5), () => others.AskAgain() || cluster[1].State.Answer(carried[^1], default, default) is not null, step);
         Assert.True(isExecuted, cluster.ToString());
         cluster.Pass(TimeSpan.FromMilliseconds(300), others.AskAgain, step);
+        Assert.InRange(cluster.LeaderOf(1).Queued, 0, 3 * Others); // asked for by the clients, and demanded by two backups
 
         // 4. Then it sends a good request to all replicas.
         for (var to = 1; to < 4; to++) cluster.Submit(Make.Request(1, own[Sessions]), to);

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>C-9: one faulty client or backup cannot have a correct primary replaced by what the backups pass on (ADR 0035).</summary>
+/// <summary>C-9: one faulty client or backup cannot have a correct primary replaced by what the backups pass on (ADR 0036).</summary>
 public sealed class OneClientTests
 {
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);

@@ -56,6 +56,8 @@ internal sealed class ClusterUnderTest
 
     public ReplicaUnderTest this[int index] => Members[index];
 
+    public Leader LeaderOf(int replica) => _leaders[replica];
+
     public IEnumerable<Reply> RepliesOf(int replica) => Log.Where(l => l.Of == replica && l.Effect.Kind == EffectKind.Reply).Select(static l => l.Effect.ReplyMessage);
 
     public IEnumerable<ProtocolEvent> Events(int replica, ProtocolEventKind kind) =>
