@@ -172,6 +172,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
                 if (_openedOf is null) continue;
                 _surcharge = (int)(SignatureVerifier.DoneByThisThread - verified) * PeerLane.Verification;
                 _surcharge += envelope.Bytes.Length / PeerLane.UnitBytes;
+                _surcharge += Math.Max(0, _inputs.Count - 1); // each message of a PACK is a step of the machine
                 foreach (var input in _inputs) _surcharge += PeerLane.CostOfRequests(input);
             }
 

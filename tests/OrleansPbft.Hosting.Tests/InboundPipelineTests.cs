@@ -150,6 +150,22 @@ public sealed class InboundPipelineTests : IDisposable
         Assert.Equal(0, pipeline.Waiting);
     }
 
+    /// <summary>N-8: a thousand useless votes under one MAC cost as little as seven.</summary>
+    [Fact]
+    public void A_peer_pays_for_each_message_in_a_pack()
+    {
+        var context = Loops.MakeContext(_watch, new PackOpener(_opener.Limits), new ManualTime());
+        var pipeline = new InboundPipeline([default, new(1000, 100_000, LaneOrigin.Peer)], context, static failure => throw failure);
+
+        for (var i = 0; i < 100; i++)
+        {
+            Assert.True(pipeline.TryEnqueue(1, VoteOf(replica: 1, sequence: 1)));
+            while (pipeline.Backlog > 0) Take(pipeline);
+        }
+
+        Assert.Equal(100 - (PeerLane.Burst / 1024), pipeline.Waiting);
+    }
+
     /// <summary>C-9: a backup waits for what it demands. So the primary must never fall behind with verifying that.</summary>
     [Fact]
     public void The_demands_of_a_correct_backup_are_opened_as_fast_as_they_come()
@@ -179,5 +195,16 @@ public sealed class InboundPipelineTests : IDisposable
     {
         var sealer = new ReplicaSealer(_membership.Id, new(replica), _keys[replica]);
         return new(sealer.Seal(new Vote(VotePhase.Prepare, View.Initial, new(sequence), Digest.Zero, new(replica))), replica);
+    }
+
+    private sealed class PackOpener(WireLimits limits) : IEnvelopeOpener
+    {
+        public WireLimits Limits => limits;
+
+        public RejectReason TryOpen(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
+        {
+            for (var i = 0; i < 1024; i++) inputs.Add(Input.Of(new Vote(VotePhase.Prepare, View.Initial, new(1), Digest.Zero, new(1))));
+            return RejectReason.None;
+        }
     }
 }
