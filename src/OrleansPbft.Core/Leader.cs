@@ -5,8 +5,8 @@ namespace OrleansPbft.Core;
 /// <summary>The ordering role of a replica as a state machine. It queues requests, forms batches, assigns sequence numbers and proposes.</summary>
 /// <remarks>
 /// Rules N-1, N-7, C-6, C-9. It is active only while its replica is the primary of an active view. Its requests come from its own <see cref="Replica"/>.
-/// That has already refused what was executed, known or too much, and keeps each request until it is executed. So what the leader forgets is handed
-/// to it again, and what the replica forgets, the leader drops. Deterministic, synchronous, not thread-safe, like the replica.
+/// That has already refused what was executed, known or too much. It keeps each request until it is executed, or the backup does that demands it. So what the
+/// leader forgets is handed to it again, and what the replica forgets, the leader drops. Deterministic, synchronous, not thread-safe, like the replica.
 /// </remarks>
 internal sealed class Leader
 {

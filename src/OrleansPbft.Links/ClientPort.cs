@@ -12,7 +12,6 @@ namespace OrleansPbft.Links;
 /// <summary>Accepts clients from outside the process. Their authentic requests and reads go to the replicas, and the replies come back.</summary>
 /// <remarks>A client that misbehaves is disconnected and costs the others nothing: <see cref="ClientPortOptions"/> limits everything it can occupy.
 /// Whatever is refused is counted by reason.</remarks>
-[System.Diagnostics.CodeAnalysis.SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle, and connections may use it after the host has stopped.")]
 internal sealed class ClientPort : IHostedLifecycleService
 {
     private readonly IClientGateway _gateway;
@@ -24,7 +23,6 @@ internal sealed class ClientPort : IHostedLifecycleService
     private readonly RejectBudget _rejects;
     private readonly AddressPace _offenders;
     private readonly ClientPace _pace;
-    private readonly SemaphoreSlim _turns = new(Environment.ProcessorCount);
     private readonly TimeProvider _time;
     private readonly ILogger<ClientPort> _log;
     private readonly ConcurrentDictionary<ClientPortConnection, bool> _connections = new();
@@ -63,6 +61,9 @@ internal sealed class ClientPort : IHostedLifecycleService
 
     /// <summary>How many connections are open.</summary>
     public int Connections => _connections.Count;
+
+    /// <summary>A connection verifies only while it has one of these.</summary>
+    public SemaphoreSlim Turns { get; } = new(Environment.ProcessorCount);
 
     /// <summary>Serves one connection until it ends.</summary>
     public async Task HandleAsync(HttpContext context)
@@ -114,7 +115,7 @@ internal sealed class ClientPort : IHostedLifecycleService
 
     private async Task ServeAsync(string name, Caller caller, WebSocket socket)
     {
-        using var connection = new ClientPortConnection(socket, caller, _gateway, _options, _rejects, _pace, _turns, _metrics, _time);
+        using var connection = new ClientPortConnection(socket, caller, _gateway, _options, _rejects, _pace, Turns, _metrics, _time);
         _connections.TryAdd(connection, true);
         _log.ConnectionOpened(name, Connections);
         if (_isStopping) connection.BeginClose(CloseCause.Shutdown); // the port may have stopped before this connection was in the list
