@@ -34,7 +34,7 @@ internal sealed partial class Replica
     {
         var id = opening.Id;
         if (_pending.Line.OpeningOf(id.Client) is not { } before) return true;
-        var isBetter = _state.IsNew(id) && (!_state.IsNew(before.Id) || SessionNonce.IsNewer(id.Number, before.Id.Number, WallTime));
+        var isBetter = _state.WouldOpen(id) && (!_state.WouldOpen(before.Id) || SessionNonce.IsNewer(id.Number, before.Id.Number, WallTime));
         if (isBetter) Forget(before.Id);
         TurnAway(isBetter ? before : opening, outbox);
         return isBetter;
@@ -43,7 +43,7 @@ internal sealed partial class Replica
     /// <summary>Tells a client to ask again. If its opening would be refused anyway, it is told the agreed time instead.</summary>
     private void TurnAway(Request opening, Outbox outbox)
     {
-        if (_state.IsNew(opening.Id)) RefuseBusy(opening, outbox);
+        if (_state.WouldOpen(opening.Id)) RefuseBusy(opening, outbox);
         else Answer(_state.Answer(opening, _viewOfReplies, _self) ?? _state.RefuseOpening(opening, _viewOfReplies, _self), outbox);
     }
 

@@ -126,12 +126,8 @@ internal sealed class ReplicatedState
     /// <summary>Returns true when a request names a session that is not open yet.</summary>
     internal bool IsYetToOpen(RequestId id) => id.Session.Value > _sessions.LastOpened.Value;
 
-    /// <summary>Returns true when a request was neither executed nor refused for good, and would not open a session that finds no room. One beyond its session's
-    /// window counts as new too: it will be refused, and no correct client signs it.</summary>
-    internal bool IsNew(RequestId id) =>
-        _sessions.Find(id) is { } session
-            ? id.Session != SessionId.None && session.StateOf(id.Number) is RequestState.New or RequestState.AboveWindow
-            : !_sessions.IsGone(id) && !IsOldOpening(id) && (id.Session != SessionId.None || _sessions.Admits(id, LastTimestamp));
+    /// <summary>Returns true when an opening would open a session now: it has not done so, is not too old, and finds room.</summary>
+    internal bool WouldOpen(RequestId opening) => _sessions.Find(opening) is null && !IsOldOpening(opening) && _sessions.Admits(opening, LastTimestamp);
 
     /// <summary>Returns true when a request would open a session, and is so old that somebody probably repeats it.</summary>
     private bool IsOldOpening(RequestId id) => id.Session == SessionId.None && SessionNonce.IsOld(id.Number, LastTimestamp);

@@ -54,7 +54,7 @@ public sealed class BackupOpeningsTests
                 cluster.PassOn(one, Liar, to: 0);
             }
 
-            bool IsUseful(Request r) => cluster[Liar].State.IsNew(r.Id) && !input.PrePrepare.Batch.Requests.Contains(r);
+            bool IsUseful(Request r) => cluster[Liar].State.WouldOpen(r.Id) && !input.PrePrepare.Batch.Requests.Contains(r);
             return false;
         };
 
@@ -78,7 +78,7 @@ public sealed class BackupOpeningsTests
             }
 
             report.Add($"{minute}: {served}");
-            foreach (var one in said) one.RemoveAll(r => !cluster[Liar].State.IsNew(r.Id) && AgeOf(r.Id.Number) > 10);
+            foreach (var one in said) one.RemoveAll(r => !cluster[Liar].State.WouldOpen(r.Id) && AgeOf(r.Id.Number) > 10);
         }
 
         Assert.All(cluster.Members, static member => Assert.Equal(View.Initial, member.Replica.View));

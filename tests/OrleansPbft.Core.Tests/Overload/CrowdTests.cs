@@ -57,10 +57,10 @@ public sealed class CrowdTests
     public void A_primary_may_wait_for_a_crowd_but_may_not_dawdle(int pause, bool isSuspected)
     {
         var backup = new ReplicaUnderTest(configure: static o => o with { CheckpointInterval = 512, LogWindow = 1024, SessionWindow = 1024 }).WithSession();
-        for (var number = 1; number <= 1000; number++) backup.Step(Make.Request(number));
+        backup.Step(Make.Request(1000));
         List<Effect> effects = [];
 
-        for (var i = 1; i <= 100; i++)
+        for (var i = 1; i * (pause + 1) <= 1100; i++) // too short to blame the primary for passing that request over
         {
             var proposal = Make.PrePrepare(1 + i, Make.Batch(backup.Now.Plus(Step), Make.Request(i)));
             backup.Step(proposal);

@@ -33,7 +33,7 @@ public sealed class FewClientsTests
         }
 
         Assert.Equal(max, backup.State.Sessions);
-        old.RemoveAll(r => !backup.State.IsNew(r.Id)); // those that are still open
+        old.RemoveAll(r => !backup.State.WouldOpen(r.Id)); // those that are still open
         backup.Now = backup.Now.Plus(TimeSpan.FromDays(1));
 
         // 2. The victim asks once a minute. When it has opened a session, the faulty primary has old openings of it ordered, and then its request.

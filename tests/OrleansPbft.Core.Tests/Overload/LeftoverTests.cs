@@ -65,7 +65,7 @@ public sealed class LeftoverTests
             if (t % 10 == 0 && t > 0 && cluster[0].Replica.Pending < 200) cluster.Submit(Opening(10 * ++next), to: 0);
             if (t == 0 || (t > 5 && t % 2000 == 5))
             {
-                while (!cluster[1].State.IsNew(Opening((10 * lowest) + 5).Id)) lowest++; // the client knows that from its replies
+                while (!cluster[1].State.WouldOpen(Opening((10 * lowest) + 5).Id)) lowest++; // the client knows that from its replies
                 cluster.SubmitToBackups(Opening((10 * (lowest + 10)) + 5)); // finds room now, but not ten openings later
             }
 

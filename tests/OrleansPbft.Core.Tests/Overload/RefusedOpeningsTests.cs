@@ -69,7 +69,7 @@ public sealed class RefusedOpeningsTests
 
         Request NextOld()
         {
-            while (!cluster[Liar].State.IsNew(openings[next % openings.Length].Id)) next++;
+            while (!cluster[Liar].State.WouldOpen(openings[next % openings.Length].Id)) next++;
             return openings[next++ % openings.Length];
         }
     }

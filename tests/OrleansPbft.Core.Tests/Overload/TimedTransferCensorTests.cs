@@ -88,4 +88,40 @@ public sealed class TimedTransferCensorTests
             for (var to = 0; to < 4; to++) cluster.Send(0, to, proposal);
         }
     }
+
+    /// <summary>C-5: the backup executes no batch itself, so it cannot count any. Only the timer of its request exposes the primary.</summary>
+    [Fact]
+    public void Only_the_first_transfer_excuses_a_timer_that_expires_in_it()
+    {
+        var cluster = new ClusterUnderTest { Latency = Step };
+        cluster.Open(2, Step);
+        var (isSlow, number) = (false, 0);
+        cluster.Loses = (from, to, input) => to == 1
+            ? input.Kind is InputKind.PrePrepare or InputKind.Vote || (isSlow && input.Kind == InputKind.Chunks)
+            : from == 1 && input.Kind == InputKind.Request;
+        cluster.Submit(Make.Open(client: 1), to: 1);
+        GoAhead();
+        AwaitTransfer();
+
+        isSlow = true;
+        GoAhead();
+        cluster.Pass(cluster[1].Options.RequestTimeout, step: Step);
+        Assert.Empty(cluster.Events(1, ProtocolEventKind.Suspected));
+        isSlow = false;
+        AwaitTransfer();
+
+        Assert.Contains(cluster.Events(1, ProtocolEventKind.Suspected), static one => one.Amount == (long)SuspicionCause.RequestOverdue);
+
+        void GoAhead()
+        {
+            for (var i = 0; i < 12; i++)
+            {
+                cluster.Submit(Make.Request(++number, session: 1, client: 2), to: 0);
+                cluster.Pass(5 * Step, step: Step);
+            }
+        }
+
+        void AwaitTransfer() =>
+            Assert.True(cluster.Pass(TimeSpan.FromSeconds(1.5), () => cluster[1].Replica.LastExecuted == cluster[0].Replica.StableCheckpoint, Step), cluster.ToString());
+    }
 }
