@@ -46,6 +46,9 @@ public sealed class ClientsTests
     {
         var backup = new ReplicaUnderTest().WithSession();
         var request = Make.Request(1);
+        var primary = new ReplicaUnderTest(self: 0).WithSession();
+        primary.Execute(Make.PrePrepare(2, request));
+        Assert.Equal(EffectKind.Reply, Assert.Single(primary.Step(request)).Kind);
         backup.Step(request);
         backup.Execute(Make.PrePrepare(2, request));
         var first = Assert.Single(backup.Replies);
