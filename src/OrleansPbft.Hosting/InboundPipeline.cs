@@ -169,11 +169,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
                 if (!TryDequeue(out var envelope)) return;
                 var verified = SignatureVerifier.DoneByThisThread;
                 Open(envelope);
-                if (_openedOf is null) continue;
-                _surcharge = (int)(SignatureVerifier.DoneByThisThread - verified) * PeerLane.Verification;
-                _surcharge += envelope.Bytes.Length / PeerLane.UnitBytes;
-                _surcharge += Math.Max(0, _inputs.Count - 1); // each message of a PACK is a step of the machine
-                foreach (var input in _inputs) _surcharge += PeerLane.CostOfRequests(input);
+                if (_openedOf is not null) _surcharge = PeerLane.SurchargeOf(envelope.Bytes.Length, (int)(SignatureVerifier.DoneByThisThread - verified), _inputs);
             }
 
             _context.Run(this);

@@ -38,11 +38,18 @@ internal sealed class PeerLane(LaneBounds bounds, PeerLane? main = null) : Lane(
     /// <summary>True if the peer had to wait when this lane last had its turn.</summary>
     public bool IsHeld { get; private set; }
 
-    /// <summary>What the requests in a batch cost. Each is read and hashed, even if its signature is known.</summary>
-    public static int CostOfRequests(in Input input)
+    /// <summary>What an envelope cost to open, beyond one unit.</summary>
+    public static int SurchargeOf(int bytes, int verifications, List<Input> messages)
     {
-        var batch = input.Kind switch { InputKind.PrePrepare => input.PrePrepare.Batch, InputKind.Batch => input.Batch.Batch, _ => null };
-        return batch?.Requests.Sum(static request => 1 + (request.Operations.Length / UnitOperations)) ?? 0;
+        var units = (verifications * Verification) + (bytes / UnitBytes) + Math.Max(0, messages.Count - 1); // each message of a PACK is a step of the machine
+        foreach (var message in messages)
+        {
+            var batch = message.Kind switch { InputKind.PrePrepare => message.PrePrepare.Batch, InputKind.Batch => message.Batch.Batch, _ => null };
+            if (batch is null) continue;
+            foreach (var request in batch.Requests) units += 1 + (request.Operations.Length / UnitOperations); // read and hashed, even if its signature is known
+        }
+
+        return units;
     }
 
     /// <summary>Returns true when one more envelope may be opened now.</summary>
