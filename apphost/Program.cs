@@ -19,7 +19,7 @@ for (var i = 0; i < Replicas; i++)
         .WithArgs("--config", Path.Combine(folder, $"replica-{i}"), "--Pbft:Silos:File=../silos.json", "--Pbft:Telemetry:SampleRatio=1")
         .WithEnvironment("DOTNET_ENVIRONMENT", "Development") // faults on purpose are allowed
         .WithHttpEndpoint(FirstPort + i, isProxied: false)
-        .WithHttpHealthCheck("/health/live")
+        .WithHttpHealthCheck("/health/ready") // a put before that could be answered without this replica
         .WaitForCompletion(keys);
     put.WaitFor(silo);
 }

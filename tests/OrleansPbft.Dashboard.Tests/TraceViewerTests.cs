@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Dashboard.Tests;
 
@@ -24,7 +25,9 @@ public sealed class TraceViewerTests(BrowserFixture browser)
         await page.GetByRole(AriaRole.Link, new() { Name = "Traces" }).ClickAsync();
 
         var put = page.GetByText("put: client");
-        await Expect(put).ToBeVisibleAsync(); // the cluster must start first
+
+        // Six programs start first, each with `dotnet run`. On two idle cores that takes half of the usual limit.
+        await Expect(put).ToBeVisibleAsync(new() { Timeout = (float)(5 * SafetyNet.Limit).TotalMilliseconds });
         await using var console = ProgramProcess.Start(
             "Client",
             ["put", "greeting", "again"],
