@@ -77,6 +77,17 @@ public sealed class ReplicaObserverTests : IDisposable
         Assert.Equal((150L, 200L, 200L, 260L), (slot.PrePreparedAt, slot.PreparedAt, slot.CommittedAt, slot.ExecutedAt));
     }
 
+    [Fact]
+    public void A_later_suspect_is_not_recorded_as_sent_again()
+    {
+        using var replica = new ObservedReplica();
+
+        replica.Timelines.OnSent(Effect.Broadcast(new Suspect(View.Initial, ObservedReplica.Id)), new(1000));
+        replica.Timelines.OnSent(Effect.Broadcast(new Suspect(View.Initial, ObservedReplica.Id) { IsFinal = true }), new(2000));
+
+        Assert.Equal(new() { At = 1000 }, replica.Timelines.CopyView(1)!.Suspects.Own);
+    }
+
     /// <summary>If a primary proposes a batch again after a view change, it belongs to its old trace. A different proposal in its place does not.</summary>
     /// <summary>Otherwise a diagram would show every message to the replica as missing.</summary>
     [Fact]

@@ -31,8 +31,7 @@ internal sealed class Arrows(DiagramScope scope)
         string kind, int from, int to, MessageExchange? sender, MessageExchange? receiver, long view = 0, long dueAt = 0, Func<ReceivedMessage, string?>? findLie = null)
     {
         var own = sender?.Own is { } sent && sent.View == view ? sent : default;
-        var again = kind == "suspect" ? 0 // a later SUSPECT renews a lease or gives the view up, and is no sign of a loss
-            : DiagramScope.Earlier(own.ResentAt, sender?.Peers[to].ResentAt ?? 0);
+        var again = DiagramScope.Earlier(own.ResentAt, sender?.Peers[to].ResentAt ?? 0);
         var arrival = receiver?.Peers[from] is { } received && received.View == view ? received : default;
         if (arrival.At != 0) AddArrived(kind, from, to, own.At, again, arrival, findLie?.Invoke(arrival));
         else AddAwaited(kind, from, to, own.At, dueAt);

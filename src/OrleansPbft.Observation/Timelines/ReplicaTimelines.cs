@@ -115,6 +115,7 @@ internal sealed class ReplicaTimelines
             }
 
             var (exchange, sender, about, content) = Find(message);
+            if (message.Kind == InputKind.Suspect && exchange?.Own.At > 0) return; // a later one renews a lease or gives the view up, and is no sign of a loss
             if (effect.Kind == EffectKind.Broadcast) exchange?.Own.OnSent(at, about, content);
             else if (sender == Replica || message.Kind == InputKind.PrePrepare) exchange?.Peers[effect.To.Index].OnResent(at);
         }
