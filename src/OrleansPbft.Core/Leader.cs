@@ -107,13 +107,14 @@ internal sealed class Leader
         if (update.LastExecuted > _lastExecuted) _lastExecuted = update.LastExecuted;
         if (update.StableCheckpoint > _stableCheckpoint) _stableCheckpoint = update.StableCheckpoint;
         if (update.Forgotten is { } forgotten) _queue.Drop(forgotten, _known);
-        Finish();
+        Finish(update.PutOff);
     }
 
-    /// <summary>Removes the executed proposals from the outstanding ones.</summary>
-    private void Finish()
+    /// <summary>Removes the executed proposals from the outstanding ones. What was put off in them goes back into the queue, if it came from there.</summary>
+    private void Finish(IReadOnlySet<RequestId>? putOff)
     {
         var before = _outstanding.Count;
+        Stack<Request>? toTakeBack = null;
         while (_outstanding.TryPeek(out var outstanding) && outstanding.Proposal.Sequence <= _lastExecuted)
         {
             _outstanding.Dequeue();
@@ -121,7 +122,16 @@ internal sealed class Leader
             _lastTook = TimeSpan.FromMicroseconds(_now.Microseconds - outstanding.At.Microseconds);
             var requests = outstanding.Proposal.Batch.Requests;
             foreach (var request in requests) _known.Remove(request.Id);
-            foreach (var request in requests.AsSpan()[outstanding.Demanded..]) _queue.Finish(request.Id, until: _now.Plus(2 * _lastTook));
+            foreach (var request in requests.AsSpan()[outstanding.Demanded..])
+            {
+                _queue.Finish(request.Id, until: _now.Plus(2 * _lastTook));
+                if (putOff?.Contains(request.Id) == true) (toTakeBack ??= []).Push(request);
+            }
+        }
+
+        while (toTakeBack is not null && toTakeBack.TryPop(out var request))
+        {
+            if (_known.Add(request.Id)) _queue.TakeBack(request, _now);
         }
 
         if (_outstanding.Count == before) return;

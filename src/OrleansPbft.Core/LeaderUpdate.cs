@@ -18,4 +18,7 @@ internal sealed record LeaderUpdate(
     /// <summary>Requests that no longer wait at the replica, though this leader has not proposed them: they were executed, or never will be.
     /// Null if there are none.</summary>
     public IReadOnlyList<RequestId>? Forgotten { get; init; }
+
+    /// <summary>Requests that were ordered, but put off (rule C-11). Null if there are none.</summary>
+    public IReadOnlySet<RequestId>? PutOff { get; init; }
 }

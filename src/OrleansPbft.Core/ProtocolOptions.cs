@@ -105,6 +105,9 @@ public sealed record ProtocolOptions
     /// <value>30 s by default.</value>
     public TimeSpan TimestampSkewMax { get; init; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>No setting, but part of the protocol (rule C-11). Only the simulator lowers it, so that its small requests reach it.</summary>
+    internal int ClientWorkMax { get; init; } = Work.OfClientInBatch;
+
     /// <summary>Lists every contradiction in these options, as sentences for the person who set them. Empty if there is none.</summary>
     internal IReadOnlyList<string> Problems()
     {

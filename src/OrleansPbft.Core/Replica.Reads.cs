@@ -88,8 +88,8 @@ internal sealed partial class Replica
     /// <param name="outbox">Takes the answer.</param>
     private void Answer(Read read, SequenceNumber prepared, Outbox outbox)
     {
-        var results = _state.Query(read, out var bytesMade);
-        _readAdmission.Charge(read.Client, bytesMade);
+        var results = _state.Query(read, out var work);
+        _readAdmission.Charge(read.Client, work);
         outbox.Add(Effect.AnswerRead(ReplyTo(read, prepared, ReadStatus.Answered, results)));
     }
 

@@ -8,6 +8,7 @@ internal sealed partial class Replica
     private Instant _idleCountedAt;
     private bool _idles; // whether it was idle at that time, and so since then
     private List<RequestId>? _forgotten; // requests that we have yet to tell our leader to drop
+    private List<RequestId>? _putOff; // by the batches that are being executed
 
     /// <summary>Handles a request, from its client or from a backup that passed it on.</summary>
     /// <remarks>A request that was executed is answered from the cache, without a timer (LESSONS B19, B20). A new one is ordered if we are the
@@ -76,6 +77,16 @@ internal sealed partial class Replica
 
         _pending.StartTimer(pending, _now, _idle);
         PassOn(request, outbox);
+    }
+
+    /// <summary>Has waiting requests ordered again that were put off (C-11). The primary did order them, so a backup does not blame it for their wait so far.</summary>
+    private void AskAgain(List<RequestId> putOff, Outbox outbox)
+    {
+        for (var i = 0; i < putOff.Count; i++)
+        {
+            if (!IsPrimary) _pending.PutBack(putOff[^(i + 1)]); // from the last one on, so that they keep their order
+            else if (_pending.Find(putOff[i]) is { } request) PassOn(request, outbox); // the leader has taken back only what came from its queue
+        }
     }
 
     private void RefuseBusy(Request request, Outbox outbox)

@@ -36,9 +36,11 @@ internal sealed partial class Replica
         if (HeartbeatDue <= _now) SayStatus(outbox);
     }
 
-    private void AskToBeWoken(Outbox outbox)
+    private void AskToBeWoken(Outbox outbox) =>
+        WakeBy(Earliest(Earliest(Earliest(_pending.NextDue, DemandsDue), Earliest(_statusDue, HeartbeatDue)), Earliest(SuspicionDue, TransferDue)), outbox);
+
+    private void WakeBy(Instant due, Outbox outbox)
     {
-        var due = Earliest(Earliest(Earliest(_pending.NextDue, DemandsDue), Earliest(_statusDue, HeartbeatDue)), Earliest(SuspicionDue, TransferDue));
         if (due == Instant.Never) return;
         var at = new Instant(Math.Max(due.Microseconds, _now.Microseconds) + _told.Microseconds - _now.Microseconds);
         if (at >= _wakeAt) return; // woken early enough already; a tick that finds nothing due asks again

@@ -96,6 +96,7 @@ internal sealed partial class Replica
         ArgumentNullException.ThrowIfNull(outbox);
         TellTime(now);
         CountIdleTime();
+        var workBefore = _state.WorkDone;
 
         switch (input.Kind)
         {
@@ -124,8 +125,12 @@ internal sealed partial class Replica
         ReturnWhenBeyond(outbox);
         OnTimePassed(outbox);
         if (_forgotten is not null) InformLeader(outbox);
-        _idles = IsPrimaryIdle;
-        AskToBeWoken(outbox);
+
+        // After much work, the time until the next step is our own, and says nothing about the primary (C-11). A tick makes that step come at once.
+        var workedHard = _state.WorkDone - workBefore >= Work.Noticeable;
+        _idles = IsPrimaryIdle && !workedHard;
+        if (workedHard) WakeBy(_now, outbox);
+        else AskToBeWoken(outbox);
     }
 
     /// <summary>Says where this replica stands. Computes the digest of its state, at a cost that depends on what changed since the last time.</summary>
@@ -163,7 +168,7 @@ internal sealed partial class Replica
     {
         var leads = IsPrimary && _isActive && !_abdicated && !IsLearner;
         var next = leads ? _leadsFrom : SequenceNumber.Zero;
-        outbox.Add(Effect.InformLeader(new(_view, leads, next, LastExecuted, StableCheckpoint, NewestTimestamp()) { Forgotten = _forgotten }));
+        outbox.Add(Effect.InformLeader(new(_view, leads, next, LastExecuted, StableCheckpoint, NewestTimestamp()) { Forgotten = _forgotten, PutOff = _putOff?.ToHashSet() }));
         _forgotten = null;
     }
 

@@ -178,9 +178,8 @@ internal abstract class MachineLoop
                 if (inputs++ == 0) TellWallClock();
                 if (arrival.IsMessage && fault?.Takes(arrival.Input) == false) continue;
                 if (arrival.Input.Kind == InputKind.Tick) _wakeAt = Instant.Never;
-                var now = _context.Clock.Now;
-                Step(now, arrival);
-                if (now.Since(began) >= DrainMax) break;
+                Step(_context.Clock.Now, arrival);
+                if (_context.Clock.Now.Since(began) >= DrainMax) break;
             }
         }
 

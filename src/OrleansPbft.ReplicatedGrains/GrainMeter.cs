@@ -10,8 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 [Experimental("PBFT903")]
 public static class GrainMeter
 {
-    internal const int StepsMax = 5_000_000;
-    internal const int StepsOfRequestMax = 4 * StepsMax;
+    internal const int StepsMax = 5_000_000; // of a call, and of all calls of a request together
     internal const int DepthMax = 250;
     internal const long ElementsMax = 16 << 20;
     private const int ElementsOfStep = 16; // clearing them takes about as long
@@ -231,12 +230,12 @@ public static class GrainMeter
 }
 
 /// <summary>What one call from outside may still do.</summary>
-/// <param name="stepsOfRequest">How many steps the other calls of its request have left.</param>
-internal sealed class GrainCount(int stepsOfRequest = int.MaxValue)
+/// <param name="stepsTaken">How many steps the earlier calls of its request took.</param>
+internal sealed class GrainCount(int stepsTaken = 0)
 {
     private Dictionary<System.Text.StringBuilder, int>? _builders;
 
-    private readonly int _stepsMax = Math.Clamp(stepsOfRequest, 0, GrainMeter.StepsMax);
+    private readonly int _stepsMax = GrainMeter.StepsMax - stepsTaken;
 
     /// <summary>How many steps it took.</summary>
     public int Steps { get; private set; }

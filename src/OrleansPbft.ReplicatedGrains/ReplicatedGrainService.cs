@@ -66,7 +66,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>Runs one transaction, with what the request has left of its steps.</summary>
     private T Run<T>(ServiceState state, OperationContext? context, ClientId? caller, Func<GrainTurn, T> run)
     {
-        var count = new GrainCount(GrainMeter.StepsOfRequestMax - Steps);
+        var count = new GrainCount(Steps);
         try
         {
             using var turn = new GrainTurn(classes, state, context, caller, count);

@@ -27,7 +27,6 @@ internal enum Occurrence
     /// <summary>A client accepted a read that was not ordered (rule C-7).</summary>
     ReadsAccepted,
 
-    /// <summary>A client asked all replicas again for a read.</summary>
     ReadsAskedAgain,
 
     /// <summary>A client's read had to be ordered after all.</summary>
@@ -50,7 +49,6 @@ internal enum Occurrence
     /// <summary>A client was told that its session no longer exists.</summary>
     SessionsLost,
 
-    /// <summary>A client sent a request again, to all replicas.</summary>
     ClientRetransmissions,
 
     /// <summary>A replica answered a request from its reply cache.</summary>
@@ -60,6 +58,9 @@ internal enum Occurrence
     OrderedTwiceExecutedOnce,
 
     RefusedBusy,
+
+    /// <summary>A request was ordered but not executed, because its client had caused enough work in that batch.</summary>
+    RequestsPutOff,
 
     /// <summary>A backup passed a request on to the primary.</summary>
     RequestsRelayed,
@@ -143,7 +144,6 @@ internal enum Occurrence
     RunsWithTransfer,
 
     MessagesDelivered,
-
     MessagesDropped,
 
     /// <summary>The network delivered a message more than once.</summary>

@@ -180,6 +180,7 @@ internal static class PlanDrawing
             ViewChangeTimeout = random.Between(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1)),
             ViewChangeTimeoutMax = TimeSpan.FromSeconds(8),
             SilenceTimeout = requestTimeout * random.Pick(0.375, 0.375, 10),
+            ClientWorkMax = random.Chance(150) ? 1 : Work.OfClientInBatch,
         };
     }
 

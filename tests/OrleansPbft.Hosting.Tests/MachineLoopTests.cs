@@ -73,7 +73,7 @@ public sealed class MachineLoopTests
 
         Assert.Equal(LoopWait.Turn, _loop.Advance());
 
-        Assert.Equal(3, _watch.Steps.Count);
+        Assert.Equal(2, _watch.Steps.Count);
     }
 
     [Fact]

@@ -25,8 +25,8 @@ public sealed class SharedRequestTests
         var size = Call(nameof(Wild), nameof(IWild.Size));
         const string Stopped = "Rejected: The call took more than 5000000 steps, so it was stopped.";
 
-        Assert.Equal(["0", Stopped, Stopped, Stopped, "0", "ResultTooLarge: ", "ResultTooLarge: "], Read(state, out _, size, Spin, Spin, Spin, size, Spin, size));
-        Assert.Equal([Stopped], Read(state, out _, Spin));
+        Assert.Equal(["0", "ResultTooLarge: ", "ResultTooLarge: "], Read(state, out _, size, Spin, size));
+        Assert.Equal([Stopped, "ResultTooLarge: "], Read(state, out _, Spin, size));
     }
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class SharedRequestTests
     {
         var before = (_service.State.Root, _clock.Next);
         _service.BeginRequest();
-        for (var i = 0; lacksSteps && i < 4; i++) Assert.Throws<OperationRejectedException>(() => Apply(Spin, at));
+        if (lacksSteps) Assert.Throws<OperationRejectedException>(() => Apply(Spin, at));
 
         Assert.Throws<ResultTooLargeException>(() => Apply(call, at, room: lacksSteps ? 1024 : OperationResults.BytesMin(1)));
 

@@ -28,12 +28,12 @@ internal sealed class DemandLine(ProtocolOptions options)
     /// <summary>The opening of a client that stands in line, or null.</summary>
     public Request? OpeningOf(ClientId client) => _byClient.GetValueOrDefault(client)?.Opening;
 
-    /// <summary>Puts a request in line, behind the others of its client.</summary>
-    public void Add(PendingRequest pending)
+    /// <summary>Puts a request in line, behind the others of its client or before them.</summary>
+    public void Add(PendingRequest pending, bool goesFirst = false)
     {
         var id = pending.Request.Id;
         if (!_byClient.TryGetValue(id.Client, out var client)) _byClient.Add(id.Client, client = new());
-        _places.Add(id, client.Requests.AddLast(pending));
+        _places.Add(id, goesFirst ? client.Requests.AddFirst(pending) : client.Requests.AddLast(pending));
         if (pending.Request.OpensSession) client.Opening = pending.Request;
         if (client.Requests.Count == 1) GiveTurn(client);
         KeepTurn();

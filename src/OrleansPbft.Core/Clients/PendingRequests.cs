@@ -106,6 +106,18 @@ internal sealed class PendingRequests(ProtocolOptions options)
         Line.Clear();
     }
 
+    /// <summary>The request that waits under this id, or null.</summary>
+    public Request? Find(RequestId id) => _byId.GetValueOrDefault(id)?.Request;
+
+    /// <summary>Ends a backup's demand, and puts its request before the others of its client in the line. Does nothing if that may not be demanded.</summary>
+    public void PutBack(RequestId id)
+    {
+        if (_byId.GetValueOrDefault(id) is not { OpenedBy: null } pending) return;
+        StopTimer(pending);
+        Line.Remove(pending);
+        Line.Add(pending, goesFirst: true);
+    }
+
     /// <summary>Removes a request that was executed, or never will be.</summary>
     /// <returns>False if it did not wait.</returns>
     public bool Remove(RequestId id)

@@ -2,7 +2,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>Limits how much a replica does for reads in a short period, in total and for each client (rule C-6).</summary>
 /// <remarks>
-/// A period is as long as a refused client is told to wait. A read is charged for its operations, and for the bytes that the service produced for it.
+/// A period is as long as a refused client is told to wait. A read is charged for its operations, and for its <see cref="Work"/>.
 /// The first half of the room is first come, first served. Of the other half, no client gets more than an equal share.
 /// What a read costs is known only afterwards. So a client that took several times its half is refused for as many more periods.
 /// </remarks>
@@ -10,9 +10,6 @@ internal sealed class ReadAdmission(ProtocolOptions options)
 {
     /// <summary>The fixed cost of an operation: as much as this many bytes.</summary>
     public const int OperationCost = 1024;
-
-    /// <summary>What an operation costs in addition if it is rejected or fails. That takes exceptions, which are slow.</summary>
-    public const int FailureCost = 16 * OperationCost;
 
     private const int DebtPeriodsMax = 16;
 
@@ -59,7 +56,7 @@ internal sealed class ReadAdmission(ProtocolOptions options)
     {
         foreach (var (client, cost) in _byClient)
         {
-            var periods = Math.Min(DebtPeriodsMax, (cost / Math.Max(_room / 2, options.ResultBytesMax + FailureCost)) - 1);
+            var periods = Math.Min(DebtPeriodsMax, (cost / Math.Max(_room / 2, options.ResultBytesMax + Work.OfFailure)) - 1);
             if (periods > 0) _inDebtUntil[client] = _until.Plus(periods * options.BusyRetryAfter);
         }
 

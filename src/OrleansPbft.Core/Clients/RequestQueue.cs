@@ -47,10 +47,11 @@ internal sealed class RequestQueue
     /// more than their share count. <see cref="Instant.Never"/> if there is none.</summary>
     public Instant ReadySince { get; private set; } = Instant.Never;
 
-    public void Add(Request request, Instant now)
+    /// <summary>Adds a request behind the others of its session, or else before all others of its client.</summary>
+    public void Add(Request request, Instant now, bool goesFirst = false)
     {
         if (!_byClient.TryGetValue(request.Id.Client, out var lane)) _byClient.Add(request.Id.Client, lane = new(request.Id.Client));
-        lane.Add(new(request, now));
+        lane.Add(new(request, now), goesFirst);
         Count++;
         if (lane.HasTurn) return;
         lane.HasTurn = true;
@@ -68,7 +69,7 @@ internal sealed class RequestQueue
         foreach (var lane in _byClient.Values)
         {
             if (lane.IsEmpty) continue;
-            var ready = (int)Math.Clamp((long)Share - lane.InFlight, 0, lane.Count);
+            var ready = (int)Math.Clamp((long)ShareOf(lane) - lane.InFlight, 0, lane.Count);
             if (ready == 0)
             {
                 lane.HeldAt = now;
@@ -96,7 +97,7 @@ internal sealed class RequestQueue
         for (var heldBack = 0; heldBack < _turns.Count;)
         {
             var lane = _turns.Peek();
-            var isHeldBack = !lane.IsEmpty && lane.InFlight >= Share;
+            var isHeldBack = !lane.IsEmpty && lane.InFlight >= ShareOf(lane);
             if (lane is { Credit: > 0, IsEmpty: false } && !isHeldBack) return lane.Peek().Request;
             _turns.Dequeue();
             if (lane is { Credit: > 0, IsEmpty: true })
@@ -135,7 +136,17 @@ internal sealed class RequestQueue
         var lane = _byClient[id.Client]; // it stays while anything of it is in flight
         lane.InFlight--;
         lane.Answered++;
+        if (lane.InFlightMax < int.MaxValue) lane.InFlightMax++;
         if (until > lane.Until) lane.Until = until;
+    }
+
+    /// <summary>Takes a finished request back that was put off (rule C-11). It is its client's next one, so new ones cannot have it put off for ever.</summary>
+    /// <remarks>The client may now have one request in flight, and one more for each that is finished. Otherwise each batch would be full of its requests, of which
+    /// one is executed.</remarks>
+    public void TakeBack(Request request, Instant now)
+    {
+        Add(request, now, goesFirst: true);
+        _byClient[request.Id.Client].InFlightMax = 1;
     }
 
     /// <summary>How many requests may be ready soon: those that are now, and one more for each that was finished since the last call, as far as its
@@ -145,7 +156,7 @@ internal sealed class RequestQueue
         var expected = Ready;
         foreach (var lane in _byClient.Values)
         {
-            expected += (int)Math.Clamp((long)Share - lane.Demand, 0, lane.Answered);
+            expected += (int)Math.Clamp((long)ShareOf(lane) - lane.Demand, 0, lane.Answered);
             lane.Answered = 0;
         }
 
@@ -171,6 +182,8 @@ internal sealed class RequestQueue
         Count = 0;
         (Share, Ready, ReadyBytes, ReadySince) = (int.MaxValue, 0, 0, Instant.Never);
     }
+
+    private int ShareOf(Lane lane) => Math.Min(Share, lane.InFlightMax);
 
     private void ForgetWhoIsGone(Instant now)
     {
@@ -230,6 +243,9 @@ internal sealed class RequestQueue
         /// <summary>How many requests were taken and not finished.</summary>
         public int InFlight { get; set; }
 
+        /// <summary>See <see cref="TakeBack"/>.</summary>
+        public int InFlightMax { get; set; } = int.MaxValue;
+
         /// <summary>How many were finished since the last <see cref="Expect"/>. The client may soon ask for as many more.</summary>
         public int Answered { get; set; }
 
@@ -250,11 +266,21 @@ internal sealed class RequestQueue
 
         public Instant OldestArrival => _byArrival.First!.Value.Arrived;
 
-        public void Add(Queued queued)
+        public void Add(Queued queued, bool goesFirst)
         {
             var session = queued.Request.Id.Session;
             if (!_bySession.TryGetValue(session, out var turn)) _bySession.Add(session, turn = _turns.AddLast(new LinkedList<Queued>()));
-            turn.Value.AddLast(queued.InLine);
+            if (goesFirst)
+            {
+                turn.Value.AddFirst(queued.InLine);
+                _turns.Remove(turn);
+                _turns.AddFirst(turn);
+            }
+            else
+            {
+                turn.Value.AddLast(queued.InLine);
+            }
+
             _byArrival.AddLast(queued.Place);
             Bytes += BytesOf(queued.Request);
         }

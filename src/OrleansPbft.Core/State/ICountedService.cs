@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 /// for many seconds.</summary>
 internal interface ICountedService
 {
-    /// <summary>How many steps the operations of the current request or read took. A read is charged a byte for each.</summary>
+    /// <summary>How many steps the operations of the current request or read took. Each is a unit of <see cref="Work"/>.</summary>
     int Steps { get; }
 
     /// <summary>The operations that follow are those of another request or read.</summary>

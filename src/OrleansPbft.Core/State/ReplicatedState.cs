@@ -12,6 +12,8 @@ internal sealed class ReplicatedState
     private readonly ICountedService[] _counted; // some of the services
     private readonly IClientList? _clients; // one of the services; null if all clients are served
     private SessionTable _sessions;
+    private readonly Dictionary<ClientId, long> _workInBatch = [];
+    private readonly HashSet<RequestId> _putOff = []; // in the last batch
     private readonly OperationResultsBuilder _results = new();
     private readonly OperationResultsBuilder _readResults = new(); // separate, so that no read can influence what is executed
 
@@ -45,6 +47,9 @@ internal sealed class ReplicatedState
 
     /// <summary>The agreed time of the last batch that had requests.</summary>
     public Instant LastTimestamp { get; private set; }
+
+    /// <summary>The <see cref="Work"/> of all requests that were executed here. It is not part of the state.</summary>
+    public long WorkDone { get; private set; }
 
     /// <summary>How many sessions there are.</summary>
     public int Sessions => _sessions.Count;
@@ -123,6 +128,9 @@ internal sealed class ReplicatedState
     /// <summary>Tells a client that its opening finds no room, and the agreed time.</summary>
     internal Reply RefuseOpening(Request request, View view, ReplicaId self) => Refusal(request, ReplyStatus.SessionUnknown, view, self);
 
+    /// <summary>Returns true when the last batch had this request, but its client had caused enough work there. It has to be ordered again (C-11).</summary>
+    internal bool WasPutOff(RequestId id) => _putOff.Contains(id);
+
     /// <summary>Returns true when a request names a session that is not open yet.</summary>
     internal bool IsYetToOpen(RequestId id) => id.Session.Value > _sessions.LastOpened.Value;
 
@@ -132,7 +140,7 @@ internal sealed class ReplicatedState
     /// <summary>Returns true when a request would open a session, and is so old that somebody probably repeats it.</summary>
     private bool IsOldOpening(RequestId id) => id.Session == SessionId.None && SessionNonce.IsOld(id.Number, LastTimestamp);
 
-    /// <summary>Executes the batch at n = last executed + 1, each request at most once, and replies to all of them.</summary>
+    /// <summary>Executes the batch at n = last executed + 1, each request at most once, and replies to all that are not put off.</summary>
     internal void Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
     {
         if (sequence != LastExecuted.Next)
@@ -141,6 +149,8 @@ internal sealed class ReplicatedState
         }
 
         LastExecuted = sequence;
+        _workInBatch.Clear();
+        _putOff.Clear();
         if (batch.Requests.IsEmpty) return;
         using var culture = CommonCulture.Enter();
 
@@ -151,29 +161,40 @@ internal sealed class ReplicatedState
         var position = 0;
         foreach (var request in batch.Requests)
         {
-            outbox.AddExecuted(Execute(sequence, batch, request, position, view, self));
+            if (Execute(sequence, batch, request, position, view, self) is { } reply) outbox.AddExecuted(reply);
+            else _putOff.Add(request.Id);
             position += request.Operations.Length;
         }
     }
 
     /// <summary>Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/> (rule C-7).</summary>
     /// <param name="read">The read.</param>
-    /// <param name="bytesMade">How many bytes the service produced. Each result that did not fit counts as one of the largest size, each step as a byte,
-    /// and each operation that was rejected or failed as <see cref="ReadAdmission.FailureCost"/>.</param>
-    internal byte[] Query(Read read, out long bytesMade)
+    /// <param name="work">What it cost.</param>
+    internal byte[] Query(Read read, out long work)
     {
         using var culture = CommonCulture.Enter();
-        _readResults.Start(read.Operations.Length, _options.ResultBytesMax);
-        foreach (var service in _counted) service.BeginRequest();
+        Begin(_readResults, read.Operations.Length);
         foreach (var operation in read.Operations) Run(operation.Span, default, _readResults, isRead: true);
-
-        var results = _readResults.ToArray();
-        bytesMade = results.Length + ((long)_readResults.Misfits * _options.ResultBytesMax) + ((long)_readResults.Failures * ReadAdmission.FailureCost);
-        foreach (var service in _counted) bytesMade += service.Steps;
-        return results;
+        return End(_readResults, out work);
     }
 
-    private Reply Execute(SequenceNumber sequence, Batch batch, Request request, int position, View view, ReplicaId self)
+    private void Begin(OperationResultsBuilder results, int operations)
+    {
+        results.Start(operations, _options.ResultBytesMax);
+        foreach (var service in _counted) service.BeginRequest();
+    }
+
+    /// <summary>Returns the results, and the <see cref="Work"/> that they took. One that did not fit counts as one of the largest size.</summary>
+    private byte[] End(OperationResultsBuilder results, out long work)
+    {
+        var bytes = results.ToArray();
+        work = bytes.Length + ((long)results.Misfits * _options.ResultBytesMax) + ((long)results.Failures * Work.OfFailure);
+        foreach (var service in _counted) work += service.Steps;
+        return bytes;
+    }
+
+    /// <summary>Returns the reply, or null if the request is put off.</summary>
+    private Reply? Execute(SequenceNumber sequence, Batch batch, Request request, int position, View view, ReplicaId self)
     {
         if (!Allows(request.Id.Client))
         {
@@ -198,15 +219,20 @@ internal sealed class ReplicatedState
                 return Refusal(request, ReplyStatus.AboveWindow, view, self);
         }
 
-        _results.Start(request.Operations.Length, _options.ResultBytesMax);
-        foreach (var service in _counted) service.BeginRequest();
+        // Only its own client's work can put a request off (C-11). Otherwise a faulty primary could censor it by what it puts before it.
+        var before = _workInBatch.GetValueOrDefault(request.Id.Client);
+        if (before >= _options.ClientWorkMax) return null;
+
+        Begin(_results, request.Operations.Length);
         foreach (var operation in request.Operations)
         {
             Run(operation.Span, new(request.Id.Client, LastTimestamp, sequence, position, SeedOf(batch.Digest, position)), _results, isRead: false);
             position++;
         }
 
-        var results = _results.ToArray();
+        var results = End(_results, out var work);
+        _workInBatch[request.Id.Client] = before + work;
+        WorkDone += work;
         _sessions.Keep(session, request.Id.Number, sequence, results);
         return Reply.To(request, view, session.Id, sequence, ReplyStatus.Executed, results, self);
     }

@@ -2,11 +2,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>A model of sessions and store as the rules describe them (C-2, C-3), with the simplest data structures.</summary>
-internal sealed class HistoryModel(int sessionsMax, int window)
+/// <summary>A model of sessions and store as the rules describe them (C-2, C-3, C-11), with the simplest data structures.</summary>
+/// <remarks>It does not count work. In a simulation, either every request reaches its client's limit for a batch, or none does.</remarks>
+internal sealed class HistoryModel(int sessionsMax, int window, bool isOneRequestEnough)
 {
     private const int MinutesMax = 10;
 
+    private readonly HashSet<ClientId> _served = []; // in the current batch
     private readonly List<ModelSession> _sessions = []; // least recently used first
     private readonly HashSet<(RequestId Request, SessionId Session, long Sequence)> _openings = [];
     private readonly Dictionary<RequestId, (long Sequence, IReadOnlyList<ModelResult> Results)> _outcomes = [];
@@ -15,6 +17,9 @@ internal sealed class HistoryModel(int sessionsMax, int window)
     private readonly ModelStore _store = new();
     private long _opened;
     private long _time; // agreed, in microseconds
+
+    /// <summary>How often a request was not executed, because its client had had enough of that batch.</summary>
+    public int PutOff { get; private set; }
 
     /// <summary>True if the request opened this session at this place. If it is ordered again after
     /// the session was evicted, it opens another one.</summary>
@@ -33,6 +38,7 @@ internal sealed class HistoryModel(int sessionsMax, int window)
     public void Execute(long sequence, Batch batch)
     {
         if (!batch.Requests.IsEmpty) _time = Math.Max(batch.Timestamp.Microseconds, _time + 1);
+        _served.Clear();
         foreach (var request in batch.Requests)
         {
             if (request.OpensSession) Open(sequence, request.Id);
@@ -75,6 +81,12 @@ internal sealed class HistoryModel(int sessionsMax, int window)
         if (request.Id.Number > highest + window)
         {
             End(session);
+            return;
+        }
+
+        if (!_served.Add(request.Id.Client) && isOneRequestEnough)
+        {
+            PutOff++;
             return;
         }
 

@@ -17,7 +17,7 @@ internal sealed class ReplyChecker(SimulationReport report)
     /// <summary>Compares every accepted reply with the model, once the whole history is known.</summary>
     public void Check(IReadOnlyList<Batch> history, ProtocolOptions options)
     {
-        var model = new HistoryModel(options.SessionsMax, options.SessionWindow);
+        var model = new HistoryModel(options.SessionsMax, options.SessionWindow, isOneRequestEnough: options.ClientWorkMax == 1);
         var refused = _accepted.Where(static one => one.Key.Session == SessionId.None && one.Value.Status == ReplyStatus.SessionUnknown)
             .Select(static one => one.Key).ToArray();
         for (var i = 0; i < history.Count; i++)
@@ -26,6 +26,7 @@ internal sealed class ReplyChecker(SimulationReport report)
             foreach (var opening in refused) model.Offer(opening);
         }
 
+        report.Count(Occurrence.RequestsPutOff, model.PutOff);
         foreach (var (request, reply) in _accepted)
         {
             if (Problem(request, reply, model) is { } problem) throw new SimulationFailedException($"Replies: {request}: {problem}.");

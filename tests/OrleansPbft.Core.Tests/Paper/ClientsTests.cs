@@ -259,7 +259,7 @@ public sealed class ClientsTests
     public void Replies_of_one_step_are_limited_and_the_others_are_sent_on_request()
     {
         const string Large = "say 120000";
-        var backup = new ReplicaUnderTest(configure: static o => o with { SessionWindow = 1024 }).WithSession();
+        var backup = new ReplicaUnderTest(configure: static o => o with { SessionWindow = 1024, ClientWorkMax = int.MaxValue }).WithSession(); // as for many clients
         foreach (var n in new[] { 3, 4, 5, 6, 7, 8, 2 })
         {
             var proposal = Make.PrePrepare(n, n == 2 ? [] : [.. Enumerable.Range(100 * (n - 2), 100).Select(static number => Make.Request(number, operations: Large))]);
