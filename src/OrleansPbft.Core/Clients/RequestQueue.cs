@@ -140,7 +140,7 @@ internal sealed class RequestQueue
         if (until > lane.Until) lane.Until = until;
     }
 
-    /// <summary>Takes a finished request back that was put off (rule C-11). It is its client's next one, so new ones cannot have it put off for ever.</summary>
+    /// <summary>Takes a finished request back that was put off (rule C-11). It is its client's next one, so nothing new in the queue gets ahead of it.</summary>
     /// <remarks>The client may now have one request in flight, and one more for each that is finished. Otherwise each batch would be full of its requests, of which
     /// one is executed.</remarks>
     public void TakeBack(Request request, Instant now)
