@@ -16,7 +16,7 @@ internal sealed class FinalStateChecker
     public FinalStateChecker(IReadOnlyList<Batch> history, ProtocolOptions options, SimulationReport report)
     {
         _report = report;
-        _model = new(options.SessionsMax, options.SessionWindow, isOneRequestEnough: options.ClientWorkMax == 1);
+        _model = new(options);
         for (var i = 0; i < history.Count; i++) _model.Execute(i + 1, history[i]);
     }
 

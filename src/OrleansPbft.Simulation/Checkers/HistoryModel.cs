@@ -4,7 +4,7 @@ namespace OrleansPbft.Simulation.Checkers;
 
 /// <summary>A model of sessions and store as the rules describe them (C-2, C-3, C-11), with the simplest data structures.</summary>
 /// <remarks>It does not count work. In a simulation, either every request reaches its client's limit for a batch, or none does.</remarks>
-internal sealed class HistoryModel(int sessionsMax, int window, bool isOneRequestEnough)
+internal sealed class HistoryModel(ProtocolOptions options)
 {
     private const int MinutesMax = 10;
 
@@ -49,13 +49,13 @@ internal sealed class HistoryModel(int sessionsMax, int window, bool isOneReques
     /// <summary>Notes whether an opening would find no room now. Replicas may then refuse it without ordering it (C-9).</summary>
     public void Offer(RequestId opening)
     {
-        if (_sessions.Count == sessionsMax && NextToEnd(opening) is null) _refused.Add(opening);
+        if (_sessions.Count == options.SessionsMax && NextToEnd(opening) is null) _refused.Add(opening);
     }
 
     private void Open(long sequence, RequestId request)
     {
         if (_sessions.Exists(session => session.OpenedBy == request)) return;
-        if (_sessions.Count == sessionsMax)
+        if (_sessions.Count == options.SessionsMax)
         {
             if (NextToEnd(request) is not { } next)
             {
@@ -77,14 +77,14 @@ internal sealed class HistoryModel(int sessionsMax, int window, bool isOneReques
         if (session is null || session.Executed.Contains(request.Id.Number)) return;
 
         var highest = session.Executed.Count == 0 ? 0 : session.Executed.Max();
-        if (request.Id.Number <= highest - window) return;
-        if (request.Id.Number > highest + window)
+        if (request.Id.Number <= highest - options.SessionWindow) return;
+        if (request.Id.Number > highest + options.SessionWindow)
         {
             End(session);
             return;
         }
 
-        if (!_served.Add(request.Id.Client) && isOneRequestEnough)
+        if (!_served.Add(request.Id.Client) && options.ClientWorkMax == 1)
         {
             PutOff++;
             return;
@@ -101,13 +101,13 @@ internal sealed class HistoryModel(int sessionsMax, int window, bool isOneReques
     private ModelSession? NextToEnd(RequestId opening)
     {
         var unused = _sessions.FindAll(static session => session.Executed.Count == 0);
-        var areUnused = unused.Count > Math.Max(1, sessionsMax / 8);
+        var areUnused = unused.Count > Math.Max(1, options.SessionsMax / 8);
         if (areUnused && Math.Abs(MinutesSince(opening)) > MinutesMax) return null;
         var own = areUnused ? Furthest(unused.Where(session => session.OpenedBy.Client == opening.Client)) : null;
         if (own is not null) return IsFurther(own.OpenedBy, opening) ? own : null;
-        if (OfWhoHasMost(_sessions, unused: 0, above: sessionsMax / 8) is { } greedy) return greedy[0];
+        if (OfWhoHasMost(_sessions, unused: 0, above: options.SessionsMax / 8) is { } greedy) return greedy[0];
         if (!areUnused) return _sessions[0];
-        return OfWhoHasMost(unused, unused: 1, above: sessionsMax / 64) is { } many ? Furthest(many) : unused[0];
+        return OfWhoHasMost(unused, unused: 1, above: options.SessionsMax / 64) is { } many ? Furthest(many) : unused[0];
     }
 
     /// <summary>Of sessions that nobody used, the one that was opened furthest from the agreed time.</summary>

@@ -17,7 +17,7 @@ internal sealed class ReplyChecker(SimulationReport report)
     /// <summary>Compares every accepted reply with the model, once the whole history is known.</summary>
     public void Check(IReadOnlyList<Batch> history, ProtocolOptions options)
     {
-        var model = new HistoryModel(options.SessionsMax, options.SessionWindow, isOneRequestEnough: options.ClientWorkMax == 1);
+        var model = new HistoryModel(options);
         var refused = _accepted.Where(static one => one.Key.Session == SessionId.None && one.Value.Status == ReplyStatus.SessionUnknown)
             .Select(static one => one.Key).ToArray();
         for (var i = 0; i < history.Count; i++)
