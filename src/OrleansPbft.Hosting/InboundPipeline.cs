@@ -155,7 +155,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
 
     private Lane MakeLane(LaneBounds bounds) => bounds.Origin switch
     {
-        LaneOrigin.Peer => new PeerLane(bounds, bounds.Main is { } main ? (PeerLane)_lanes[main] : null),
+        LaneOrigin.Peer => new PeerLane(bounds, _context.Options.Cluster, bounds.Main is { } main ? (PeerLane)_lanes[main] : null),
         LaneOrigin.Clients => new ClientLane(bounds, _context.Opener.Limits),
         _ => new(bounds),
     };
@@ -169,7 +169,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
                 if (!TryDequeue(out var envelope)) return;
                 var verified = SignatureVerifier.DoneByThisThread;
                 Open(envelope);
-                if (_openedOf is not null) _surcharge = PeerLane.SurchargeOf(envelope.Bytes.Length, (int)(SignatureVerifier.DoneByThisThread - verified), _inputs);
+                if (_openedOf is not null) _surcharge = PeerLane.SurchargeOf(envelope.Bytes.Length, (int)(SignatureVerifier.DoneByThisThread - verified), _inputs, _isOfPrimary);
             }
 
             _context.Run(this);

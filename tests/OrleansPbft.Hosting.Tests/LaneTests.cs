@@ -63,17 +63,19 @@ public sealed class LaneTests : IDisposable
     }
 
     /// <summary>N-8: the messages of a flooding peer are opened at a limited rate, which is higher if the others send more.</summary>
-    [Fact]
-    public void A_flooding_peer_is_heard_at_a_limited_rate()
+    [Theory]
+    [InlineData(4, 500)]
+    [InlineData(10, 100)]
+    public void A_flooding_peer_is_heard_at_a_limited_rate(int replicas, int forOthers)
     {
-        var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer));
+        var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(replicas));
         long opened = 0;
 
         Assert.Equal(PeerLane.Burst, Drain(Noon));
         Assert.True(lane.IsHeld);
         Assert.Equal(PeerLane.PerSecond, Drain(Noon.Plus(TimeSpan.FromSeconds(1))));
         opened += 500; // messages of others
-        Assert.Equal(500 * PeerLane.PerOther, Drain(Noon.Plus(TimeSpan.FromSeconds(1))));
+        Assert.Equal(forOthers, Drain(Noon.Plus(TimeSpan.FromSeconds(1))));
         Assert.Equal(PeerLane.Burst, Drain(Noon.Plus(TimeSpan.FromHours(1))));
 
         int Drain(Instant now)
@@ -90,11 +92,18 @@ public sealed class LaneTests : IDisposable
         }
     }
 
+    /// <summary>N-8: a faulty backup could send as much as all requests in the proposals cost. That doubled the work of the one backup that it chose.</summary>
+    [Theory]
+    [InlineData(1, 1)]
+    [InlineData(100, 25)]
+    public void A_quarter_of_the_signatures_from_the_primary_count_for_the_others(int verifications, int counted) =>
+        Assert.Equal(counted * PeerLane.Verification, PeerLane.SurchargeOf(bytes: 100, verifications, [], isOfPrimary: true));
+
     /// <summary>N-8: a peer pays for the work that it causes. If this replica must verify more for a peer, it opens fewer of its envelopes.</summary>
     [Fact]
     public void A_peer_that_causes_more_work_has_fewer_messages_opened()
     {
-        var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer));
+        var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
         var opened = 0;
         for (; lane.MayOpen(Noon, PeerLane.Verification * opened); opened++) lane.OnOpened(PeerLane.Verification);
 
@@ -107,8 +116,8 @@ public sealed class LaneTests : IDisposable
     [Fact]
     public void Requests_that_a_peer_passes_on_leave_room_for_its_votes()
     {
-        var votes = new PeerLane(new(10, 1000, LaneOrigin.Peer));
-        var requests = new PeerLane(new(10, 1000, LaneOrigin.Peer), votes);
+        var votes = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
+        var requests = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4), votes);
         var opened = 0;
         for (; requests.MayOpen(Noon, opened); opened++) requests.OnOpened(1);
 
@@ -123,7 +132,7 @@ public sealed class LaneTests : IDisposable
     [Fact]
     public void A_peer_is_not_held_back_when_the_clock_goes_back()
     {
-        var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer));
+        var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
         Assert.True(lane.MayOpen(Noon, 0));
         Assert.True(lane.MayOpen(Noon.Plus(TimeSpan.FromHours(-1)), 0));
         Assert.False(lane.IsHeld);
