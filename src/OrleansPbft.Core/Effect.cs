@@ -147,8 +147,8 @@ internal readonly struct Effect
         ProtocolEventKind kind, View view, SequenceNumber sequence, Digest digest = default, ReplicaId about = default, long amount = 0, Batch? batch = null) =>
         new(EffectKind.Report, batch, new Vote(0, view, sequence, digest, default), about, amount, (byte)kind);
 
-    internal static Effect Report(ProtocolEventKind kind, View view, SequenceNumber sequence, string detail) =>
-        new(EffectKind.Report, detail, new Vote(0, view, sequence, default, default), detail: (byte)kind);
+    internal static Effect Report(ProtocolEventKind kind, View view, SequenceNumber sequence, string detail, long amount = 0) =>
+        new(EffectKind.Report, detail, new Vote(0, view, sequence, default, default), default, amount, (byte)kind);
 
     /// <inheritdoc/>
     public override string ToString() => Kind switch

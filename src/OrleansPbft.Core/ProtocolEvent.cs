@@ -80,6 +80,9 @@ internal enum ProtocolEventKind : byte
 
     /// <summary>This replica has given up view v and all before it. It goes on working in its view until q have done so (rule VC-14).</summary>
     ViewGivenUp,
+
+    /// <summary>The batch at n put off <see cref="ProtocolEvent.Amount"/> requests (rule C-11). <see cref="ProtocolEvent.Detail"/> names a client of them.</summary>
+    PutOff,
 }
 
 /// <summary>Why a replica suspects a view (rules VC-1, VC-7, VC-8, VC-10).</summary>

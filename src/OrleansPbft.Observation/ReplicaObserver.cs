@@ -156,6 +156,9 @@ internal sealed class ReplicaObserver : ILoopObserver
             case ProtocolEventKind.RequestOverdue:
                 _metrics.OnOverdue(_id.Index);
                 break;
+            case ProtocolEventKind.PutOff:
+                _metrics.OnPutOff(_id.Index, what.Amount);
+                break;
             default:
                 _maintenance.OnEvent(what, now);
                 break;

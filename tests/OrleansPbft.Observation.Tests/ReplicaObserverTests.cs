@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
+using System.Diagnostics.Metrics;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Hosting;
@@ -16,6 +17,23 @@ public sealed class ReplicaObserverTests : IDisposable
     private readonly ObservedReplica _replica = new();
 
     public void Dispose() => _replica.Dispose();
+
+    [Fact]
+    public void Requests_that_are_put_off_are_counted()
+    {
+        long counted = 0;
+        using var listener = new MeterListener();
+        listener.InstrumentPublished = (instrument, _) =>
+        {
+            if (instrument.Meter == _replica.Metrics.Meter && instrument.Name == "pbft.requests.put_off") listener.EnableMeasurementEvents(instrument);
+        };
+        listener.SetMeasurementEventCallback<long>((_, value, _, _) => counted += value);
+        listener.Start();
+
+        _replica.Happen(ProtocolEventKind.PutOff, at: 1, amount: 5);
+
+        Assert.Equal(5, counted);
+    }
 
     /// <summary>There is a listener, but this request is not sampled. Nothing is allocated for it, from its arrival to its execution.</summary>
     [Theory]

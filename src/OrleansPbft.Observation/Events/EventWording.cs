@@ -61,6 +61,7 @@ internal static class EventWording
         EventKind.CheckpointStable => $"has a stable checkpoint at n {what.Sequence}",
         EventKind.RefusedBusy => $"refused a request because {what.Amount} are waiting",
         EventKind.RequestOverdue => $"has a request that has waited for {what.Amount / 1000} ms",
+        EventKind.PutOff => $"put off {what.Amount} of the requests at n {what.Sequence} to a later batch, because client {what.Detail} had caused enough work in this one",
         EventKind.Resent => $"sent {what.Amount} {(what.Amount == 1 ? "message" : "messages")} again to replica {what.About}, which lacked {(what.Amount == 1 ? "it" : "them")}",
         EventKind.TransferStarted => $"fetches the state at n {what.Sequence} from its peers",
         EventKind.TransferCompleted => $"has fetched the state at n {what.Sequence}: {what.Amount} bytes",

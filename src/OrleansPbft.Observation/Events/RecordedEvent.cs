@@ -10,6 +10,7 @@ internal enum EventKind : byte
     CheckpointStable = ProtocolEventKind.CheckpointStable,
     RefusedBusy = ProtocolEventKind.RefusedBusy,
     RequestOverdue = ProtocolEventKind.RequestOverdue,
+    PutOff = ProtocolEventKind.PutOff,
     Resent = ProtocolEventKind.Resent,
     TransferStarted = ProtocolEventKind.TransferStarted,
     TransferCompleted = ProtocolEventKind.TransferCompleted,

@@ -36,6 +36,7 @@ internal sealed class ReplicaMetrics : IDisposable
     private readonly Counter<long> _ignored;
     private readonly Counter<long> _busy;
     private readonly Counter<long> _overdue;
+    private readonly Counter<long> _putOff;
     private readonly Counter<long> _accusations;
     private readonly Counter<long> _resent;
     private readonly Counter<long> _suspicions;
@@ -53,6 +54,7 @@ internal sealed class ReplicaMetrics : IDisposable
         _ignored = Counter("pbft.inputs.ignored", "{input}", "Authentic inputs without effect, by reason.");
         _busy = Counter("pbft.requests.refused", "{request}", "Requests and reads answered Busy.");
         _overdue = Counter("pbft.requests.overdue", "{request}", "Times that a request waited longer than its time-out.");
+        _putOff = Counter("pbft.requests.put_off", "{request}", "Times that a request had to wait for a later batch, because its client had caused enough work.");
         _accusations = Counter("pbft.accusations", "{accusation}", "Evidence of what no correct replica sends, by kind.");
         _resent = Counter("pbft.messages.resent", "{message}", "Messages sent again to a peer that lacked them, by peer.");
         _suspicions = Counter("pbft.suspicions", "{suspicion}", "Times that a replica suspected its view, by cause.");
@@ -106,6 +108,8 @@ internal sealed class ReplicaMetrics : IDisposable
     public void OnRefusedBusy(int replica) => _busy.Add(1, ReplicaTags[replica]);
 
     public void OnOverdue(int replica) => _overdue.Add(1, ReplicaTags[replica]);
+
+    public void OnPutOff(int replica, long requests) => _putOff.Add(requests, ReplicaTags[replica]);
 
     public void OnAccusation(int replica, EvidenceKind kind) => _accusations.Add(1, ReplicaTags[replica], new("pbft.evidence", kind.ToString()));
 

@@ -40,6 +40,7 @@ internal sealed class Wording
         ProtocolEventKind.Executed => $"executed {what.Sequence} ({what.Amount} requests)",
         ProtocolEventKind.CheckpointStable => $"checkpoint {what.Sequence} d:{what.Digest} is stable",
         ProtocolEventKind.RefusedBusy => $"refuses: {what.Amount} requests wait",
+        ProtocolEventKind.PutOff => $"puts off {what.Amount} requests",
         ProtocolEventKind.RequestOverdue => $"a request is overdue after {what.Amount / 1000} ms",
         ProtocolEventKind.TransferStarted => $"fetches the state at {what.Sequence}",
         ProtocolEventKind.TransferCompleted => $"has the state at {what.Sequence}",
