@@ -15,9 +15,10 @@ internal sealed class Leader
     private readonly RequestQueue _queue = new();
     private readonly Demands _demands;
     private readonly HashSet<RequestId> _known = []; // in the queue, or proposed and not executed
-    private readonly Queue<(PrePrepare Proposal, Instant At, int Demanded)> _outstanding = [];
+    private readonly Queue<(PrePrepare Proposal, Instant At, int Demanded, BytesInFlight.Mark Mark)> _outstanding = [];
     private readonly PipelineLoad _load;
     private readonly Crowd _crowd;
+    private BytesInFlight _inFlight;
     private View _view;
     private bool _leads;
     private bool _leftOthersOut; // the last batch had demands, and no room for all that was ready in the queue
@@ -42,6 +43,7 @@ internal sealed class Leader
         _load = new(period: options.OrderingDelayMax / 10);
         _crowd = new(period: options.OrderingDelayMax / 10, options.BatchMax);
         _demands = new(self, options);
+        _inFlight = new(options);
     }
 
     /// <summary>How many requests wait to be proposed.</summary>
@@ -99,6 +101,7 @@ internal sealed class Leader
             _demands.Clear();
             _known.Clear();
             _outstanding.Clear();
+            _inFlight = new(_options);
             (_expected, _stream) = (0, null);
             _lastTook = _options.BatchDelayMax;
         }
@@ -120,6 +123,7 @@ internal sealed class Leader
             _outstanding.Dequeue();
             _executedAt = _now;
             _lastTook = TimeSpan.FromMicroseconds(_now.Microseconds - outstanding.At.Microseconds);
+            _inFlight.Finish(outstanding.Mark, _now);
             var requests = outstanding.Proposal.Batch.Requests;
             foreach (var request in requests) _known.Remove(request.Id);
             foreach (var request in requests.AsSpan()[outstanding.Demanded..])
@@ -145,7 +149,7 @@ internal sealed class Leader
     /// <remarks>Never more than <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, and none is beyond the window.</remarks>
     private bool IsTimeToPropose(Outbox outbox)
     {
-        if (!_leads || Queued == 0 || _outstanding.Count >= _options.Pipeline) return false;
+        if (!_leads || Queued == 0 || _outstanding.Count >= _options.Pipeline || _inFlight.Room == 0) return false;
         if (_next > _stableCheckpoint.Plus(_options.LogWindow)) return false;
 
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
@@ -201,7 +205,7 @@ internal sealed class Leader
         _lastTimestamp = timestamp;
         _next = _next.Next;
         _stream = null;
-        _outstanding.Enqueue((proposal, _now, demanded));
+        _outstanding.Enqueue((proposal, _now, demanded, _inFlight.Add(batch.Encoding.Length, _now)));
 
         outbox.Add(Effect.Report(ProtocolEventKind.Proposed, _view, proposal.Sequence, batch.Digest, _self, batch.Requests.Length, batch));
         outbox.Add(Effect.Persist(JournalRecordKind.PrePrepared, _view, proposal.Sequence, batch.Digest, proposal));
@@ -211,10 +215,10 @@ internal sealed class Leader
     /// <summary>Takes what backups demand (C-9), and fills the batch from the queue.</summary>
     private ImmutableArray<Request> TakeBatch(out int demanded)
     {
-        var demands = _demands.Take(_leftOthersOut && _queue.Ready > 0);
+        var demands = _demands.Take(_inFlight.Room, _leftOthersOut && _queue.Ready > 0);
         demanded = demands.Count;
         var requests = ImmutableArray.CreateBuilder<Request>(Math.Min(_options.BatchMax, demanded + _queue.Count));
-        var bytes = BatchEncoding.HeaderBytes;
+        var (bytes, room) = (BatchEncoding.HeaderBytes, _inFlight.Room);
         if (demanded > 0)
         {
             RequestId[] ids = [.. demands.Select(static request => request.Id)];
@@ -222,13 +226,15 @@ internal sealed class Leader
             _known.UnionWith(ids);
             requests.AddRange(demands);
             bytes += demands.Sum(RequestQueue.BytesOf);
+            room -= demands.Sum(static request => request.Envelope.Length);
         }
 
-        while (requests.Count < _options.BatchMax && _queue.Peek() is { } request)
+        while (requests.Count < _options.BatchMax && room > 0 && _queue.Peek() is { } request)
         {
             bytes += RequestQueue.BytesOf(request);
             if (bytes > _options.BatchBytesMax && requests.Count > 0) break;
             requests.Add(_queue.Take());
+            room -= request.Envelope.Length;
         }
 
         _demands.Remove(requests);

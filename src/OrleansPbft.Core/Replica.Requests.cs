@@ -5,6 +5,7 @@ internal sealed partial class Replica
 {
     private readonly ReadAdmission _answersAgain;
     private long _idle; // microseconds in which the primary had requests to propose, and nothing to wait for
+    private long _idleAtLastBatch;
     private Instant _idleCountedAt;
     private bool _idles; // whether it was idle at that time, and so since then
     private List<RequestId>? _forgotten; // requests that we have yet to tell our leader to drop
@@ -162,6 +163,13 @@ internal sealed partial class Replica
         var excused = Math.Max(0, Earliest(_now, _orderedAt.Plus(_options.BatchDelayMax)).Microseconds - _idleCountedAt.Microseconds);
         if (_idles) _idle += _now.Microseconds - _idleCountedAt.Microseconds - (excused / 3);
         _idleCountedAt = _now;
+    }
+
+    /// <summary>Takes back the idle time before an executed batch, as far as its bytes explain it. A primary looks idle while its proposal is on the way (ADR 0038).</summary>
+    private void ExcuseTransit(Batch batch)
+    {
+        var transit = BytesInFlight.TransitMax(batch.Encoding.Length, _options);
+        _idle = _idleAtLastBatch = Math.Max(_idleAtLastBatch, _idle - (long)transit.TotalMicroseconds);
     }
 
     /// <summary>Passes a request on to the primary, or to our own leader. If no view is active, the next primary learns of it when its view begins.</summary>

@@ -27,13 +27,14 @@ internal sealed class Demands(ReplicaId self, ProtocolOptions options)
     }
 
     /// <summary>Takes what the next batch begins with: the demands of one backup after another, as long as they fit.</summary>
+    /// <param name="room">After how many bytes of envelopes the batch is full.</param>
     /// <param name="wereOthersLeftOut">True if the last batch had demands, and no room for all other requests. Those then have the leader's turn.</param>
-    public IReadOnlyList<Request> Take(bool wereOthersLeftOut)
+    public IReadOnlyList<Request> Take(int room, bool wereOthersLeftOut)
     {
         if (Count == 0) return [];
         List<Request> taken = [];
         var bytes = BatchEncoding.HeaderBytes;
-        while (Count > 0)
+        while (Count > 0 && room > 0)
         {
             var next = (_turn + 1) % _ofBackups.Length;
             var demands = _ofBackups[next];
@@ -43,6 +44,7 @@ internal sealed class Demands(ReplicaId self, ProtocolOptions options)
             _turn = next;
             if (isForOthers) break;
             taken.AddRange(demands);
+            room -= demands.Sum(static request => request.Envelope.Length);
             if (demands.Count > 0) Remove(demands);
         }
 

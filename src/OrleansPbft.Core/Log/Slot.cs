@@ -19,6 +19,9 @@ internal sealed class Slot
     /// <summary>The proposal accepted in the current view: this replica votes for it.</summary>
     public PrePrepare? Proposal { get; set; }
 
+    /// <summary>When it was accepted, or later executed, unless that was before a restart.</summary>
+    public Instant MovedAt { get; set; }
+
     /// <summary>A proposal that this replica has, but does not vote for (yet): it is ahead of the window, was refused, or contradicts another. Its
     /// batch is executed all the same once q COMMITs name it (rule N-4).</summary>
     public PrePrepare? Candidate { get; set; }
@@ -64,7 +67,7 @@ internal sealed class Slot
     /// <summary>Forgets what was said in the view that ends. P, Q, their batches and the committed batch stay.</summary>
     public void LeaveView()
     {
-        Proposal = null;
+        (Proposal, MovedAt) = (null, default);
         Candidate = null;
         Chosen = null;
         Prepares.Clear();

@@ -128,8 +128,8 @@ internal sealed class ReplicatedState
     /// <summary>Tells a client that its opening finds no room, and the agreed time.</summary>
     internal Reply RefuseOpening(Request request, View view, ReplicaId self) => Refusal(request, ReplyStatus.SessionUnknown, view, self);
 
-    /// <summary>Returns true when the last batch had this request, but its client had caused enough work there. It has to be ordered again (C-11).</summary>
-    internal bool WasPutOff(RequestId id) => _putOff.Contains(id);
+    /// <summary>Requests of the last batch whose client had caused enough work there. They have to be ordered again (C-11).</summary>
+    internal IReadOnlySet<RequestId> PutOff => _putOff;
 
     /// <summary>Returns true when a request names a session that is not open yet.</summary>
     internal bool IsYetToOpen(RequestId id) => id.Session.Value > _sessions.LastOpened.Value;

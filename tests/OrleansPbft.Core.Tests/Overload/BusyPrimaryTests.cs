@@ -98,14 +98,15 @@ public sealed class BusyPrimaryTests
     [Fact]
     public void A_primary_that_is_idle_for_three_quarters_of_the_time_is_suspected()
     {
+        var idle = Step * 0.76; // the bytes of each batch excuse a little of it
         _backup.Step(Withheld);
         for (var i = 1; i < 20; i++)
         {
             Assert.Empty(_backup.Broadcast<Suspect>());
-            ServeLate(client: 1, idle: Step * 0.75);
+            ServeLate(client: 1, idle);
         }
 
-        ServeLate(client: 1, idle: Step * 0.75);
+        ServeLate(client: 1, idle);
 
         Assert.Equal(SuspicionCause.RequestOverdue, Cause());
     }

@@ -239,8 +239,8 @@ public sealed class OneClientTests
     public void A_primary_that_is_far_from_its_backups_is_not_suspected(int replicas, int bytes)
     {
         var cluster = new ClusterUnderTest(replicas, Usual) { Latency = Ms };
-        cluster.Open(1, Ms);
         cluster.Delay = static (from, to) => from >= 0 && from != to && (from == 0 || to == 0) ? 100 * Ms : default;
+        cluster.Open(1, Ms);
 
         for (var number = 1; number <= 60; number++)
         {
@@ -261,6 +261,7 @@ public sealed class OneClientTests
         for (var client = 1; client <= 200; client++) cluster.Submit(Make.Open(client), to: 0);
         cluster.PassUnrecorded(0.1, Ms);
         cluster.Latency = 100 * Ms;
+        cluster.Open(201, Step); // shows the leader how far away the others are now
 
         for (var client = 1; client <= 200; client++) cluster.Submit(Sized(Make.Id(1, session: client, client), 250_000), to: 0);
         for (var client = 195; client <= 200; client++) cluster.SubmitToBackups(Sized(Make.Id(1, session: client, client), 250_000));

@@ -19,6 +19,8 @@ public sealed class WorkTests
         backup.Execute(Make.PrePrepare(2, [.. Enumerable.Range(1, 50).Select(number => Expensive(number, kind))]));
 
         Assert.Equal(Enumerable.Range(1, executed), backup.Replies.Select(static reply => (int)reply.Request.Number));
+        var report = Assert.Single(backup.Events(ProtocolEventKind.PutOff));
+        Assert.Equal((50 - executed, Make.Client().ToString()), (report.Amount, report.Detail));
     }
 
     [Fact]

@@ -210,14 +210,16 @@ public sealed partial class LeaderTests
         var options = _options with { RequestBytesMax = 4096, BatchBytesMax = 4096, BatchMax = 100 };
         var leader = new Leader(new(0), options);
         leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0), default)), _outbox);
-        leader.Step(_now, LeaderInput.Of(Make.Request(1)), _outbox);
-        _outbox.Clear();
-        for (var number = 2; number <= 5; number++)
+        leader.Step(_now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4000])), _outbox);
+        for (var number = 2; number <= 4; number++)
         {
             leader.Step(_now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[1500])), _outbox);
         }
 
-        Assert.Equal(2, Assert.Single(Proposals).Batch.Requests.Length);
+        _outbox.Clear();
+        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), new(0), default)), _outbox); // that was quick, so more may be in flight
+
+        Assert.Equal(2, Proposals.First().Batch.Requests.Length);
     }
 
     /// <summary>S-1: the timestamps of proposals increase even if the clock does not.</summary>

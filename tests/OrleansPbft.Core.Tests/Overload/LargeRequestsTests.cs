@@ -1,0 +1,235 @@
+namespace OrleansPbft.Core.Tests;
+
+/// <summary>N-9: one client cannot have a correct primary replaced by sending more bytes than the links between the replicas carry (ADR 0038).</summary>
+public sealed class LargeRequestsTests
+{
+    private const int Seconds = 10;
+    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
+
+    /// <summary>Where the client sends each request.</summary>
+    public enum Target
+    {
+        Primary,
+        All,
+        Backups,
+        OneBackupAfterAnother,
+        OneReplicaAfterAnother,
+    }
+
+    public static MatrixTheoryData<int, Target, int> Attacks => new([4, 7], Enum.GetValues<Target>(), [5, 50]);
+
+    [Theory]
+    [MemberData(nameof(Attacks))]
+    public void On_links_of_10_megabits_nobody_is_suspected_and_little_is_sent_twice(int replicas, Target target, int latency) =>
+        Assert.InRange(Flood(replicas, target, latency, megabits: 10), target == Target.Backups ? 2 : 4.5, 10); // their rounds hold one such request
+
+    /// <summary>The client sends bursts of any size to any replicas at any time.</summary>
+    /// <remarks>Sometimes a backup is down or hides its votes from another, or the links are wide at first.</remarks>
+    [Fact]
+    public void On_links_of_20_megabits_no_burst_has_anybody_suspected()
+    {
+        byte[][] envelopes = [.. ((int[])[100, 4000, 30_000, 60_000, 130_000, 200_000, 261_000, 261_000]).Select(static bytes => new byte[bytes])];
+        Assert.DoesNotContain(Enumerable.Range(0, 60), IsSuspectedWith);
+
+        bool IsSuspectedWith(int seed)
+        {
+            var random = new Random(seed);
+            var replicas = Pick(4, 4, 4, 7);
+            var cluster = new ClusterUnderTest(replicas, static o => Usual(o) with { SessionWindow = 1024 }) { Latency = Step };
+            var (delay, far) = (Step * Pick(0, 4, 9, 19), Pick(-1, -1, 0, 1)); // all replicas are far apart, or one is far from the others
+            cluster.Delay = (from, to) => from >= 0 && from != to && (far < 0 || from == far || to == far) ? delay : default;
+            cluster.Open(1, Step);
+            var (megabits, narrowsAt) = (Pick(20, 20, 20, 20, 40, 60), Pick(0, 0, 20));
+            var fault = random.Next(3);
+            if (fault == 1) cluster.Cut.Add(replicas - 1);
+            if (fault == 2) cluster.Loses = (from, to, _) => from == replicas - 1 && to == 1;
+
+            for (int burst = 0, sent = 0; burst < 40; burst++)
+            {
+                if (burst == narrowsAt) cluster.Holds = Narrow(cluster, megabits);
+                var (envelope, target) = (Pick(envelopes), Pick(Enum.GetValues<Target>()));
+                for (var left = Pick(1, 1, 2, 4, 8, 16); left > 0; left--) Send(cluster, new(Make.Id(++sent), [new byte[1]], envelope), target);
+                cluster.Pass(Step * random.Next(1, Pick(20, 200)), step: Step);
+                if (IsAnybodySuspected(cluster)) return true;
+                cluster.ForgetAll();
+            }
+
+            return false;
+
+            T Pick<T>(params T[] choices) => choices[random.Next(choices.Length)];
+        }
+    }
+
+    /// <summary>A batch takes 300 ms whatever it holds. Four full ones in that time would be 107 Mbit/s, and one request 7.</summary>
+    [Fact]
+    public void Distance_alone_does_not_lower_the_limit() => Assert.InRange(Flood(replicas: 4, Target.Primary, latency: 100, megabits: 1000, withOthers: false), 70, 107);
+
+    /// <summary>The client raises the limit, and then sends large requests: after short ones that take much of a batch, or after the links were wider.</summary>
+    [Theory]
+    [InlineData(1024, 5000, 10, 10, 5)]
+    [InlineData(1, 250_000, 1000, 20, 5)]
+    [InlineData(1, 250_000, 1000, 20, 100)]
+    public void A_client_gains_nothing_by_raising_the_limit_first(int operations, int bytes, int megabitsBefore, int megabits, int latency)
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = TimeSpan.FromMilliseconds(latency) };
+        cluster.Open(1, Step);
+        cluster.Holds = Narrow(cluster, megabitsBefore);
+        for (var i = 1; i <= 60; i++) cluster.Submit(new(Make.Id(i), [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(new byte[1], operations)], new byte[bytes]), to: 0);
+        cluster.Pass(TimeSpan.FromSeconds(4), step: Step);
+
+        cluster.Holds = Narrow(cluster, megabits);
+        for (var i = 61; i <= 64; i++) // these fill the pipeline, so that the next batches are full
+        {
+            cluster.Submit(Make.Request(i), to: 0);
+            cluster.Pass(6 * Step, step: Step);
+        }
+
+        for (var i = 65; i <= 80; i++) cluster.Submit(new(Make.Id(i), [new byte[1]], new byte[261_000]), to: 0);
+        cluster.SubmitToBackups(Make.Request(81));
+        cluster.Pass(TimeSpan.FromSeconds(Seconds), step: Step);
+
+        Assert.Equal((60 * operations) + 21, cluster[1].Service.Applied.Count);
+        Assert.Empty(cluster.Events(1, ProtocolEventKind.Suspected));
+    }
+
+    /// <summary>Short operations take much of a batch, but little of a link.</summary>
+    [Fact]
+    public void Bundles_of_short_operations_fill_a_batch_from_the_start()
+    {
+        var cluster = new ClusterUnderTest { Latency = Step };
+        cluster.Open(1, Step);
+
+        for (var i = 1; i <= 60; i++) cluster.Submit(new(Make.Id(i), [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(new byte[1], 64)], new byte[1000]), to: 0);
+        cluster.Pass(20 * Step, step: Step);
+
+        Assert.Equal([1, 1, 59], cluster.Events(1, ProtocolEventKind.Executed).Select(static executed => executed.Amount));
+    }
+
+    [Fact]
+    public void The_limit_grows_in_steps_and_falls_at_once_when_a_batch_was_slow()
+    {
+        var inFlight = new BytesInFlight(new() { Cluster = new(4) });
+
+        int[] rooms = [Carry(50_000, 1), Carry(100_000, 1), Carry(1_000_000, 1), Carry(1_000_000, 402), Carry(100_000, 5000)];
+
+        Assert.Equal([100_000, 200_000, 1 << 20, 125_000, 65_536], rooms);
+
+        int Carry(int bytes, int milliseconds)
+        {
+            inFlight.Finish(inFlight.Add(bytes, Make.Noon), Make.Noon.Plus(TimeSpan.FromMilliseconds(milliseconds)));
+            return inFlight.Room;
+        }
+    }
+
+    /// <summary>A short batch right behind a long one takes little time, but it was not in that time that the long one's bytes arrived.</summary>
+    [Fact]
+    public void A_short_batch_behind_a_long_one_does_not_raise_the_limit()
+    {
+        var inFlight = new BytesInFlight(new() { Cluster = new(4) });
+        inFlight.Finish(inFlight.Add(100, Make.Noon), Make.Noon.Plus(Step));
+
+        var (large, small) = (inFlight.Add(250_000, Make.Noon), inFlight.Add(100, Make.Noon.Plus(49 * Step)));
+        inFlight.Finish(large, Make.Noon.Plus(50 * Step));
+        inFlight.Finish(small, Make.Noon.Plus(51 * Step));
+
+        Assert.Equal(65_536, inFlight.Room);
+    }
+
+    /// <summary>A faulty backup holds its votes back, so that batches execute in quick succession whose bytes took long.</summary>
+    [Fact]
+    public void Late_votes_do_not_raise_the_limit()
+    {
+        var inFlight = new BytesInFlight(new() { Cluster = new(4) });
+        inFlight.Finish(inFlight.Add(100, Make.Noon), Make.Noon.Plus(Step));
+        var (first, large) = (inFlight.Add(100, Make.Noon), inFlight.Add(250_000, Make.Noon));
+
+        inFlight.Finish(first, Make.Noon.Plus(50 * Step));
+        var last = inFlight.Add(100, Make.Noon.Plus(50 * Step));
+        foreach (var mark in new[] { large, last }) inFlight.Finish(mark, Make.Noon.Plus(51 * Step));
+
+        Assert.InRange(inFlight.Room, 65_536, 125_000);
+    }
+
+    /// <summary>On a link of 20 Mbit/s and 100 ms, the vote for a full batch is back after 620 ms.</summary>
+    [Theory]
+    [InlineData(1000, 1)]
+    [InlineData(250_000, 2)]
+    [InlineData(1_000_000, 3)]
+    public void A_larger_proposal_is_sent_again_later(int bytes, int intervals)
+    {
+        var primary = new ReplicaUnderTest(self: 0).WithSession();
+        primary.Step(Make.PrePrepare(2, new Request(Make.Id(1), [new byte[1]], new byte[bytes])));
+
+        Assert.Equal(intervals, Enumerable.Range(1, 8).First(_ => primary.Tick(primary.Options.StatusInterval).Any(static effect => effect.Kind == EffectKind.Relay)));
+    }
+
+    /// <summary>One backup is down, and the primary's links to the others lose a proposal as they reconnect.</summary>
+    [Fact]
+    public void A_large_proposal_that_was_lost_is_sent_again_before_anybody_suspects()
+    {
+        var cluster = new ClusterUnderTest(down: 3) { Latency = Step };
+        cluster.Open(1, Step);
+        var lostUntil = cluster.Now.Plus(10 * Step);
+        cluster.Submit(Make.Request(1), to: 0);
+        cluster.Pass(2 * Step, step: Step);
+        cluster.Loses = (_, _, input) => input.Kind == InputKind.PrePrepare && cluster.Now < lostUntil;
+
+        cluster.Submit(new Request(Make.Id(2), [new byte[1]], new byte[261_000]));
+
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(0.8), () => cluster.AnswerTo(Make.Id(2)) is not null, Step));
+        Assert.Empty(cluster.Events(1, ProtocolEventKind.Suspected));
+    }
+
+    /// <summary>The client keeps 32 requests of 250 kB unanswered. Returns how many Mbit of them were executed in a second.</summary>
+    private static double Flood(int replicas, Target target, int latency, int megabits, bool withOthers = true)
+    {
+        var cluster = new ClusterUnderTest(replicas, Usual) { Latency = TimeSpan.FromMilliseconds(latency) };
+        var session = cluster.Open(1, Step);
+        for (var client = 2; client <= 5; client++) cluster.Open(client, Step);
+        var others = new HonestClients(cluster, first: 2, withOthers ? 4 : 0);
+        cluster.Holds = Narrow(cluster, megabits);
+        cluster.Forget();
+        others.Ask();
+
+        var (envelope, sent, executed) = (new byte[250_000], 0, 0);
+        for (var passed = TimeSpan.Zero; passed.TotalSeconds < Seconds; passed += Step)
+        {
+            while (sent - executed < 32) Send(cluster, new(Make.Id(++sent, session), [new byte[1]], envelope), target);
+            cluster.Pass(Step, step: Step);
+            Assert.False(IsAnybodySuspected(cluster));
+            Assert.DoesNotContain(cluster.Events(0, ProtocolEventKind.Proposed), static proposed => proposed.Amount == 0);
+            executed += cluster.RepliesOf(1).Count(static reply => reply.Status == ReplyStatus.Executed && reply.Request.Client == Make.Client(1));
+            others.AskAgain();
+            cluster.ForgetAll();
+        }
+
+        return 8e-6 * executed * envelope.Length / Seconds;
+    }
+
+    private static void Send(ClusterUnderTest cluster, Request request, Target target)
+    {
+        var (number, replicas) = ((int)request.Id.Number, cluster.Members.Length);
+        if (target is Target.Primary or Target.All) cluster.Submit(request, to: 0);
+        if (target is Target.Backups or Target.All) cluster.SubmitToBackups(request);
+        if (target is Target.OneBackupAfterAnother) cluster.Submit(request, to: 1 + (number % (replicas - 1)));
+        if (target is Target.OneReplicaAfterAnother) cluster.Submit(request, to: number % replicas);
+    }
+
+    private static bool IsAnybodySuspected(ClusterUnderTest cluster) =>
+        cluster.Log.Exists(one => one.Effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Suspected } && !cluster.Cut.Contains(one.Of));
+
+    private static ProtocolOptions Usual(ProtocolOptions options) => options with { CheckpointInterval = 128, LogWindow = 256 };
+
+    /// <summary>Each link from one replica to another carries one message after another.</summary>
+    private static Func<int, int, Input, TimeSpan> Narrow(ClusterUnderTest cluster, int megabits)
+    {
+        var freeAt = new Dictionary<(int, int), Instant>();
+        return (from, to, input) =>
+        {
+            if (from < 0 || from == to) return default;
+            var bytes = 100 + input.Kind switch { InputKind.PrePrepare => input.PrePrepare.Batch.Encoding.Length, InputKind.Request => input.Request.Envelope.Length, _ => 0 };
+            var begins = freeAt.GetValueOrDefault((from, to)) is var free && free > cluster.Now ? free : cluster.Now;
+            return (freeAt[(from, to)] = begins.Plus(TimeSpan.FromMicroseconds(8.0 * bytes / megabits))).Since(cluster.Now);
+        };
+    }
+}
