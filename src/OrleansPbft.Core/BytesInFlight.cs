@@ -4,6 +4,9 @@ namespace OrleansPbft.Core;
 /// <remarks>The limit begins low in each view, and follows how long batches take. Distance alone does not lower it.</remarks>
 internal sealed class BytesInFlight(ProtocolOptions options)
 {
+    /// <summary>From how many bytes on a needless copy noticeably delays what follows it.</summary>
+    public const int Many = CarriedMin / 16;
+
     /// <summary>How many bytes we count on a link to carry within <see cref="ProtocolOptions.OrderingDelayMax"/>. Operators are told to provide more.</summary>
     private const int CarriedMin = 1 << 20;
 
@@ -23,6 +26,9 @@ internal sealed class BytesInFlight(ProtocolOptions options)
 
     /// <summary>How long so many bytes take on a link that carries only what we count on.</summary>
     public static TimeSpan TransitMax(long bytes, ProtocolOptions options) => options.OrderingDelayMax * ((double)bytes / CarriedMin);
+
+    /// <summary>How long it may take until we hear that so many bytes have arrived: three messages, and the bytes at 20 Mbit/s with the default options.</summary>
+    public static TimeSpan AnswerTime(long bytes, ProtocolOptions options) => (options.OrderingDelayMax * 0.35) + (TransitMax(bytes, options) * 0.4);
 
     /// <summary>Notes that a batch was proposed. Hand the result to <see cref="Finish"/> when it is executed.</summary>
     public Mark Add(int bytes, Instant now)

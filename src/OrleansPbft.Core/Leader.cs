@@ -15,7 +15,7 @@ internal sealed class Leader
     private readonly RequestQueue _queue = new();
     private readonly Demands _demands;
     private readonly HashSet<RequestId> _known = []; // in the queue, or proposed and not executed
-    private readonly Queue<(PrePrepare Proposal, Instant At, int Demanded, BytesInFlight.Mark Mark)> _outstanding = [];
+    private readonly Queue<(PrePrepare Proposal, int Demanded, BytesInFlight.Mark Mark)> _outstanding = [];
     private readonly PipelineLoad _load;
     private readonly Crowd _crowd;
     private BytesInFlight _inFlight;
@@ -122,7 +122,7 @@ internal sealed class Leader
         {
             _outstanding.Dequeue();
             _executedAt = _now;
-            _lastTook = TimeSpan.FromMicroseconds(_now.Microseconds - outstanding.At.Microseconds);
+            _lastTook = _now.Since(outstanding.Mark.ProposedAt);
             _inFlight.Finish(outstanding.Mark, _now);
             var requests = outstanding.Proposal.Batch.Requests;
             foreach (var request in requests) _known.Remove(request.Id);
@@ -205,7 +205,7 @@ internal sealed class Leader
         _lastTimestamp = timestamp;
         _next = _next.Next;
         _stream = null;
-        _outstanding.Enqueue((proposal, _now, demanded, _inFlight.Add(batch.Encoding.Length, _now)));
+        _outstanding.Enqueue((proposal, demanded, _inFlight.Add(batch.Encoding.Length, _now)));
 
         outbox.Add(Effect.Report(ProtocolEventKind.Proposed, _view, proposal.Sequence, batch.Digest, _self, batch.Requests.Length, batch));
         outbox.Add(Effect.Persist(JournalRecordKind.PrePrepared, _view, proposal.Sequence, batch.Digest, proposal));

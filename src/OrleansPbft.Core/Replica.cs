@@ -51,6 +51,7 @@ internal sealed partial class Replica
         _statusAnswered = new Instant[_cluster.Replicas];
         Array.Fill(_statusAnswered, new Instant(long.MinValue / 2));
         _resending = new Resending[_cluster.Replicas];
+        _copies = [.. Enumerable.Range(0, _cluster.Replicas).Select(_ => new CopiesInFlight(options))];
     }
 
     /// <summary>v: the current view, or the one being changed to.</summary>

@@ -19,7 +19,7 @@ internal sealed class Slot
     /// <summary>The proposal accepted in the current view: this replica votes for it.</summary>
     public PrePrepare? Proposal { get; set; }
 
-    /// <summary>When it was accepted, or later executed, unless that was before a restart.</summary>
+    /// <summary>When it was accepted, unless that was before a restart. Once it is executed: when the batch before it was, if that is later.</summary>
     public Instant MovedAt { get; set; }
 
     /// <summary>A proposal that this replica has, but does not vote for (yet): it is ahead of the window, was refused, or contradicts another. Its

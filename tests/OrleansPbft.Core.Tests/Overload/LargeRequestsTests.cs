@@ -92,6 +92,25 @@ public sealed class LargeRequestsTests
         Assert.Empty(cluster.Events(1, ProtocolEventKind.Suspected));
     }
 
+    /// <summary>Four full batches are on links that have just narrowed. The first one has arrived, but slow disks keep it from being executed at once.</summary>
+    [Fact]
+    public void A_proposal_is_not_sent_again_while_it_waits_behind_others()
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = TimeSpan.FromMilliseconds(100) };
+        var envelope = new byte[261_000];
+        cluster.Open(1, Step);
+        for (var i = 1; i <= 100; i++) cluster.Submit(new(Make.Id(i), [new byte[1]], envelope), to: 0);
+        cluster.Pass(TimeSpan.FromSeconds(Seconds), () => cluster[0].Service.Applied.Count > 50, Step);
+
+        var narrow = Narrow(cluster, megabits: 20);
+        cluster.Holds = (from, to, input) => narrow(from, to, input) + TimeSpan.FromMilliseconds(input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit } ? 200 : 0);
+        cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
+        cluster.SubmitToBackups(Make.Request(101));
+        cluster.Pass(TimeSpan.FromSeconds(4), step: Step);
+
+        Assert.False(IsAnybodySuspected(cluster));
+    }
+
     /// <summary>Short operations take much of a batch, but little of a link.</summary>
     [Fact]
     public void Bundles_of_short_operations_fill_a_batch_from_the_start()
@@ -180,6 +199,78 @@ public sealed class LargeRequestsTests
         Assert.Empty(cluster.Events(1, ProtocolEventKind.Suspected));
     }
 
+    [Fact]
+    public void Large_proposals_behind_a_lost_one_are_sent_again_with_it()
+    {
+        var primary = new ReplicaUnderTest(self: 0).WithSession();
+        foreach (var n in new[] { 2, 3 }) primary.Step(Make.PrePrepare(n, new Request(Make.Id(n), [new byte[1]], new byte[250_000])));
+
+        primary.Tick(primary.Options.StatusInterval);
+
+        Assert.Equal(2, primary.Tick(primary.Options.StatusInterval).Count(static effect => effect is { Kind: EffectKind.Relay, To.Index: 1 }));
+    }
+
+    /// <summary>The others execute a proposal that one link lost, which takes a while.</summary>
+    [Fact]
+    public void The_wait_for_a_lost_proposal_does_not_begin_again_when_it_is_executed()
+    {
+        var cluster = new ClusterUnderTest { Latency = TimeSpan.FromMilliseconds(100) };
+        cluster.Open(1, Step);
+        cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
+        cluster.Holds = Narrow(cluster, megabits: 20);
+        var copies = 0;
+        cluster.Loses = (_, to, input) => to == 3 && input.Kind == InputKind.PrePrepare && ++copies == 1;
+
+        cluster.Submit(new Request(Make.Id(1), [new byte[1]], new byte[1_000_000]), to: 0);
+
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(1.8), () => cluster[3].Service.Applied.Count == 1, Step));
+    }
+
+    /// <summary>The next primary has missed 4 MB of batches, and must fetch them. The votes in its view wait behind the copies that it gets.</summary>
+    [Fact]
+    public void A_new_primary_that_lacks_large_batches_keeps_its_view()
+    {
+        var cluster = new ClusterUnderTest(configure: Usual) { Latency = 4 * Step };
+        cluster.Open(1, Step);
+        cluster.Loses = static (_, to, input) => to == 1 && input.Kind == InputKind.PrePrepare && input.PrePrepare.View == View.Initial;
+        for (var i = 1; i <= 16; i++) cluster.Submit(new(Make.Id(i), [new byte[1]], new byte[261_000]), to: 0);
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[2].Service.Applied.Count == 16, Step));
+
+        cluster.Cut.Add(0);
+        cluster.Holds = Narrow(cluster, megabits: 20);
+        cluster.SubmitToBackups(Make.Request(17));
+
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(Seconds), () => cluster.AnswerTo(Make.Id(17)) is not null, Step));
+        Assert.Equal(new View(1), Assert.Single(cluster.Events(2, ProtocolEventKind.ViewEntered)).View);
+    }
+
+    /// <summary>A peer asks four times a second. At 20 Mbit/s a million bytes take 380 ms, but the link may also be wide, and have lost them.</summary>
+    [Theory]
+    [InlineData(16, 1000, 1)]
+    [InlineData(16, 60_000, 3)]
+    [InlineData(1, 1_000_000, 3)]
+    [InlineData(3, 1_000_000, 6)]
+    [InlineData(12, 1_000_000, 8)]
+    public void Batches_can_be_fetched_again_once_they_have_had_time_to_arrive(int batches, int bytes, int intervals)
+    {
+        var backup = new ReplicaUnderTest(self: 3, configure: Usual);
+        var first = Make.PrePrepare(1, new Request(Make.Id(1), [new byte[1]], new byte[bytes]));
+        PrePrepare[] proposals = [.. Enumerable.Range(1, batches).Reverse().Select(n => new PrePrepare(first.View, new(n), first.Batch, first.Sender))]; // a liar can propose one batch many times
+        foreach (var proposal in proposals) backup.Step(proposal);
+        Assert.All(proposals, proposal => Assert.True(IsServed(proposal, to: 1)));
+        Assert.True(IsServed(proposals[0], to: 2));
+
+        Assert.Equal(intervals, Enumerable.Range(1, 20).First(_ =>
+        {
+            backup.Now = backup.Now.Plus(backup.Options.StatusInterval);
+            return IsServed(proposals[0], to: 1);
+        }));
+        Assert.All(proposals[1..], proposal => Assert.True(IsServed(proposal, to: 1)));
+
+        bool IsServed(PrePrepare proposal, int to) =>
+            backup.Step(new FetchBatch(proposal.Sequence, proposal.Digest, new(to))).Any(static effect => effect is { Kind: EffectKind.Send, IsVote: false, Message: FetchedBatch });
+    }
+
     /// <summary>The client keeps 32 requests of 250 kB unanswered. Returns how many Mbit of them were executed in a second.</summary>
     private static double Flood(int replicas, Target target, int latency, int megabits, bool withOthers = true)
     {
@@ -227,7 +318,13 @@ public sealed class LargeRequestsTests
         return (from, to, input) =>
         {
             if (from < 0 || from == to) return default;
-            var bytes = 100 + input.Kind switch { InputKind.PrePrepare => input.PrePrepare.Batch.Encoding.Length, InputKind.Request => input.Request.Envelope.Length, _ => 0 };
+            var bytes = 100 + input.Kind switch
+            {
+                InputKind.PrePrepare => input.PrePrepare.Batch.Encoding.Length,
+                InputKind.Batch => input.Batch.Batch.Encoding.Length,
+                InputKind.Request => input.Request.Envelope.Length,
+                _ => 0,
+            };
             var begins = freeAt.GetValueOrDefault((from, to)) is var free && free > cluster.Now ? free : cluster.Now;
             return (freeAt[(from, to)] = begins.Plus(TimeSpan.FromMicroseconds(8.0 * bytes / megabits))).Since(cluster.Now);
         };
