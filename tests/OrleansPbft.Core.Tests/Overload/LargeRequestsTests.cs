@@ -254,8 +254,8 @@ public sealed class LargeRequestsTests
     public void Batches_can_be_fetched_again_once_they_have_had_time_to_arrive(int batches, int bytes, int intervals)
     {
         var backup = new ReplicaUnderTest(self: 3, configure: Usual);
-        var first = Make.PrePrepare(1, new Request(Make.Id(1), [new byte[1]], new byte[bytes]));
-        PrePrepare[] proposals = [.. Enumerable.Range(1, batches).Reverse().Select(n => new PrePrepare(first.View, new(n), first.Batch, first.Sender))]; // a liar can propose one batch many times
+        var first = Make.PrePrepare(1, new Request(Make.Id(1), [new byte[1]], new byte[bytes])); // a liar can propose one batch many times
+        PrePrepare[] proposals = [.. Enumerable.Range(1, batches).Reverse().Select(n => new PrePrepare(first.View, new(n), first.Batch, first.Sender))];
         foreach (var proposal in proposals) backup.Step(proposal);
         Assert.All(proposals, proposal => Assert.True(IsServed(proposal, to: 1)));
         Assert.True(IsServed(proposals[0], to: 2));
@@ -267,8 +267,9 @@ public sealed class LargeRequestsTests
         }));
         Assert.All(proposals[1..], proposal => Assert.True(IsServed(proposal, to: 1)));
 
-        bool IsServed(PrePrepare proposal, int to) =>
-            backup.Step(new FetchBatch(proposal.Sequence, proposal.Digest, new(to))).Any(static effect => effect is { Kind: EffectKind.Send, IsVote: false, Message: FetchedBatch });
+        bool IsServed(PrePrepare proposal, int to) => backup
+            .Step(new FetchBatch(proposal.Sequence, proposal.Digest, new(to)))
+            .Any(static effect => effect is { Kind: EffectKind.Send, IsVote: false, Message: FetchedBatch });
     }
 
     /// <summary>The client keeps 32 requests of 250 kB unanswered. Returns how many Mbit of them were executed in a second.</summary>
