@@ -90,7 +90,7 @@ public sealed class ScriptTests : IAsyncDisposable
 
     private async Task<string> RunAsync(string command, int exitCode = 0)
     {
-        using var process = Process.Start(new ProcessStartInfo("bash", ["-c", command])
+        var start = new ProcessStartInfo("bash", ["-c", command])
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,
@@ -102,7 +102,9 @@ public sealed class ScriptTests : IAsyncDisposable
                 ["PBFT_NO_BUILD"] = "1",
                 ["Pbft__Client__Endpoint"] = $"http://127.0.0.1:{_first.HttpPort}",
             },
-        })!;
+        };
+        foreach (var (name, value) in ProgramProcess.ShortLived) start.Environment[name] = value;
+        using var process = Process.Start(start)!;
         var output = process.StandardOutput.ReadToEndAsync(Cancelled);
         var errors = process.StandardError.ReadToEndAsync(Cancelled);
         await process.WaitForExitAsync(Cancelled).InTime();

@@ -15,6 +15,8 @@ internal sealed class CheckedLoad : IAsyncDisposable
 {
     private const int Counters = 3;
 
+    private static readonly TimeSpan LightPause = TimeSpan.FromMilliseconds(100);
+
     private readonly string _name = $"load-{Guid.NewGuid():N}"[..13];
     private readonly KeyPair _keys;
     private readonly ClusterConnection _connection;
@@ -43,6 +45,9 @@ internal sealed class CheckedLoad : IAsyncDisposable
 
     /// <summary>How many operations have an unknown outcome so far.</summary>
     public long Unknown => Interlocked.Read(ref _unknown);
+
+    /// <summary>True while the clients pause between operations.</summary>
+    public bool IsLight { get; set; }
 
     /// <summary>Waits until so many more operations were acknowledged.</summary>
     public async Task GoesOnAsync(int more = 20)
@@ -104,6 +109,7 @@ internal sealed class CheckedLoad : IAsyncDisposable
         {
             if (i % 2 == 0) await IncrementAsync(store, _counters[(number + (i / 2)) % Counters]);
             else await PutAsync(store, $"{_name}/put/{number}/{i}");
+            if (IsLight) await Task.Delay(LightPause);
         }
     }
 

@@ -23,6 +23,7 @@ internal sealed class Federation : IAsyncDisposable
     public static readonly string[] SmallWindow = ["--option", "CheckpointInterval=8", "--option", "LogWindow=16"];
 
     private readonly Dictionary<int, ProgramProcess> _silos = [];
+    private CheckedLoad? _load;
 
     private Federation(string folder) => Folder = folder;
 
@@ -114,14 +115,11 @@ internal sealed class Federation : IAsyncDisposable
     public string JournalOf(int replica) => PathOf($"replica-{replica}", "journal", $"replica-{replica}");
 
     /// <summary>Starts the silo of a replica, and waits until it serves.</summary>
-    public Task StartAsync(int replica, params string[] settings) => Begin(replica, settings).LineAsync("Serving.");
+    public Task StartAsync(int replica, params string[] settings) => ServingAsync([Begin(replica, settings)]);
 
     /// <summary>Starts all silos that do not run.</summary>
-    public async Task StartAllAsync(params int[] without)
-    {
-        var started = Enumerable.Range(0, Replicas).Where(i => !without.Contains(i) && !_silos.ContainsKey(i)).Select(i => Begin(i)).ToArray();
-        foreach (var silo in started) await silo.LineAsync("Serving.");
-    }
+    public Task StartAllAsync(params int[] without) =>
+        ServingAsync([.. Enumerable.Range(0, Replicas).Where(i => !without.Contains(i) && !_silos.ContainsKey(i)).Select(i => Begin(i))]);
 
     /// <summary>Starts one more process as the silo of a replica. It may refuse to serve.</summary>
     public ProgramProcess BeginAnother(int replica, params string[] settings) =>
@@ -172,10 +170,10 @@ internal sealed class Federation : IAsyncDisposable
         if (Silos is not null)
         {
             var options = new WebSocketTransportOptions { OtherSilos = Silos[1..], ReconnectAfterMax = TimeSpan.FromSeconds(1) };
-            return new(new(Silos[0], new(File.Membership, File.Options, File.Service), options), keys, clients);
+            return _load = new(new(Silos[0], new(File.Membership, File.Options, File.Service), options), keys, clients);
         }
 
-        return new(new(ClusterFile.Load(PathOf("client", ConfigFolder.Cluster)), keys, new() { ReconnectAfterMax = TimeSpan.FromSeconds(1) }), keys, clients);
+        return _load = new(new(ClusterFile.Load(PathOf("client", ConfigFolder.Cluster)), keys, new() { ReconnectAfterMax = TimeSpan.FromSeconds(1) }), keys, clients);
     }
 
     /// <summary>The status of every replica, asked directly and not through <see cref="Network"/>.</summary>
@@ -230,6 +228,14 @@ internal sealed class Federation : IAsyncDisposable
         System.IO.File.WriteAllText(PathOf(folder, ConfigFolder.Cluster), Network!.FileOf(sender, File).ToJson());
 
     private ProgramProcess Begin(int replica, params string[] settings) => _silos[replica] = BeginAnother(replica, settings);
+
+    /// <summary>Waits until silos serve. The load is light meanwhile: it would take most of the processor time that they need to start.</summary>
+    private async Task ServingAsync(ProgramProcess[] started)
+    {
+        _load?.IsLight = true;
+        foreach (var silo in started) await silo.LineAsync("Serving.");
+        _load?.IsLight = false;
+    }
 
     private static int FreeRange(int from)
     {

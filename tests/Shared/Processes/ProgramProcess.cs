@@ -15,6 +15,9 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     public const int Continue = 18;
     public const int Stop = 19;
 
+    /// <summary>The environment for programs that end with their test. To compile their busy methods a second time costs more than it saves.</summary>
+    public static readonly (string Name, string Value)[] ShortLived = [("DOTNET_TieredPGO", "0"), ("DOTNET_TC_CallCounting", "0")];
+
     private const nint ByDefault = 0; // for signal(2)
     private const nint Ignored = 1;
 
@@ -70,8 +73,7 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         };
         start.ArgumentList.Add(path);
         foreach (var argument in arguments) start.ArgumentList.Add(argument);
-        start.Environment["DOTNET_TieredPGO"] = "0"; // it is worth it only for processes that run longer than a test
-        foreach (var (name, value) in environment) start.Environment[name] = value;
+        foreach (var (name, value) in ShortLived.Concat([.. environment])) start.Environment[name] = value;
         return new(Process.Start(start)!);
     }
 
