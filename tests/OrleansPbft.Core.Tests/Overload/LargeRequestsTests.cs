@@ -182,6 +182,17 @@ public sealed class LargeRequestsTests
         Assert.Equal(intervals, Enumerable.Range(1, 8).First(_ => primary.Tick(primary.Options.StatusInterval).Any(static effect => effect.Kind == EffectKind.Relay)));
     }
 
+    [Fact]
+    public void The_wait_between_copies_of_a_proposal_doubles()
+    {
+        var primary = new ReplicaUnderTest(self: 0).WithSession();
+        primary.Step(Make.PrePrepare(2, Make.Request(1)));
+
+        int[] intervals = [.. Enumerable.Range(1, 20).Where(_ => primary.Tick(primary.Options.StatusInterval).Any(static effect => effect.Kind == EffectKind.Relay))];
+
+        Assert.Equal([1, 2, 4, 8, 16], intervals);
+    }
+
     /// <summary>One backup is down, and the primary's links to the others lose a proposal as they reconnect.</summary>
     [Fact]
     public void A_large_proposal_that_was_lost_is_sent_again_before_anybody_suspects()
