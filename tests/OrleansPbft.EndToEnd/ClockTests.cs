@@ -5,7 +5,7 @@ using System.Text.RegularExpressions;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>Clocks that are an hour off (N-2, S-1). A primary with such a clock does not move agreed time, and is replaced. Agreed time never goes back and never stops.</summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed partial class ClockTests
 {
     private static readonly TimeSpan SkewMax = TimeSpan.FromSeconds(30); // TimestampSkewMax

@@ -1,7 +1,7 @@
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>Silos are killed under load, single ones and all at once (D-1, D-3). Nothing acknowledged is lost or executed twice, and all reach one state.</summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class CrashLoopTests
 {
     /// <summary>With <c>PBFT_CRASH_ROUNDS</c>, continues with rounds that are drawn from a seed. eng/crash-loop runs it this way.</summary>

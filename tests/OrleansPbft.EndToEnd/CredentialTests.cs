@@ -65,6 +65,7 @@ public sealed class CredentialTests
     /// <summary>A silo's clock is an hour ahead, so a certificate that ends in half an hour has expired for it. It refuses the certificate, both sides log
     /// that, and the other replicas are not affected. It accepts a new certificate.</summary>
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task An_expired_certificate_is_refused_and_reported_until_it_is_renewed()
     {
         await using var federation = await Federation.CreateAsync(keys: Federation.SmallWindow, settings: Federation.Quick);

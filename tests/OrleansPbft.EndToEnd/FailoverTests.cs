@@ -2,7 +2,7 @@ namespace OrleansPbft.EndToEnd;
 
 /// <summary>A primary that is absent is replaced without waiting for a request's time-out (VC-11 to VC-13).</summary>
 /// <remarks>Nothing is timed. The time-outs that would replace it anyway are an hour long, and so the load goes on only if the rule under test works.</remarks>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class FailoverTests
 {
     private const string Never = "01:00:00";

@@ -15,6 +15,7 @@ public sealed class OrleansClusterTests
 
     /// <summary>Each silo is killed in turn, then two at once, then all at once. Nothing that was acknowledged is lost or doubled.</summary>
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task Killed_silos_come_back_and_nothing_is_lost_or_doubled()
     {
         await using var silos = await Federation.CreateAsync(Federation.SmallWindow, Federation.Quick, isOneOrleansCluster: true);
@@ -42,6 +43,7 @@ public sealed class OrleansClusterTests
 
     /// <summary>A replica that lost its journal joins as a learner, and takes part again.</summary>
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_replica_that_lost_its_disk_takes_part_again()
     {
         await using var silos = await Federation.CreateAsync(Federation.SmallWindow, Federation.Quick, isOneOrleansCluster: true);

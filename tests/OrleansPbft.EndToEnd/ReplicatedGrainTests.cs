@@ -11,6 +11,7 @@ public sealed class ReplicatedGrainTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Long")]
     public async Task A_register_of_four_companies_survives_any_of_them(bool isOneOrleansCluster)
     {
         await using var register = await Federation.CreateAsync(["--service", "Grains"], Federation.Quick, isOneOrleansCluster: isOneOrleansCluster, program: "Register");

@@ -7,7 +7,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary><c>eng/federation</c> and <c>eng/cluster</c>, with the commands of docs/operations.md. Only the ports and the folder differ.</summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class ScriptTests : IAsyncDisposable
 {
     private readonly DirectoryInfo _temporary = Directory.CreateTempSubdirectory("orleanspbft-documented-");

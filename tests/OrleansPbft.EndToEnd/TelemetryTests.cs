@@ -67,6 +67,7 @@ public sealed class TelemetryTests
 
     /// <summary>The primary is gone. The request's trace continues in the next view. The view change is one trace of all its replicas, linked to the request.</summary>
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_view_change_has_its_own_trace_with_a_link_to_the_delayed_request()
     {
         await using var receiver = await OtlpReceiver.StartAsync();
@@ -139,6 +140,7 @@ public sealed class TelemetryTests
     [InlineData("http/protobuf", false)]
     [InlineData("grpc", true)]
     [InlineData("http/protobuf", true)]
+    [Trait("Category", "Nightly")]
     public async Task A_silo_works_and_stops_normally_if_its_collector_does_not_answer(string protocol, bool accepts)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);

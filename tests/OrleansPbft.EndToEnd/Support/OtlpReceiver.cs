@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using System.Reflection;
 using System.Text.Json;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -22,8 +22,7 @@ internal sealed class OtlpReceiver : IAsyncDisposable
         (_httpPort, _grpcPort) = (httpPort, grpcPort);
     }
 
-    private static string Folder =>
-        typeof(OtlpReceiver).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(static metadata => metadata.Key == "OtlpReceiver").Value!;
+    private static string Folder => Path.Combine(Repository.Root, "tests", "OrleansPbft.EndToEnd", "otlp-receiver");
 
     /// <summary>Starts a receiver. Installs its packages first if they are missing.</summary>
     public static async Task<OtlpReceiver> StartAsync()

@@ -1,0 +1,55 @@
+# What .ci/run and eng/nightly have in common: preparing the machine, and counting results. They source it.
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
+export DOTNET_TieredPGO=0 # the compiler and the tests do not live long enough to gain from profiles
+export PBFT_REQUIRE_BROWSER=1 PBFT_REQUIRE_NODE=1 PBFT_REQUIRE_REDIS=1 # tests fail without these, instead of being skipped
+
+results=$(mktemp -d)
+trap 'rm -rf "$results"' EXIT
+passed=0
+failures=()
+
+step() { printf '\n== %s (after %s s)\n' "$1" "$SECONDS"; }
+
+# Runs a command as a step that counts like one test. The next steps run even if it fails.
+check() {
+  step "$1"
+  if "${@:2}"; then passed=$((passed + 1)); else failures+=("$1"); fi
+}
+
+# The README's test command. Here it also writes down what it counted.
+run_tests() { dotnet test --logger trx --results-directory "$results" "$@"; }
+
+install_programs() {
+  local missing=() as_root=()
+  [ -n "${PBFT_CHROMIUM:-}" ] || [ -x /usr/bin/chromium ] || missing+=(chromium)
+  command -v npm >/dev/null || missing+=(nodejs npm)
+  for program in unzip curl redis-server; do command -v "$program" >/dev/null || missing+=("$program"); done
+  if [ ${#missing[@]} -gt 0 ] && command -v apt-get >/dev/null; then
+    step "what some tests need: ${missing[*]}"
+    [ "$(id -u)" -eq 0 ] || as_root=(sudo)
+    "${as_root[@]}" apt-get update -qq
+    DEBIAN_FRONTEND=noninteractive "${as_root[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+  fi
+
+  step "OpenTelemetry's decoders, for the OTLP tests"
+  npm ci --prefix tests/OrleansPbft.EndToEnd/otlp-receiver --ignore-scripts --no-audit --no-fund
+}
+
+count() { grep -ho "<Counters [^>]*" "$results"/*.trx | grep -o " $1=\"[0-9]*" | awk -F'"' '{ n += $2 } END { print n + 0 }'; }
+
+# Repeats the failures for whoever sees only the end, prints a closing line of counts, and fails if anything failed.
+summarize() {
+  step "summary"
+  awk '/<UnitTestResult .*outcome="Failed"/ { sub(/.* testName="/, ""); sub(/".*/, ""); print "failed: " $0 }
+       /<ErrorInfo>/ { message = 6; places = 2; next }
+       /<\/ErrorInfo>/ { message = places = 0 }
+       /<StackTrace>/ { message = 0 }
+       message-- > 0 || (/:line [0-9]/ && places-- > 0) { gsub(/ *<\/?(Message|StackTrace)> */, ""); print "  " substr($0, 1, 300) }' "$results"/*.trx
+  [ ${#failures[@]} -eq 0 ] || printf 'failed: %s\n' "${failures[@]}"
+  local tests failed
+  tests=$(count passed)
+  failed=$(($(count failed) + ${#failures[@]}))
+  printf '\n%s passed, %s failed\n' $((tests + passed)) "$failed"
+  [ "$failed" -eq 0 ] && [ "$tests" -gt 0 ]
+}

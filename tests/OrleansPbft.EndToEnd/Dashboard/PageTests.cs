@@ -1,0 +1,179 @@
+using System.Text.Json;
+using Microsoft.Playwright;
+using static Microsoft.Playwright.Assertions;
+
+namespace OrleansPbft.EndToEnd.Dashboard;
+
+/// <summary>The page at / of a silo in a real browser. It loads, stays up to date, and works with the keyboard, in dark mode and in a narrow window.</summary>
+[Collection(nameof(BrowserFixture))]
+[Trait("Category", "Long")]
+public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : IClassFixture<SiloFixture>
+{
+    private SiloProcess Silo => fixture.Silo;
+
+    [Fact]
+    public async Task The_page_loads_without_errors_or_violations_of_its_security_policy()
+    {
+        await using var page = await browser.OpenAsync(Silo.Address);
+        await page.PutAsync("first", "sight");
+
+        await Expect(page.Page).ToHaveTitleAsync("OrleansPbft");
+        await Expect(page.Page.Locator("#service")).ToHaveTextAsync("KeyValueStore and Counter");
+        await Expect(page.Page.Locator("#replica-rows tr:visible")).ToHaveCountAsync(4);
+        await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("1");
+        await Expect(page.Page.Locator("#pips li[data-works=true]")).ToHaveCountAsync(4);
+        await Expect(page.Diagram).ToBeVisibleAsync();
+        Assert.Empty(page.Complaints);
+    }
+
+    [Fact]
+    public async Task A_service_of_ones_own_takes_commands_instead_of_keys()
+    {
+        await using var bank = ProgramProcess.Start("Bank", ["--urls", "http://127.0.0.1:0"]);
+        await using var page = await browser.OpenAsync(new((await bank.LineAsync("  dashboard")).Split(' ')[^1]));
+
+        await page.Page.GetByLabel("Command").FillAsync("""{"grain":"Account","key":"carol","call":"Deposit","args":[42]}""");
+        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Submit" }).ClickAsync();
+
+        await Expect(page.Answer.Locator("strong")).ToHaveTextAsync("Answer: 42");
+        await Expect(page.Page.GetByLabel("Key", new() { Exact = true })).ToBeHiddenAsync();
+        Assert.Empty(page.Complaints);
+    }
+
+    [Fact]
+    public async Task The_page_sends_requests_only_to_its_own_silo()
+    {
+        await using var page = await browser.OpenAsync(Silo.Address);
+        await page.PutAsync("nobody", "else");
+
+        Assert.Contains(page.Requests, static url => url.EndsWith("/v1/events", StringComparison.Ordinal));
+        Assert.All(page.Requests, url => Assert.StartsWith(Silo.Address.ToString(), url, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Writes_by_other_clients_are_shown_as_they_happen()
+    {
+        await using var page = await browser.OpenAsync(Silo.Address);
+
+        var (_, written) = await Silo.SendAsync(HttpMethod.Put, "/v1/kv/others", """{"value":"x"}""");
+
+        var sequence = written.GetProperty("sequence").GetInt64();
+        await Expect(page.Page.Locator($"#trace-list [data-id=n{sequence}]")).ToBeVisibleAsync();
+        await page.ShowsTraceAsync(sequence); // the page follows the newest trace
+        for (var replica = 0; replica < 4; replica++)
+        {
+            await Expect(page.Replica(replica).Locator("td.number").Nth(1)).ToHaveTextAsync($"{sequence}");
+            await Expect(page.Replica(replica).Locator(".digest")).ToHaveAttributeAsync("data-verdict", "equal");
+        }
+    }
+
+    [Fact]
+    public async Task Text_from_clients_is_never_used_as_markup()
+    {
+        const string Hostile = "<img src=x onerror=\"document.title='owned'\"><script>document.title='owned'</script>";
+        await using var page = await browser.OpenAsync(Silo.Address);
+
+        await page.PutAsync(Hostile, Hostile);
+        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Get", Exact = true }).ClickAsync();
+
+        await Expect(page.Answer).ToContainTextAsync("by quorum read");
+        await Expect(page.Answer.Locator("strong")).ToHaveTextAsync($"{Hostile} = {Hostile}");
+        Assert.Equal(0, await page.Answer.Locator("img, script").CountAsync());
+        await Expect(page.Page).ToHaveTitleAsync("OrleansPbft");
+    }
+
+    [Fact]
+    public async Task Every_control_can_be_reached_with_the_keyboard()
+    {
+        await using var page = await browser.OpenAsync(Silo.Address);
+        await page.PutAsync("keys", "only");
+        var reached = new List<string>();
+
+        for (var i = 0; i < 120; i++)
+        {
+            await page.Page.Keyboard.PressAsync("Tab");
+            var id = await page.Page.EvaluateAsync<string>(
+                "() => { const at = document.activeElement; return at.id || at.getAttribute('aria-label') || at.textContent; }");
+            if (reached.Contains(id)) continue;
+            reached.Add(id);
+        }
+
+        await page.Page.EvaluateAsync("() => { document.activeElement.blur(); scrollTo(0, 0); }");
+        string[] controls =
+        [
+            "large", "theme", "follow", "diagram", "step-on", "zoom-in", "even", "export", "kv-key", "replica 3", "Events, newest first", "throughput-chart",
+        ];
+        Assert.All(controls, control => Assert.Contains(control, reached));
+    }
+
+    [Fact]
+    public async Task The_page_follows_the_theme_of_the_system_unless_the_user_chooses_another()
+    {
+        await using var page = await browser.OpenAsync(Silo.Address, new() { ColorScheme = ColorScheme.Dark });
+
+        Assert.True(await page.LightnessAsync("body", "backgroundColor") < 40);
+        Assert.True(await page.LightnessAsync("body", "color") > 200);
+
+        await page.Page.GetByLabel("Theme").SelectOptionAsync("light");
+        Assert.True(await page.LightnessAsync("body", "backgroundColor") > 220);
+        Assert.True(await page.LightnessAsync("body", "color") < 60);
+
+        await page.Page.ReloadAsync();
+        await page.WaitUntilLiveAsync();
+        Assert.True(await page.LightnessAsync("body", "backgroundColor") > 220);
+    }
+
+    [Theory]
+    [InlineData(360, 740, false)]
+    [InlineData(768, 1024, false)]
+    [InlineData(1280, 720, true)] // a projector
+    public async Task The_page_fits_into_narrow_windows(int width, int height, bool large)
+    {
+        await using var page = await browser.OpenAsync(Silo.Address, new() { ViewportSize = new() { Width = width, Height = height } });
+        if (large) await page.Page.GetByRole(AriaRole.Button, new() { Name = "Large" }).ClickAsync();
+        await page.PutAsync("narrow", "window");
+        await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
+
+        Assert.Equal(0, await page.OverflowAsync());
+        await Expect(page.Diagram).ToBeVisibleAsync();
+    }
+
+    [Fact]
+    public async Task The_page_has_no_animations_if_the_user_prefers_reduced_motion()
+    {
+        await using var page = await browser.OpenAsync(Silo.Address, new() { ReducedMotion = ReducedMotion.Reduce });
+
+        var moving = await page.Page.EvaluateAsync<int>("() => document.getAnimations().length");
+
+        Assert.Equal(0, moving);
+    }
+
+    [Fact]
+    public async Task The_files_of_the_page_are_sent_again_only_after_a_change()
+    {
+        using var first = await Silo.Http.GetAsync(new Uri("/app.js", UriKind.Relative), TestContext.Current.CancellationToken);
+        using var request = new HttpRequestMessage(HttpMethod.Get, "/app.js");
+        request.Headers.IfNoneMatch.Add(first.Headers.ETag!);
+        using var again = await Silo.Http.SendAsync(request, TestContext.Current.CancellationToken);
+
+        Assert.Equal((200, 304), ((int)first.StatusCode, (int)again.StatusCode));
+        Assert.Equal("text/javascript", first.Content.Headers.ContentType!.MediaType);
+        Assert.True(first.Headers.CacheControl!.NoCache);
+        Assert.Equal("nosniff", Assert.Single(first.Headers.GetValues("X-Content-Type-Options")));
+        var policy = Assert.Single(first.Headers.GetValues("Content-Security-Policy"));
+        Assert.StartsWith("default-src 'none'; script-src 'self'; style-src 'self';", policy, StringComparison.Ordinal);
+        Assert.DoesNotContain("unsafe", policy, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_click_on_a_replica_shows_its_details()
+    {
+        await using var page = await browser.OpenAsync(Silo.Address);
+
+        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Replica 2", Exact = true }).ClickAsync();
+
+        var status = await Silo.SendAsync(HttpMethod.Get, "/v1/replicas/2");
+        Assert.Equal(JsonValueKind.String, status.Body.GetProperty("stateDigest").ValueKind);
+        await Expect(page.Page.Locator("#replica-2-detail")).ToContainTextAsync($"State digest {status.Body.GetProperty("stateDigest").GetString()}");
+    }
+}

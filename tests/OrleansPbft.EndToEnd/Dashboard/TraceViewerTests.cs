@@ -1,0 +1,73 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Playwright;
+using OrleansPbft.Tests;
+using static Microsoft.Playwright.Assertions;
+
+namespace OrleansPbft.EndToEnd.Dashboard;
+
+/// <summary>One command starts a cluster and the Aspire dashboard, where a request is one trace.</summary>
+[Collection(nameof(BrowserFixture))]
+[Trait("Category", "Nightly")]
+public sealed class TraceViewerTests(BrowserFixture browser)
+{
+    private static readonly string[] Phases = ["pre-prepare", "prepare", "commit", "execute", "reply"];
+
+    [Fact]
+    public async Task A_put_is_one_trace_that_names_each_replica()
+    {
+        await using var host = ProgramProcess.Start(
+            "AppHost",
+            [],
+            ("DOTNET_ENVIRONMENT", "Development"), // what its launch settings say
+            ("ASPNETCORE_URLS", "http://localhost:15080"),
+            ("ASPIRE_ALLOW_UNSECURED_TRANSPORT", "true"),
+            ("ASPIRE_DASHBOARD_OTLP_ENDPOINT_URL", "http://localhost:15081"));
+        var said = await host.SaidAsync("Login URL");
+        var page = await browser.NewPageAsync();
+        await page.GotoAsync(said[said.IndexOf("http", StringComparison.Ordinal)..].Trim());
+        await page.GetByRole(AriaRole.Link, new() { Name = "Traces" }).ClickAsync();
+
+        var put = page.GetByText("put: client");
+
+        // Six programs start first, each with `dotnet run`. On two idle cores that takes half of the usual limit.
+        await Expect(put).ToBeVisibleAsync(new() { Timeout = (float)(5 * SafetyNet.Limit).TotalMilliseconds });
+        await using var console = ProgramProcess.Start(
+            "Client",
+            ["put", "greeting", "again"],
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://localhost:15081"), // as docs/telemetry.md says
+            ("OTEL_EXPORTER_OTLP_HEADERS", "x-otlp-api-key=local"),
+            ("Pbft__Telemetry__SampleRatio", "1"));
+        Assert.Equal(0, await console.ExitAsync());
+        await Expect(page.GetByText("orleanspbft-client: client")).ToBeVisibleAsync();
+        await put.ClickAsync();
+
+        // The trace begins with the opening of the session, which has the same phases. Collapsed, it leaves those of the put.
+        await Span("put: open-session").GetByLabel("Toggle nesting").ClickAsync();
+        await Expect(Span("put: open-session").Locator(".main-grid-collapsed")).ToBeVisibleAsync();
+        await Expect(Span(@"replica-\d: order")).ToHaveCountAsync(1);
+        foreach (var phase in Phases) await Expect(Span($@"replica-\d: {phase}").First).ToBeVisibleAsync();
+        for (var i = 0; i < 4; i++) await Expect(Span($"replica-{i}: .*").First).ToBeVisibleAsync();
+        if (ScreenshotTests.Folder is not null)
+        {
+            await page.EvaluateAsync("() => document.querySelectorAll('.dashboard-message-bar').forEach(hint => hint.remove())"); // about certificates
+            await page.Mouse.MoveAsync(0, 0);
+            await page.ScreenshotAsync(new() { Path = ScreenshotTests.PathOf("aspire.png") });
+        }
+
+        // The silos are one Orleans cluster, so our own dashboard at any of them shows all replicas, and messages between the others.
+        await using (var own = await browser.OpenAsync(new("http://127.0.0.1:5082")))
+        {
+            await own.PutAsync("greeting", "from a page");
+            await Expect(own.Page.Locator("#pips li[data-works=true]")).ToHaveCountAsync(4);
+            await Expect(own.Arrows("pre-prepare")).ToHaveCountAsync(3);
+        }
+
+        host.Signal(ProgramProcess.Interrupt);
+        Assert.Equal(0, await host.ExitAsync());
+        using var listener = new TcpListener(IPAddress.Loopback, 5080); // the silos have stopped, too
+        listener.Start();
+
+        ILocator Span(string name) => page.GetByRole(AriaRole.Gridcell, new() { NameRegex = new($"^{name}$") });
+    }
+}

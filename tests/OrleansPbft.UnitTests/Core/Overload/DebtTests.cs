@@ -1,0 +1,41 @@
+namespace OrleansPbft.Core.Tests;
+
+/// <summary>A client in debt (deficit round robin, C-6) could wait longer for its turn than VC-10 allows. The correct primary must not be replaced for that.</summary>
+public sealed class DebtTests
+{
+    private const int Others = 900; // honest; each has one request at a time
+
+    /// <param name="bytes">The size of the first of one client's two requests.</param>
+    /// <param name="ofOthers">The size of the other clients' requests.</param>
+    /// <param name="batchMax">The most requests in a batch; 512 is the default.</param>
+    [Theory]
+    [Trait("Category", "Nightly")]
+    [InlineData(100, 100, 64)] // control
+    [InlineData(256 << 10, 100, 64)] // RequestBytesMax
+    [InlineData(100, 16 << 10, 512)] // control; all options that matter have their defaults
+    [InlineData(256 << 10, 16 << 10, 512)]
+    public void A_large_request_before_a_small_one_does_not_get_the_primary_suspected(int bytes, int ofOthers, int batchMax)
+    {
+        var step = TimeSpan.FromMilliseconds(10);
+        var cluster = new ClusterUnderTest(configure: o => o with { CheckpointInterval = 128, LogWindow = 256, BatchMax = batchMax }) { Latency = step };
+        for (var client = 1; client <= 1 + Others; client++) cluster.Submit(Make.Open(client), to: 0);
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[1].State.Sessions == 1 + Others, step), cluster.ToString());
+        var own = cluster.RepliesOf(1).First(static reply => reply.Request.Client == Make.Client(1)).Session.Value;
+        var others = new HonestClients(cluster, first: 2, Others) { Makes = id => Of(id, ofOthers) };
+        cluster.Forget();
+        others.Ask();
+        cluster.Pass(TimeSpan.FromSeconds(0.5), others.AskAgain, step); // now it is busy
+        Assert.Equal(View.Initial, cluster[1].Replica.View);
+
+        foreach (var request in new[] { Of(Make.Id(1, own), bytes), Of(Make.Id(2, own), bytes: 100) })
+        {
+            for (var to = 0; to < 4; to++) cluster.Submit(request, to);
+        }
+
+        var began = cluster.Now;
+        var isSuspected = cluster.Pass(TimeSpan.FromSeconds(3), () => others.AskAgain() || cluster[1].Replica.View != View.Initial, step);
+        Assert.False(isSuspected, $"after {cluster.Now.Since(began)}: {cluster}");
+
+        static Request Of(RequestId id, int bytes) => new(id, [new byte[1]], new byte[bytes]);
+    }
+}

@@ -1,0 +1,73 @@
+namespace OrleansPbft.Core.Tests;
+
+/// <summary>A faulty primary censors a client. Others get its only request evicted at the backups, which were about to notice.</summary>
+public sealed class OnlyRequestEvictedTests
+{
+    private const int Victim = 1000;
+    private const int Large = 256 << 10; // RequestBytesMax; 256 of them fill PendingBytesMax
+    private const int Friends = 256;
+
+    /// <summary>C-5, VC-10: a backup keeps a separate timer for each request that it admitted, until the request is executed.</summary>
+    /// <param name="bytes">The size of the requests that fill the room: the same as the censored one, or smaller, so that only the censored one is evicted.</param>
+    /// <param name="later">The size of the request that the last friend sends once the room is full. 0 if it sends none (control).</param>
+    [Theory]
+    [Trait("Category", "Nightly")]
+    [InlineData(Large, 0)]
+    [InlineData(Large, 10)]
+    [InlineData(Large - 1, 0)]
+    [InlineData(Large - 1, Large - 1)]
+    public void A_censor_is_suspected_even_if_others_want_the_room_of_its_victim(int bytes, int later)
+    {
+        var step = TimeSpan.FromMilliseconds(5);
+        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = step };
+        Assert.Equal((64 << 20, Large), (cluster[1].Options.PendingBytesMax, cluster[1].Options.RequestBytesMax)); // defaults
+        for (var client = 1; client <= Friends; client++)
+        {
+            for (var nonce = 1; nonce <= 2; nonce++) cluster.Submit(Make.Open(client, nonce), to: 0);
+            if (client % 100 == 0) cluster.Pass(TimeSpan.FromMilliseconds(100), step: step);
+        }
+
+        cluster.Submit(Make.Open(Victim), to: 0);
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[1].State.Sessions == (2 * Friends) + 1, step), cluster[1].State.Sessions.ToString());
+        var ids = cluster.RepliesOf(1).ToLookup(static reply => reply.Request.Client, static reply => reply.Session.Value);
+        var friends = new HonestClients(cluster, first: 1, Friends);
+        cluster.Forget();
+
+        // 1. The primary hears neither the victim nor what backups forward. It always serves the friends.
+        cluster.Loses = static (from, to, input) => to == 0 && input.Kind == InputKind.Request && (from > 0 || input.Request.Id.Client == Make.Client(Victim));
+        friends.Ask();
+        cluster.Pass(TimeSpan.FromSeconds(0.3), AskAgain, step);
+
+        // 2. The victim asks all replicas, and its request is admitted.
+        var wanted = Of(Victim, Large);
+        cluster.SubmitToBackups(wanted);
+        cluster.Pass(2 * step, AskAgain, step);
+        Assert.Equal(1, cluster[1].Replica.Pending);
+
+        // 3. All friends but one fill the room, each with one request. Then the last friend comes.
+        for (var client = 1; client < Friends; client++) cluster.SubmitToBackups(Of(client, bytes));
+        cluster.Pass(2 * step, AskAgain, step);
+        Assert.Equal(Friends, cluster[1].Replica.Pending);
+        if (later > 0) cluster.SubmitToBackups(Of(Friends, later));
+
+        // 4. The victim asks again, as clients do.
+        var began = cluster.Now;
+        for (var second = 1; second <= 8 && !IsNoticed(); second++)
+        {
+            cluster.Pass(TimeSpan.FromSeconds(1), () => AskAgain() || IsNoticed(), step);
+            if (second is 1 or 3 or 7) cluster.SubmitToBackups(wanted);
+        }
+
+        Assert.True(IsNoticed(), $"after {cluster.Now.Since(began)}: {cluster}; {cluster[1].Replica.Pending} wait");
+
+        Request Of(int client, int bytes) => new(Make.Id(1, ids[Make.Client(client)].Last(), client), [new byte[1]], new byte[bytes]);
+
+        bool IsNoticed() => cluster[1].Replica.View != View.Initial;
+
+        bool AskAgain()
+        {
+            foreach (var member in cluster.Members) member.Journal.Clear(); // no restarts here
+            return friends.AskAgain();
+        }
+    }
+}
