@@ -25,7 +25,6 @@ internal sealed class Leader
     private SequenceNumber _next;
     private SequenceNumber _lastExecuted;
     private SequenceNumber _stableCheckpoint;
-    private Instant _lastTimestamp;
     private Instant _now;
     private long _wallAhead; // microseconds that the wall clock is ahead of _now
     private int _expected; // how many requests may be ready soon after the last execution; see RequestQueue.Expect
@@ -96,7 +95,6 @@ internal sealed class Leader
             if (update.View != _view || update.NextSequence > _next) _next = update.NextSequence; // updates can overtake each other, and nothing may be proposed twice in a view
             _view = update.View;
             _leads = update.IsPrimary;
-            _lastTimestamp = update.LastTimestamp;
             _queue.Clear();
             _demands.Clear();
             _known.Clear();
@@ -106,7 +104,6 @@ internal sealed class Leader
             _lastTook = _options.BatchDelayMax;
         }
 
-        if (update.LastTimestamp > _lastTimestamp) _lastTimestamp = update.LastTimestamp;
         if (update.LastExecuted > _lastExecuted) _lastExecuted = update.LastExecuted;
         if (update.StableCheckpoint > _stableCheckpoint) _stableCheckpoint = update.StableCheckpoint;
         if (update.Forgotten is { } forgotten) _queue.Drop(forgotten, _known);
@@ -198,11 +195,11 @@ internal sealed class Leader
     /// <summary>Forms the next batch and proposes it. The proposal is made durable first, then sent to every replica, our own included.</summary>
     private void Propose(Outbox outbox)
     {
-        var timestamp = new Instant(Math.Max(_now.Microseconds + _wallAhead, _lastTimestamp.Microseconds + 1));
+        // Our own clock, and no earlier batch's time: the log may hold any time that a faulty primary invented.
+        var timestamp = new Instant(Math.Clamp(_now.Microseconds + _wallAhead, 0, WireLimits.TimestampMax));
         var batch = BatchEncoding.Encode(timestamp, TakeBatch(out var demanded));
         var proposal = new PrePrepare(_view, _next, batch, _self);
         Replica.Require(!_outstanding.Any(one => one.Proposal.Sequence >= _next), "nothing is proposed twice in a view");
-        _lastTimestamp = timestamp;
         _next = _next.Next;
         _stream = null;
         _outstanding.Enqueue((proposal, demanded, _inFlight.Add(batch.Encoding.Length, _now)));

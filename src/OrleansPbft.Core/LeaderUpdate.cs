@@ -6,14 +6,12 @@ namespace OrleansPbft.Core;
 /// <param name="NextSequence">The first sequence number that was free to propose when the view became active.</param>
 /// <param name="LastExecuted">The last sequence number executed here.</param>
 /// <param name="StableCheckpoint">h.</param>
-/// <param name="LastTimestamp">The newest timestamp of any proposal in the log when the view became active.</param>
 internal sealed record LeaderUpdate(
     View View,
     bool IsPrimary,
     SequenceNumber NextSequence,
     SequenceNumber LastExecuted,
-    SequenceNumber StableCheckpoint,
-    Instant LastTimestamp)
+    SequenceNumber StableCheckpoint)
 {
     /// <summary>Requests that no longer wait at the replica, though this leader has not proposed them: they were executed, or never will be.
     /// Null if there are none.</summary>

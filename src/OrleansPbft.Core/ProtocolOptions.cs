@@ -101,7 +101,7 @@ public sealed record ProtocolOptions
     /// <value>1 s by default; at most <see cref="RequestTimeout"/>.</value>
     public TimeSpan OrderingDelayMax { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>How far a proposed timestamp may be from a backup's clock (rule N-2).</summary>
+    /// <summary>How far a proposed timestamp may be from a backup's clock, in either direction (rule N-2).</summary>
     /// <value>30 s by default.</value>
     public TimeSpan TimestampSkewMax { get; init; } = TimeSpan.FromSeconds(30);
 

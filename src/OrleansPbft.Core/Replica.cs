@@ -169,20 +169,8 @@ internal sealed partial class Replica
     {
         var leads = IsPrimary && _isActive && !_abdicated && !IsLearner;
         var next = leads ? _leadsFrom : SequenceNumber.Zero;
-        outbox.Add(Effect.InformLeader(new(_view, leads, next, LastExecuted, StableCheckpoint, NewestTimestamp()) { Forgotten = _forgotten, PutOff = _putOff?.ToHashSet() }));
+        outbox.Add(Effect.InformLeader(new(_view, leads, next, LastExecuted, StableCheckpoint) { Forgotten = _forgotten, PutOff = _putOff?.ToHashSet() }));
         _forgotten = null;
-    }
-
-    /// <summary>The newest time that was agreed or proposed. A new leader continues from it.</summary>
-    private Instant NewestTimestamp()
-    {
-        var newest = _state.LastTimestamp;
-        for (var n = LastExecuted.Next; n <= _log.HighestOpen; n = n.Next)
-        {
-            if (_log.Find(n)?.Proposal is { } proposal && proposal.Batch.Timestamp > newest) newest = proposal.Batch.Timestamp;
-        }
-
-        return newest;
     }
 
     private void Answer(Reply reply, Outbox outbox)

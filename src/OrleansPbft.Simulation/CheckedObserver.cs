@@ -11,6 +11,7 @@ internal sealed class CheckedObserver : Observer
     private readonly SimulationPlan _plan;
     private readonly SimulationReport _report;
     private readonly AgreementChecker _agreement;
+    private readonly AgreedTimeChecker _agreedTime;
     private readonly StateDigestChecker _digests;
     private readonly ValidityChecker _validity = new();
     private readonly AtMostOnceChecker _atMostOnce = new();
@@ -44,6 +45,7 @@ internal sealed class CheckedObserver : Observer
         _plan = plan;
         _report = report;
         _agreement = new(report);
+        _agreedTime = new(plan.Options, [.. plan.Loops.Where((_, i) => IsHonest(new(i)))]);
         _digests = new(report);
         _accusations = new(MustBeRight, report);
         _bounds = new(plan.Options);
@@ -189,6 +191,7 @@ internal sealed class CheckedObserver : Observer
     public override void OnSubmitted(SimulatedClient client, Request request)
     {
         _validity.Submitted(request);
+        _agreedTime.Submitted(request.Id, _time.Now);
         _realTime.Submitted(request.Id);
         if (!request.OpensSession) _calls.Add(request.Id, AddCall(request));
     }
@@ -196,6 +199,7 @@ internal sealed class CheckedObserver : Observer
     public override void OnMadeUp(Request request)
     {
         _validity.Submitted(request);
+        _agreedTime.Submitted(request.Id, _time.Now);
         if (request.OpensSession) return;
 
         // Several requests may have the same number, and any of them may have taken effect.
@@ -348,6 +352,7 @@ internal sealed class CheckedObserver : Observer
     private void OnExecuted(SimulatedReplica replica, in ProtocolEvent what)
     {
         var batch = what.Batch!; // an Executed event always has its batch
+        var isFirst = what.Sequence.Value > History.Count;
         _agreement.Executed(replica.Id, what.Sequence, batch);
         _report.Count(Occurrence.BatchesExecuted);
         if (batch.Digest == BatchEncoding.Null.Digest) _report.Count(Occurrence.NullBatchesExecuted);
@@ -379,5 +384,6 @@ internal sealed class CheckedObserver : Observer
         }
 
         if (next != applied.Count) throw new SimulationFailedException($"Validity: {replica.Id} applied operations at {sequence} that its batch does not hold.");
+        if (isFirst) _agreedTime.Executed(sequence, batch, _time.Now);
     }
 }

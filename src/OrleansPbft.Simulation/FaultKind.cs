@@ -83,4 +83,7 @@ internal enum FaultKind
 
     /// <summary>As the primary, it orders old requests again that open sessions.</summary>
     ReplayOpenings,
+
+    /// <summary>As the primary, it dates batches in the past or the future. Later it claims that they prepared.</summary>
+    InventTimestamps,
 }

@@ -185,6 +185,9 @@ internal enum Occurrence
     /// <summary>A replica whose clock is far off refused a proposal's timestamp.</summary>
     ActedClockFarOff,
 
+    /// <summary>A faulty primary proposed a batch with an invented time.</summary>
+    ActedInventTimestamps,
+
     /// <summary>A replica noticed that its state was corrupt, and reported it.</summary>
     ActedCorruptState,
 

@@ -18,6 +18,9 @@ internal static class PlanDrawing
     // The header of a result of the key-value store: outcome, version, and the length of the value.
     private const int ResultHeaderBytes = 13;
 
+    private static readonly FaultKind[] FaultsOfPrimaries =
+        [FaultKind.OrderTwice, FaultKind.ReplayOpenings, FaultKind.SpoilRequests, FaultKind.InventTimestamps];
+
     private static readonly TimeSpan LongPhase = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan LivenessPhase = TimeSpan.FromSeconds(90);
 
@@ -210,7 +213,7 @@ internal static class PlanDrawing
         var count = random.Chance(700) ? cluster.MaxFaulty : random.Between(0, cluster.MaxFaulty);
 
         // Faults that only a primary can show would otherwise be rare.
-        if (count > 0 && random.Chance(200)) faults.Add(new(0), random.Pick(FaultKind.OrderTwice, FaultKind.ReplayOpenings, FaultKind.SpoilRequests));
+        if (count > 0 && random.Chance(250)) faults.Add(new(0), random.Pick(FaultsOfPrimaries));
         else if (count > 0 && random.Chance(100)) faults.Add(new(1), FaultKind.WrongNewViews);
         while (faults.Count < count)
         {

@@ -25,6 +25,7 @@ internal static class Misbehaviour
             FaultKind.WrongNewViews => new WrongNewViews(context),
             FaultKind.SpoilRequests => new SpoilRequests(context),
             FaultKind.ReplayOpenings => new ReplayOpenings(context, cluster.Options.BatchMax),
+            FaultKind.InventTimestamps => new InventTimestamps(context, cluster.Options),
             FaultKind.Censor => Behaviour.Of(Fault.Censor(wire.ClientOf(0)), context),
             FaultKind.Slow => Behaviour.Of(Fault.Of(FaultMode.Slow), context with { Timeout = random.Between(SlowMin, SlowMax) }),
             FaultKind.Drop => Behaviour.Of(Fault.Drop(DropRate), context),
@@ -51,6 +52,7 @@ internal static class Misbehaviour
         FaultKind.Slow => Occurrence.ActedSlow,
         FaultKind.SpoilRequests => Occurrence.ActedSpoilRequests,
         FaultKind.ReplayOpenings => Occurrence.OpeningsReplayed,
+        FaultKind.InventTimestamps => Occurrence.ActedInventTimestamps,
         _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "This fault does not change what a replica sends."),
     };
 

@@ -51,7 +51,7 @@ public sealed class MachineLoopTests
         var leader = new Leader(new(0), new() { Cluster = new(4) });
         var loop = new LeaderLoop(leader, Loops.MakeContext(_watch, new RequestOpener(), _time) with { Run = pool.Enqueue });
         var request = new Request(new(new(1), new(1), 1), [], new byte[1]);
-        var leads = new LeaderUpdate(View.Initial, true, new(1), default, default, default);
+        var leads = new LeaderUpdate(View.Initial, true, new(1), default, default);
 
         loop.Advance(); // starts it
         loop.Update(leads with { NextSequence = new(100_000) }); // beyond the window, so requests wait
@@ -201,7 +201,7 @@ public sealed class MachineLoopTests
 
     private void Propose(byte number = 1)
     {
-        if (number == 1) _loop.Update(new(View.Initial, IsPrimary: true, new(1), default, default, default));
+        if (number == 1) _loop.Update(new(View.Initial, IsPrimary: true, new(1), default, default));
         _loop.Deliver(new(new[] { number }, 0));
     }
 

@@ -37,6 +37,27 @@ public sealed class CheckerTests
         Fails("Agreement", () => checker.Executed(R1, new(sequence), BatchOf()));
     }
 
+    /// <summary>Replica 1's clock is five minutes ahead. That excuses a timestamp only together with a liar.</summary>
+    [Theory]
+    [InlineData(4, 30, true)]
+    [InlineData(4, 31, false)]
+    [InlineData(4, -30, true)]
+    [InlineData(4, -31, false)]
+    [InlineData(3, 330, true)]
+    [InlineData(3, 331, false)]
+    public void Agreed_time_fails_when_too_few_honest_clocks_are_near_a_timestamp(int honest, int seconds, bool passes)
+    {
+        var clocks = Enumerable.Repeat(new Cluster.LoopOptions(), honest).ToArray();
+        clocks[1] = new() { ClockOffset = TimeSpan.FromMinutes(5) };
+        var checker = new AgreedTimeChecker(new() { Cluster = new(4) }, clocks);
+        var now = VirtualTime.Start.Plus(TimeSpan.FromHours(1));
+        var batch = BatchEncoding.Encode(now.Plus(TimeSpan.FromSeconds(seconds)), [RequestOf(Id1, "a")]);
+        checker.Submitted(Id1, now);
+
+        if (passes) checker.Executed(new(1), batch, now);
+        else Fails("Agreed time", () => checker.Executed(new(1), batch, now));
+    }
+
     [Fact]
     public void Learner_fails_when_a_learner_speaks_or_takes_part_too_early()
     {

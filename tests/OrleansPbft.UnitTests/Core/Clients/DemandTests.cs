@@ -138,7 +138,7 @@ public sealed class DemandTests
         Order(Sized(1));
         Order(Sized(2), backup: 3);
         Assert.Equal([2], ExecuteAndPropose());
-        Step(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), default, default) { Forgotten = [Make.Id(1)] }));
+        Step(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), default) { Forgotten = [Make.Id(1)] }));
 
         Order(Sized(3), backup: 1);
 
@@ -235,7 +235,7 @@ public sealed class DemandTests
     private void Lead(ProtocolOptions options)
     {
         _leader = new(new(0), options);
-        Step(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), default, default, default)));
+        Step(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), default, default)));
         Order(Sized(9999));
     }
 
@@ -245,7 +245,7 @@ public sealed class DemandTests
     private long[] ExecuteAndPropose()
     {
         var last = _proposed[^1].Sequence;
-        Step(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), last, default, default)));
+        Step(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), last, default)));
         return [.. _proposed.Single(proposal => proposal.Sequence == last.Next).Batch.Requests.Select(static request => request.Id.Number)];
     }
 

@@ -14,14 +14,14 @@ public sealed class AgreedTimeTests
         foreach (var sender in new[] { 0, 2, 3 }) backup.Step(Make.Commit(executed, sender));
         Assert.Equal(new(1), backup.Replica.LastExecuted);
 
-        backup.Step(Make.PrePrepare(2, Make.Batch(new(ahead.Microseconds + 1), Make.Open())));
-        Assert.Single(backup.Votes);
-        backup.Step(Make.PrePrepare(4, Make.Batch(new(ahead.Microseconds + 3), Make.Open()))); // number 3 is still missing
-        Assert.Single(backup.Votes);
-        backup.Step(Make.PrePrepare(3, Make.Batch(new(ahead.Microseconds + 3), Make.Open()))); // one microsecond too many
+        var next = Make.PrePrepare(2, Make.Batch(Make.Noon, Make.Request(1)));
+        backup.Step(next);
+        Assert.Equal([Make.Prepare(next, 1)], backup.Votes);
+        foreach (var sender in new[] { 0, 2, 3 }) backup.Step(Make.Commit(next, sender));
+        Assert.Equal((new SequenceNumber(2), ahead.Microseconds + 1), (backup.Replica.LastExecuted, backup.State.LastTimestamp.Microseconds));
+
+        backup.Step(Make.PrePrepare(3, Make.Batch(new(ahead.Microseconds + 2), Make.Request(2))));
         Assert.Equal([IgnoreReason.TimestampOutOfBounds], backup.Ignored);
-        backup.Step(Make.PrePrepare(5, Make.Batch(Make.Noon, Make.Open())));
-        Assert.Equal([IgnoreReason.TimestampOutOfBounds], backup.Ignored); // the time on the clock is earlier than agreed time
     }
 
     /// <summary>N-2: a clock was wrong when the replica started, or stood still, and is then set right. From then on the replica compares proposals with the right time.</summary>

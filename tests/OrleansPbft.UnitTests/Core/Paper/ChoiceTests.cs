@@ -45,9 +45,9 @@ public sealed class ChoiceTests
         Assert.Equal(D("A"), decision.ChoiceAt(new(5)));
     }
 
-    /// <summary>N-2: the leader of a new view continues after the timestamps that the view change carried over.</summary>
+    /// <summary>N-2: a faulty primary may have invented the time of a choice, so the next leader does not build on it.</summary>
     [Fact]
-    public void The_leader_learns_the_timestamps_of_the_choices()
+    public void A_new_leader_proposes_its_own_time_whatever_the_choices_have()
     {
         var primary = new ReplicaUnderTest(self: 1);
         PrePrepare[] proposals = [Make.PrePrepare(1, Make.Open()), .. Enumerable.Range(2, 3).Select(static n => Make.PrePrepare(n, Make.Request(n - 1)))];
@@ -67,7 +67,7 @@ public sealed class ChoiceTests
         leader.Step(primary.Now, LeaderInput.Of(Make.Request(10)), outbox);
         var proposed = outbox.Effects.ToArray().Where(static e => e is { Kind: EffectKind.Broadcast, IsVote: false }).Select(static e => e.Message).OfType<PrePrepare>().Single();
         Assert.Equal(new SequenceNumber(6), proposed.Sequence);
-        Assert.True(proposed.Batch.Timestamp > late.Batch.Timestamp, $"{proposed.Batch.Timestamp} {late.Batch.Timestamp}");
+        Assert.Equal(primary.Now, proposed.Batch.Timestamp);
     }
 
     /// <summary>A3: a new primary that lacks k batches used to ask k + (k - 1) + ... times for them.</summary>

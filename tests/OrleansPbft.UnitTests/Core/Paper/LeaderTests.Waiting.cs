@@ -105,7 +105,7 @@ public sealed partial class LeaderTests
     {
         var leader = new Leader(new(0), _options with { BatchMax = 1000, LogWindow = 1000, BatchDelayMax = TimeSpan.Zero });
         var (executed, number) = (0, 0);
-        StepOf(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), default, default, default)));
+        StepOf(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), default, default)));
         var shares = new List<int>();
         for (var round = 1; round <= 100; round++)
         {
@@ -113,7 +113,7 @@ public sealed partial class LeaderTests
             for (var client = 1; client <= 16; client++) StepOf(LeaderInput.Of(Make.Request(round, client: client)));
             _outbox.Clear();
             Later(TimeSpan.FromMilliseconds(10));
-            StepOf(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(executed += leader.Outstanding), default, default)));
+            StepOf(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(executed += leader.Outstanding), default)));
             shares.Add(Proposals.Sum(static proposal => proposal.Batch.Requests.Count(static request => request.Id.Client == Make.Client(99))));
         }
 

@@ -52,11 +52,11 @@ public sealed partial class LeaderTests
     public void A_leader_queues_at_most_twice_as_many_requests_as_its_replica_admits()
     {
         var leader = new Leader(new(0), _options with { PendingMax = 5, BatchMax = 1, Pipeline = 1 });
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), SequenceNumber.Zero, SequenceNumber.Zero, default)), _outbox);
+        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), SequenceNumber.Zero, SequenceNumber.Zero)), _outbox);
         for (var i = 1; i <= 50; i++) leader.Step(_now, LeaderInput.Of(Make.Request(i)), _outbox);
         Assert.Equal((1, 10), (leader.Outstanding, leader.Queued));
 
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), SequenceNumber.Zero, default)), _outbox);
+        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), SequenceNumber.Zero)), _outbox);
         Assert.Equal((1, 9), (leader.Outstanding, leader.Queued));
         leader.Step(_now, LeaderInput.Of(Make.Request(50)), _outbox);
         Assert.Equal(10, leader.Queued);
@@ -209,7 +209,7 @@ public sealed partial class LeaderTests
     {
         var options = _options with { RequestBytesMax = 4096, BatchBytesMax = 4096, BatchMax = 100 };
         var leader = new Leader(new(0), options);
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0), default)), _outbox);
+        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), _outbox);
         leader.Step(_now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4000])), _outbox);
         for (var number = 2; number <= 4; number++)
         {
@@ -217,24 +217,26 @@ public sealed partial class LeaderTests
         }
 
         _outbox.Clear();
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), new(0), default)), _outbox); // that was quick, so more may be in flight
+        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), new(0))), _outbox); // that was quick, so more may be in flight
 
         Assert.Equal(2, Proposals.First().Batch.Requests.Length);
     }
 
-    /// <summary>S-1: the timestamps of proposals increase even if the clock does not.</summary>
-    [Fact]
-    public void Proposed_timestamps_grow()
+    /// <summary>N-2: a leader whose clock was corrected does not go on from the wrong time. A time before 1970 could be
+    /// read neither by its peers nor from its own journal.</summary>
+    [Theory]
+    [InlineData(1_600_000_000_000_000, 1_600_000_000_000_000)]
+    [InlineData(-5, 0)]
+    public void A_proposal_has_the_time_of_the_wall_clock(long shown, long proposed)
     {
         Lead();
         Order(Make.Request(1));
-        var first = Assert.Single(Proposals).Batch.Timestamp;
         Lead(executed: 1);
-        _now = new(_now.Microseconds - 5_000_000);
+        Step(LeaderInput.WallClock(new(shown)));
 
         Order(Make.Request(2));
 
-        Assert.True(Assert.Single(Proposals).Batch.Timestamp > first);
+        Assert.Equal(new Instant(proposed), Assert.Single(Proposals).Batch.Timestamp);
     }
 
     /// <summary>A new view starts with an empty queue, at the number that the replica names. An update of an old view changes nothing.</summary>
@@ -245,9 +247,9 @@ public sealed partial class LeaderTests
         Order(Make.Request(1));
         Order(Make.Request(2));
 
-        Step(LeaderInput.Of(new LeaderUpdate(new(4), true, new(17), new(16), new(16), Make.Noon)));
+        Step(LeaderInput.Of(new LeaderUpdate(new(4), true, new(17), new(16), new(16))));
         Assert.Equal((0, 0), (_leader.Queued, _leader.Outstanding));
-        Step(LeaderInput.Of(new LeaderUpdate(new(0), true, new(1), new(0), new(0), Make.Noon)));
+        Step(LeaderInput.Of(new LeaderUpdate(new(0), true, new(1), new(0), new(0))));
         Order(Make.Request(2));
 
         Assert.Equal((new View(4), new SequenceNumber(17)), Proposals.Select(p => (p.View, p.Sequence)).Single());
@@ -276,7 +278,7 @@ public sealed partial class LeaderTests
         Order(Make.Request(4));
         Assert.Equal(2, _leader.Outstanding);
 
-        Step(LeaderInput.Of(new LeaderUpdate(new(4), true, new(1), new(0), new(0), Make.Noon)));
+        Step(LeaderInput.Of(new LeaderUpdate(new(4), true, new(1), new(0), new(0))));
         Order(Make.Request(1));
 
         Assert.Equal((1, 0), (_leader.Outstanding, _leader.Queued));
@@ -291,7 +293,7 @@ public sealed partial class LeaderTests
         Order(Make.Request(1));
         Assert.Equal(1, Assert.Single(Proposals).Sequence.Value);
 
-        Step(LeaderInput.Of(new LeaderUpdate(View.Initial, false, new(1), new(0), new(0), default)));
+        Step(LeaderInput.Of(new LeaderUpdate(View.Initial, false, new(1), new(0), new(0))));
         Lead();
         Order(Make.Request(2));
 
@@ -307,7 +309,7 @@ public sealed partial class LeaderTests
         const int Bytes = 1000;
         var limit = 2 * (BatchEncoding.RequestHeaderBytes + Bytes);
         var leader = new Leader(new(0), _options with { BatchBytesMax = limit, BatchMax = 100 });
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0), default)), _outbox);
+        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), _outbox);
         leader.Step(_now, LeaderInput.Of(Make.Request(1)), _outbox);
         leader.Step(_now, LeaderInput.Of(new Request(Make.Id(2), [new byte[1]], new byte[Bytes])), _outbox);
         _outbox.Clear();
@@ -326,7 +328,7 @@ public sealed partial class LeaderTests
         const int Bytes = 1000;
         var limit = BatchEncoding.HeaderBytes + (2 * (BatchEncoding.RequestHeaderBytes + Bytes)) - less;
         var leader = new Leader(new(0), _options with { BatchBytesMax = limit, BatchMax = 2 });
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0), default)), _outbox);
+        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), _outbox);
         leader.Step(_now, LeaderInput.Of(Make.Request(1)), _outbox);
         _outbox.Clear();
         foreach (var number in new[] { 2, 3 }) leader.Step(_now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[Bytes])), _outbox);
@@ -339,7 +341,7 @@ public sealed partial class LeaderTests
     public void The_largest_request_always_fits_into_a_batch()
     {
         var leader = new Leader(new(0), _options with { RequestBytesMax = 4096, BatchBytesMax = 4096 });
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0), default)), _outbox);
+        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), _outbox);
 
         leader.Step(_now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4096])), _outbox);
 
@@ -362,7 +364,7 @@ public sealed partial class LeaderTests
     }
 
     private void Lead(long executed = 0, long stable = 0) =>
-        Step(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(executed), new(stable), default)));
+        Step(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(executed), new(stable))));
 
     private void Order(Request request) => Step(LeaderInput.Of(request));
 

@@ -162,7 +162,7 @@ public sealed class NormalCaseTests
         Assert.Equal([IgnoreReason.BelowWindow], backup.Ignored);
     }
 
-    /// <summary>N-2: the proposed time must be close to the backup's clock, and after the previous proposal's time.</summary>
+    /// <summary>N-2: the proposed time must be close to the backup's clock, whatever the previous proposal's time is.</summary>
     [Fact]
     public void A_proposal_with_an_untimely_timestamp_gets_no_vote()
     {
@@ -178,8 +178,8 @@ public sealed class NormalCaseTests
         backup.Step(Make.PrePrepare(3, Make.Batch(Make.Noon.Plus(skew), Make.Open())));
         Assert.Single(backup.Votes);
 
-        backup.Step(Make.PrePrepare(4, Make.Batch(Make.Noon.Plus(skew), Make.Open())));
-        Assert.Equal([IgnoreReason.TimestampOutOfBounds], backup.Ignored); // not after the previous proposal's time
+        backup.Step(Make.PrePrepare(4, Make.Batch(new(Make.Noon.Plus(skew).Microseconds + 1), Make.Open())));
+        Assert.Equal([IgnoreReason.TimestampOutOfBounds], backup.Ignored);
         Assert.Empty(backup.Votes);
     }
 

@@ -119,7 +119,7 @@ internal sealed class FaultyReplica : IDisposable
     /// <summary>Makes the leader of replica i lead view i, and propose requests.</summary>
     public void Propose(params ReadOnlySpan<Request> requests)
     {
-        Lead(LeaderInput.Of(new LeaderUpdate(new(_self), true, new(1), new(0), new(0), Noon)));
+        Lead(LeaderInput.Of(new LeaderUpdate(new(_self), true, new(1), new(0), new(0))));
         foreach (var request in requests) Lead(LeaderInput.Of(request));
     }
 
