@@ -35,7 +35,7 @@ public sealed class ProcessTests
         Assert.DoesNotContain("Polly", said, StringComparison.Ordinal);
     }
 
-    /// <summary>Orleans always listens, and a crafted message to it can end the process. So the silo lets it read no messages.</summary>
+    /// <summary>Orleans always listens, and trusts whoever connects. So the silo lets it read no messages.</summary>
     [Fact]
     public async Task Orleans_listens_only_on_loopback_and_closes_every_connection()
     {

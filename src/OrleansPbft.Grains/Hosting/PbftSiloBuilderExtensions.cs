@@ -32,7 +32,7 @@ public static class PbftSiloBuilderExtensions
     /// <summary>Makes an Orleans cluster of this process alone. It listens on loopback, at a port that the system chooses, so any number can run side
     /// by side.</summary>
     /// <remarks>Without the filters, Orleans and Polly log some forty lines at every good start, and false warnings among them.
-    /// Orleans always listens, and a crafted message could end the process. So every connection is closed before anything is read.</remarks>
+    /// Orleans always listens, and trusts whoever connects. So every connection is closed before anything is read.</remarks>
     public static ISiloBuilder UseOneProcess(this ISiloBuilder builder) => builder
         .LogLittle()
         .UseLocalhostClustering()
