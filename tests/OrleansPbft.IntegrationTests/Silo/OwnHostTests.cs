@@ -105,7 +105,7 @@ public sealed class OwnHostTests : IAsyncDisposable
 
     private async Task<WebApplication> StartAsync(Action<ISiloBuilder> configure)
     {
-        var builder = WebApplication.CreateBuilder();
+        var builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = _folder.FullName }); // without the console's appsettings.json
         builder.Configuration.AddInMemoryCollection([new("Pbft:Http:Token", Token), new("Pbft:ClientTimeout", $"{SafetyNet.Limit}")]);
         builder.Configuration.Sources.Insert(0, new MemoryConfigurationSource { InitialData = [new("Urls", "http://127.0.0.1:0")] });
         builder.Logging.ClearProviders();
