@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
+using OrleansPbft.Journal;
 
 namespace OrleansPbft.ClientConsole.Keys;
 
@@ -20,7 +21,7 @@ internal static class FederationMaker
         var root = plan.Folder.FullName;
         if (File.Exists(root) || (Directory.Exists(root) && Directory.EnumerateFileSystemEntries(root).Any()))
         {
-            throw new IOException($"{plan.Folder} already exists and is not empty. Keys are never overwritten. Choose another folder with --out, or move this one away.");
+            throw new IOException($"{plan.Folder} already exists and is not empty. Keys are never overwritten. Choose another folder with --out.");
         }
 
         var keys = plan.Addresses.Select(static _ => KeyPair.Create()).ToArray();
@@ -101,10 +102,11 @@ internal static class FederationMaker
         using var certificate = ReplicaCertificate.Create(key, new(id), file.Membership.Id, now - ClockSkew, now + plan.ValidFor);
         ReplicaCertificate.Save(Path.Combine(folder, ConfigFolder.Certificate), certificate);
         WritePublic(Path.Combine(folder, ConfigFolder.Cluster), file.ToJson());
+        new FoundingMark(ConfigFolder.JournalOf(Path.Combine(folder, ConfigFolder.Journals), id)).Create();
         var settings = new JsonObject
         {
             ["Urls"] = $"http://127.0.0.1:{plan.HttpPort + id}",
-            ["Pbft"] = new JsonObject { ["JournalDirectory"] = "journal", ["Links"] = new JsonObject { ["Listen"] = ListenOn(file.Addresses[id]).ToString() } },
+            ["Pbft"] = new JsonObject { ["JournalDirectory"] = ConfigFolder.Journals, ["Links"] = new JsonObject { ["Listen"] = ListenOn(file.Addresses[id]).ToString() } },
         };
         WritePublic(Path.Combine(folder, ConfigFolder.Settings), settings.ToJsonString(VerbResult.Indented) + "\n");
     }

@@ -14,9 +14,9 @@ internal static class Rules
     public static readonly ImmutableDictionary<string, DiagnosticDescriptor> ById = new[]
     {
         Rule("PBFT001", "A replicated service reads a clock",
-            "'{0}' differs between the replicas of '{1}'. Use the agreed time, context.Timestamp."),
+            "'{0}' differs between the replicas of '{1}'. Use the agreed time: Now in a grain, or context.Timestamp in a service."),
         Rule("PBFT002", "A replicated service draws random values",
-            "'{0}' differs between the replicas of '{1}'. Derive the value from context.Seed, for example with new Random((int)context.Seed)."),
+            "'{0}' differs between the replicas of '{1}'. Use Random in a grain, or context.CreateRandom() in a service."),
         Rule("PBFT003", "A replicated service uses threads or tasks",
             "'{0}' depends on the timing of threads, which differs between the replicas of '{1}'. Do the work on the thread that calls Apply."),
         Rule("PBFT004", "A replicated service does input or output",

@@ -184,6 +184,12 @@ public sealed partial class PbftClient
         var reply = accepted.Reply;
         switch (reply.Status)
         {
+            case ReplyStatus.Executed or ReplyStatus.ResultDropped when reply.RequestDigest != request.Signed?.ComputeDigest():
+                request.Session.Machine.Lose();
+                Fail(request, static () => new PbftSessionLostException(
+                    "The cluster executed another request under this one's number, as happens after it was restored from a backup. "
+                    + "Read what the operations would have changed before you repeat them."));
+                break;
             case ReplyStatus.Executed when OperationResults.TryRead(reply.Results, out var results) && results.Length == request.Operations.Length:
                 var outcome = new BundleOutcome(results, view, reply.Sequence, accepted.Agreed);
                 if (request.Calls is [var only])

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
@@ -49,6 +50,7 @@ public sealed partial class PbftClient
         int service, IReadOnlyList<ReadOnlyMemory<byte>> operations, TimeSpan timeout, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(operations);
+        if (ExecutionScope.Current is { } scope) throw scope.Refuse("a PbftClient");
         var isForEver = timeout == Timeout.InfiniteTimeSpan;
         if (!isForEver) ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeout, TimeSpan.Zero);
         var bundle = Cluster.Address(operations, service);

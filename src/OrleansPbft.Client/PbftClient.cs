@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Security.Cryptography;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
@@ -174,6 +175,7 @@ public sealed partial class PbftClient : IPbftClient, IAsyncDisposable
     private Task<BundleOutcome> SubmitAsync(int service, IReadOnlyList<ReadOnlyMemory<byte>> operations, TimeSpan timeout, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(operations);
+        if (ExecutionScope.Current is { } scope) throw scope.Refuse("a PbftClient");
         if (timeout != Timeout.InfiniteTimeSpan) ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeout, TimeSpan.Zero);
         var bundle = Cluster.Address(operations, service);
         RequireAcceptable(bundle);

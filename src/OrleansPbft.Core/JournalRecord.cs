@@ -42,6 +42,10 @@ internal enum JournalRecordKind : byte
 
     /// <summary>This replica gave up all views before v. It works on in its view until q replicas have given that up (VC-14).</summary>
     ViewsGivenUp,
+
+    /// <summary>This replica's state at n had the digest d, and a quorum certified another one. The journal sets a copy of itself aside before it writes
+    /// this record, because the state is replaced next.</summary>
+    StateDiverged,
 }
 
 /// <summary>One record of a replica's journal.</summary>

@@ -51,6 +51,9 @@ internal sealed class Leader
     /// <summary>How many proposals this replica has not executed yet.</summary>
     public int Outstanding => _outstanding.Count;
 
+    /// <summary>True once it proposes nothing beyond the next checkpoint.</summary>
+    public bool IsClosed { get; private set; }
+
     /// <summary>Takes one input, and adds what must be done to <paramref name="outbox"/>, in order.</summary>
     public void Step(Instant now, in LeaderInput input, Outbox outbox)
     {
@@ -65,6 +68,7 @@ internal sealed class Leader
             case LeaderInputKind.Update: OnUpdate(input.Update); break;
             case LeaderInputKind.Tick: _wakeAt = Instant.Never; break;
             case LeaderInputKind.WallClock: _wallAhead = input.WallTime.Microseconds - _now.Microseconds; break;
+            case LeaderInputKind.Close: IsClosed = true; break;
             default: return;
         }
 
@@ -146,8 +150,10 @@ internal sealed class Leader
     /// <remarks>Never more than <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, and none is beyond the window.</remarks>
     private bool IsTimeToPropose(Outbox outbox)
     {
-        if (!_leads || Queued == 0 || _outstanding.Count >= _options.Pipeline || _inFlight.Room == 0) return false;
+        if (!_leads || _outstanding.Count >= _options.Pipeline || _inFlight.Room == 0) return false;
         if (_next > _stableCheckpoint.Plus(_options.LogWindow)) return false;
+        if (IsClosed) return (_next.Value - 1) % _options.CheckpointInterval != 0; // empty batches, if no requests wait
+        if (Queued == 0) return false;
 
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
         if (_queue.Ready + _demands.Count == 0) return false; // all clients that wait have their share in flight; an update comes when that is executed

@@ -17,6 +17,9 @@ internal enum LeaderInputKind : byte
 
     /// <summary>The host's wall clock was set, or has drifted from the host's steady clock, which steps are told.</summary>
     WallClock,
+
+    /// <summary>The whole cluster is about to stop: propose up to the next checkpoint, and nothing after it.</summary>
+    Close,
 }
 
 /// <summary>One input of a leader's step. It comes from the leader's own replica or host, never from a peer.</summary>
@@ -37,6 +40,9 @@ internal readonly struct LeaderInput
 
     /// <summary>Time passed.</summary>
     public static LeaderInput Tick => new(LeaderInputKind.Tick, null);
+
+    /// <summary>The whole cluster is about to stop.</summary>
+    public static LeaderInput Close => new(LeaderInputKind.Close, null);
 
     /// <summary>What the wall clock shows; only of kind <see cref="LeaderInputKind.WallClock"/>.</summary>
     public Instant WallTime { get; }

@@ -208,6 +208,7 @@ internal sealed partial class Replica
         if (_diverged) return;
         _diverged = _abdicated = true;
         _wrong = SnapshotAt(certified.Sequence);
+        outbox.Add(Effect.Persist(JournalRecordKind.StateDiverged, _view, certified.Sequence, _wrong?.Digest ?? default));
         outbox.Add(Effect.Report(ProtocolEventKind.StateDiverged, _view, certified.Sequence, _wrong?.Digest ?? default));
         if (IsPrimary) InformLeader(outbox);
         _download = null; // it started from our own state, which is wrong

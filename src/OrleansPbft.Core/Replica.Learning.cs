@@ -15,6 +15,10 @@ internal sealed partial class Replica
     /// <summary>True while this replica does not take part yet, because it does not know what it may have said in an incarnation that it lost.</summary>
     public bool IsLearner => _stage == IncarnationStage.Learner;
 
+    /// <summary>Whether this replica, as a learner, may begin the cluster together with other learners. The host sets it before <see cref="Start"/>.</summary>
+    /// <remarks>If it is false, the replica takes itself for one that lost its journal. Otherwise q empty disks would begin a second history.</remarks>
+    public bool IsFounder { get; set; } = true;
+
     /// <summary>True while this replica may say nothing that others count on: it is a learner, or its state is wrong (K-3).</summary>
     private bool IsSilent => _diverged || IsLearner;
 
@@ -43,7 +47,7 @@ internal sealed partial class Replica
         if (!IsLearner) return;
         KeepIncarnations(outbox); // durable first: no peer may know of an incarnation that we could forget
         outbox.Add(Effect.Report(ProtocolEventKind.LearnerJoined, _view, LastExecuted));
-        if (_reports.IsOriginal(Incarnations)) TakePart(IncarnationStage.Original, outbox); // n = 1
+        if (IsFounder && _reports.IsOriginal(Incarnations)) TakePart(IncarnationStage.Original, outbox); // n = 1
         else outbox.Add(Effect.Broadcast(OwnStatus));
     }
 
@@ -59,7 +63,7 @@ internal sealed partial class Replica
     /// <summary>Vouches for an incarnation if it is the only one that we ever heard of.</summary>
     private void Tell(ReplicaId peer, long incarnation, Outbox outbox)
     {
-        var vouches = _incarnationsKnown[peer.Index] == incarnation && MayVouch;
+        var vouches = _incarnationsKnown[peer.Index] == incarnation && MayVouch && (IsFounder || !IsLearner);
         outbox.Add(Effect.Send(peer, OwnStatus with { Echo = incarnation, Vouches = vouches, Incarnations = vouches ? Incarnations : [] }));
     }
 
@@ -85,7 +89,7 @@ internal sealed partial class Replica
         if (!IsLearner || answer.Echo != _incarnation) return;
         _reports.Note(answer);
         if (answer.Incarnations.Length == _cluster.Replicas) KeepIncarnation(answer.Sender, answer.Incarnations[answer.Sender.Index], outbox);
-        if (_reports.IsOriginal(Incarnations))
+        if (IsFounder && _reports.IsOriginal(Incarnations))
         {
             TakePart(IncarnationStage.Original, outbox);
         }

@@ -63,6 +63,9 @@ internal sealed partial class Replica
     /// <summary>h: the last stable checkpoint.</summary>
     public SequenceNumber StableCheckpoint => _log.LowWatermark;
 
+    /// <summary>The state at the last stable checkpoint; null if this replica does not have it.</summary>
+    public StateSnapshot? StableState => SnapshotAt(StableCheckpoint) is { } own && own.Digest == _stable.Digest ? own : null;
+
     /// <summary>Requests that wait to be executed.</summary>
     public int Pending => _pending.Count;
 

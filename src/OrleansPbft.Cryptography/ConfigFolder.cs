@@ -17,4 +17,10 @@ internal static class ConfigFolder
 
     /// <summary>Settings of one silo. They override those of the program.</summary>
     public const string Settings = "appsettings.json";
+
+    /// <summary>The directory of the journals, unless the settings name another one.</summary>
+    public const string Journals = "journal";
+
+    /// <summary>Gets the directory of one replica's journal, inside the directory of all journals.</summary>
+    public static string JournalOf(string journals, int replica) => Path.Combine(journals, $"replica-{replica}");
 }

@@ -22,7 +22,8 @@ public static class KeyFile
         if (!OperatingSystem.IsWindows()) options.UnixCreateMode = OwnerOnly; // from the start, not only once the secret is in it
         using var file = new FileStream(path, options);
         file.Write(Encoding.ASCII.GetBytes(keyPair.ToPem()));
-        file.Flush(flushToDisk: true);
+        file.Flush();
+        FileSync.Flush(file.SafeFileHandle, path);
     }
 
     /// <summary>Reads a key file.</summary>

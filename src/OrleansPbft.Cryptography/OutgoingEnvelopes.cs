@@ -101,7 +101,7 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
                 continue;
             }
 
-            var writer = new WireWriter(Scratch(MessageEncoding.ReplyBodyBytesMin + reply.Results.Length));
+            var writer = new WireWriter(Scratch(reply.BodyBytes));
             MessageEncoding.WriteReply(ref writer, reply);
             Add(pack, SessionParty.Of(reply.Request.Client), reply.KeyEpoch, MessageKind.Reply, _scratch.AsSpan(0, writer.Position));
         }

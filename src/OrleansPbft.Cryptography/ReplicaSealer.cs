@@ -104,7 +104,7 @@ internal sealed class ReplicaSealer(ClusterId cluster, ReplicaId replica, KeyPai
     private byte[] Write(Reply reply, int sealBytes, out int signedBytes)
     {
         RequireOwn(reply.Sender);
-        var bodyBytes = MessageEncoding.ReplyBodyBytesMin + reply.Results.Length;
+        var bodyBytes = reply.BodyBytes;
         var envelope = new byte[EnvelopeEncoding.SignedBytes(MessageKind.Reply) + bodyBytes + sealBytes];
         var writer = Start(envelope, MessageKind.Reply, bodyBytes);
         MessageEncoding.WriteReply(ref writer, reply);

@@ -19,6 +19,20 @@ internal static partial class Log
     [LoggerMessage(1004, LogLevel.Warning, "{Replica} cut off what a crash left unfinished in {File} at byte {Offset}. Nothing from record {Record} on had been confirmed")]
     public static partial void TornTailCut(this ILogger log, ReplicaId replica, string file, long offset, long record);
 
+    [LoggerMessage(1005, LogLevel.Warning, "{Replica} found neither its journal nor a founding mark in {Directory}, so it waits for the state of the others. "
+        + "That is right after a lost disk. If its journal is elsewhere, stop the silo, and mount the volume or correct JournalDirectory. "
+        + "If the cluster is new, stop the silo, and move the directory that 'keys init' made in the folder 'journal' here")]
+    public static partial void JournalMissing(this ILogger log, ReplicaId replica, string directory);
+
+    [LoggerMessage(1007, LogLevel.Information, "{Replica} continues from the state at {Sequence} with new code: {Difference}")]
+    public static partial void ProgramChanged(this ILogger log, ReplicaId replica, SequenceNumber sequence, string difference);
+
+    [LoggerMessage(1008, LogLevel.Information, "All replicas saved the state at {Sequence}. The next start may have other code")]
+    public static partial void StateSaved(this ILogger log, SequenceNumber sequence);
+
+    [LoggerMessage(1009, LogLevel.Warning, "The state was not saved, so the next start needs the same code. Nothing is lost. {Reason}")]
+    public static partial void StateNotSaved(this ILogger log, string reason);
+
     [LoggerMessage(1006, LogLevel.Warning, "The clock of this silo is off by {Offset} on purpose (Pbft:FaultInjection:ClockOffset)")]
     public static partial void ClockIsOff(this ILogger log, TimeSpan offset);
 
@@ -37,11 +51,14 @@ internal static partial class Log
     [LoggerMessage(1203, LogLevel.Error, "The replicas disagree on which replicated grains there are. Install the same version everywhere")]
     public static partial void GrainsDisagree(this ILogger log);
 
-    [LoggerMessage(1204, LogLevel.Warning, "A reminder failed, and has changed nothing: {Problem}")]
-    public static partial void ReminderFailed(this ILogger log, string problem);
-
     [LoggerMessage(1205, LogLevel.Warning, "A reminder is due, but the cluster does not answer: {Reason}")]
     public static partial void RemindersLate(this ILogger log, string reason);
+
+    [LoggerMessage(1206, LogLevel.Warning, "{Operation} failed, and has changed nothing. Reports of failures left out since the last one: {Suppressed}")]
+    public static partial void OperationFailed(this ILogger log, string operation, long suppressed, Exception reason);
+
+    [LoggerMessage(1207, LogLevel.Warning, "{Operation} failed with {Type}, which cannot be logged")]
+    public static partial void FailureNotLogged(this ILogger log, string operation, string type);
 
     [LoggerMessage(2001, LogLevel.Warning, "{Replica} has evidence of a faulty replica: {Evidence}")]
     public static partial void Accused(this ILogger log, ReplicaId replica, Evidence evidence);

@@ -46,6 +46,9 @@ internal sealed class PbftCluster
     /// <summary>The replicas of this process, in the order of their ids. These are all replicas in shape S1, and one in S2 and S3.</summary>
     public ImmutableArray<ReplicaId> Hosted { get; }
 
+    /// <summary>True if all replicas are in this process.</summary>
+    public bool IsLocal => Hosted.Length == Options.Cluster.Replicas;
+
     /// <summary>The replicas whose grains this process can call, in the order of their ids: all of them in S1 and S2, and its own in S3.</summary>
     public ImmutableArray<ReplicaId> Callable { get; }
 

@@ -13,6 +13,9 @@ internal sealed class LeaderLoop(Leader machine, LoopContext context)
     /// <summary>Tells the leader where its replica stands.</summary>
     public void Update(LeaderUpdate update) => Post(default, update);
 
+    /// <summary>Has the leader propose up to the next checkpoint, and nothing after it.</summary>
+    public void Close() => Post(Input.Resign);
+
     // An update may say to drop a request. If it came first, that request would stay, and be ordered in vain.
     protected override bool KeepsOrderWithHost => true;
 
@@ -27,6 +30,9 @@ internal sealed class LeaderLoop(Leader machine, LoopContext context)
                 break;
             case InputKind.Tick:
                 machine.Step(now, LeaderInput.Tick, outbox);
+                break;
+            case InputKind.Resign:
+                machine.Step(now, LeaderInput.Close, outbox);
                 break;
             case InputKind.WallClock:
                 machine.Step(now, LeaderInput.WallClock(arrival.Input.WallTime), outbox);

@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft.Journal;
 
 /// <summary>A journal cannot do what was asked of it. The replica may send nothing that relies on what the journal did not confirm (rule D-1).</summary>
@@ -20,8 +22,7 @@ internal sealed class JournalAccessException(string directory, Exception cause) 
 /// <param name="offset">The offset in the file, in bytes.</param>
 /// <param name="problem">What is wrong there, as the end of a sentence.</param>
 internal sealed class JournalDamagedException(string file, long offset, string problem) : JournalException(
-    $"The journal is damaged in {file} at byte {offset}: {problem}. Nothing was changed. Restore the directory from before the damage only if this replica has sent "
-    + "nothing since. Otherwise move it away and start with an empty one: the replica then learns its state from the others, and does not contradict its own votes.")
+    $"The journal is damaged in {file} at byte {offset}: {problem}. Nothing was changed. {Advice.FetchFromOthers}")
 {
     /// <summary>The file, with its path.</summary>
     public string File { get; } = file;
@@ -69,15 +70,30 @@ internal sealed class JournalInUseException(string directory, string holder) : J
 /// <param name="message">Which replica, and what to do.</param>
 internal sealed class JournalLostException(string message) : JournalException(message);
 
-/// <summary>The directory holds the journal of another replica, another cluster or an older program.</summary>
+/// <summary>The directory holds the journal of another replica, another cluster or another program.</summary>
 /// <param name="message">Whose journal it is, and which was expected.</param>
 internal sealed class JournalMismatchException(string message) : JournalException(message);
 
 /// <summary>There is no room for what is to be made durable. It is kept in memory, and the next flush that succeeds makes all of it durable.</summary>
-/// <param name="directory">The journal's directory.</param>
-/// <param name="innerException">What the storage said.</param>
-internal sealed class JournalOutOfSpaceException(string directory, Exception innerException) : JournalException(
-    $"The journal in {directory} has no room: {innerException.Message} Its replica is silent until there is some, and then continues by itself.", innerException);
+internal sealed class JournalOutOfSpaceException : JournalException
+{
+    /// <summary>The disk of a running replica is full.</summary>
+    /// <param name="directory">The journal's directory.</param>
+    /// <param name="cause">What the storage said.</param>
+    public JournalOutOfSpaceException(string directory, Exception cause)
+        : this(directory, cause, "Its replica is silent until there is some, and then continues by itself.")
+    {
+    }
+
+    private JournalOutOfSpaceException(string directory, Exception cause, string advice)
+        : base($"The journal in {directory} has no room: {cause.Message} {advice}", cause)
+    {
+    }
+
+    /// <summary>The disk is too full to open the journal, which copies one segment.</summary>
+    public static JournalOutOfSpaceException AtStart(string directory, int segmentBytes, Exception cause) => new(
+        directory, cause, $"A start needs {Math.Max(1, segmentBytes >> 20)} MiB. Enlarge the disk or delete other files, but none of the journal's, and start again.");
+}
 
 /// <summary>A replica that has a journal was started without it. A later start from that journal would contradict what the replica
 /// says meanwhile (rule D-3).</summary>

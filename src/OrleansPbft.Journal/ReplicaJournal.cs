@@ -93,6 +93,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             var body = _collecting.Add((byte)record.Kind, bodyBytes, record.Sequence.Value);
             _codec.Write(body, record, message);
             _collecting.Seal();
+            _collecting.SetsJournalAside |= record.Kind == JournalRecordKind.StateDiverged;
             _recordsAppended++;
             _bytesAppended += RecordHead.FrameBytesOf(bodyBytes);
         }
@@ -125,6 +126,16 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
 
         if (_thread is null) FlushOnce();
         return new(flush.IsCompleted ? flush : flush.WaitAsync(cancellationToken));
+    }
+
+    /// <summary>Writes the state of the last stable checkpoint now, so that the next start need not execute what led to it.</summary>
+    /// <returns>Completes when the state is durable.</returns>
+    /// <exception cref="JournalException">The journal failed, or has no room for the state.</exception>
+    public async Task SaveAsync(StateSnapshot state, CancellationToken cancellationToken)
+    {
+        await _snapshots.SaveAsync(state, _log.UsedBytes).WaitAsync(cancellationToken).ConfigureAwait(false);
+        await FlushAsync(cancellationToken).ConfigureAwait(false); // reports a failure
+        if (!_snapshots.Has(state.Sequence)) throw new JournalOutOfSpaceException(_directory, new StorageFullException());
     }
 
     /// <summary>Makes durable what was appended, marks that it is, and closes the files.</summary>
@@ -234,6 +245,12 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
 
     private void Write()
     {
+        if (_written.SetsJournalAside)
+        {
+            _log.SetAside();
+            _written.SetsJournalAside = false;
+        }
+
         var (began, before) = (JournalMetrics.Begin(), _log.WrittenBytes);
         var snapshot = _log.Write(_written);
         if (_log.WrittenBytes > before) _metrics.OnFlushed(began, _log.WrittenBytes - before);

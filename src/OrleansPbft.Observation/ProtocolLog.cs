@@ -31,7 +31,8 @@ internal static partial class ProtocolLog
         }
     }
 
-    [LoggerMessage(2002, LogLevel.Critical, "{Replica} has state {Digest} at {Sequence}, but a quorum certified another. It neither votes nor replies until it is repaired")]
+    [LoggerMessage(2002, LogLevel.Critical, "{Replica} has state {Digest} at {Sequence}, but a quorum certified another. It neither votes nor replies until it is repaired. "
+        + "If it has a journal, it has kept a copy in a subdirectory diverged-first or diverged-last")]
     private static partial void StateDiverged(this ILogger log, ReplicaId replica, SequenceNumber sequence, Digest digest);
 
     [LoggerMessage(2018, LogLevel.Critical, "{Replica} sees that more than f replicas have different states at {Sequence}. Is the service deterministic?")]

@@ -17,21 +17,23 @@ internal sealed class GrainClass
     /// <exception cref="NotSupportedException">Replicas could disagree about such a grain. The message says why.</exception>
     public GrainClass(Type type, IServiceProvider services)
     {
+        GrainRules.RequireReplicated(type);
+        GrainRules.RequireSupported(type);
         Name = NameOf(type);
         if (Name.AsSpan().ContainsAny("/~")) throw new NotSupportedException($"The grain {Name} must have a name without / and ~. Give its interface another [Alias].");
         var methods = new Dictionary<string, GrainMethod>(StringComparer.Ordinal);
         foreach (var method in ContractsOf(type).SelectMany(static one => one.GetMethods()).Select(GrainMethod.Of))
         {
             if (!methods.TryAdd(method.Name, method)) throw new NotSupportedException($"{Name} has two methods {method.Name}. Give one of them an [Alias].");
-            foreach (var parameter in method.Parameters) _types.UnionWith(SameBytes.Check(parameter.ParameterType, $"{Name}.{method.Name}({parameter.Name})"));
-            if (method.Answer.Result is { } result) _types.UnionWith(SameBytes.Check(result, $"The result of {Name}.{method.Name}"));
+            foreach (var parameter in method.Parameters) _types.UnionWith(SerializationValidator.Check(parameter.ParameterType, $"{Name}.{method.Name}({parameter.Name})"));
+            if (method.Answer.Result is { } result) _types.UnionWith(SerializationValidator.Check(result, $"The result of {Name}.{method.Name}"));
         }
 
         for (var parent = type.BaseType; parent is not null; parent = parent.BaseType)
         {
             if (!parent.IsGenericType || parent.GetGenericTypeDefinition() != typeof(ReplicatedGrain<>)) continue;
-            var state = parent.GenericTypeArguments[0];
-            _types.UnionWith([$"State is {SameBytes.Describe(state)}", .. SameBytes.Check(state, $"{Name}.State", isExact: true)]);
+            var state = StateType = parent.GenericTypeArguments[0];
+            _types.UnionWith([$"State is {SerializationValidator.Describe(state)}", .. SerializationValidator.Check(state, $"{Name}.State", isExact: true)]);
         }
 
         IsCounted = type.Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Any(static one => one.Key == "OrleansPbft.Counted"); // OrleansPbft.Weaver adds it
@@ -44,6 +46,9 @@ internal sealed class GrainClass
     /// <summary>What calls it in a <see cref="GrainCall"/>, and begins the names of its grains' states.</summary>
     public string Name { get; }
 
+    /// <summary>The class of its state; null if it has none.</summary>
+    public Type? StateType { get; }
+
     /// <summary>False if nothing stops an endless loop in its code, because the build did not change that.</summary>
     public bool IsCounted { get; }
 
@@ -53,6 +58,7 @@ internal sealed class GrainClass
     /// <summary>The name of a grain, by its class or its interface: the interface's alias, or its name without the I. Each call asks for it.</summary>
     public static string NameOf(Type type) => Names.GetOrAdd(type, static type =>
     {
+        GrainRules.RequireStringKey(type);
         var contract = type.IsInterface ? type : ContractOf(type);
         return GrainMethod.NameOf(contract, contract.Name is ['I', >= 'A' and <= 'Z', ..] ? contract.Name[1..] : contract.Name);
     });

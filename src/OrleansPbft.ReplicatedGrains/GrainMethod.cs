@@ -4,6 +4,7 @@ using System.Text.Json;
 using Orleans.Concurrency;
 using OrleansPbft.Core;
 using OrleansPbft.Client;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -27,7 +28,8 @@ internal sealed class GrainMethod
         _writers = [.. Parameters.Select(static one => WriterOf(one.ParameterType))];
         IsReadOnly = method.IsDefined(typeof(ReadOnlyAttribute));
         Answer = GrainAnswer.Of(method.ReturnType)
-            ?? throw new NotSupportedException($"{method.DeclaringType!.Name}.{method.Name} returns {SameBytes.Describe(method.ReturnType)}. Let it return a Task or ValueTask.");
+            ?? throw new NotSupportedException(
+                $"{method.DeclaringType!.Name}.{method.Name} returns {SerializationValidator.Describe(method.ReturnType)}. Let it return a Task or ValueTask.");
     }
 
     /// <summary>What calls it in a <see cref="GrainCall"/>.</summary>
@@ -45,8 +47,8 @@ internal sealed class GrainMethod
     /// <summary>What callers need to know.</summary>
     public MethodContract Contract => new(
         Name,
-        [.. Parameters.Select(static one => new ParameterContract(one.Name!, SameBytes.Describe(one.ParameterType)))],
-        Answer.Result is { } result ? SameBytes.Describe(result) : "",
+        [.. Parameters.Select(static one => new ParameterContract(one.Name!, SerializationValidator.Describe(one.ParameterType)))],
+        Answer.Result is { } result ? SerializationValidator.Describe(result) : "",
         IsReadOnly);
 
     /// <summary>Gets a method's description, which is made once.</summary>
@@ -55,12 +57,23 @@ internal sealed class GrainMethod
     /// <summary>The alias of a type or method, or else its <paramref name="name"/>.</summary>
     public static string NameOf(MemberInfo member, string name) => member.GetCustomAttribute<AliasAttribute>()?.Alias ?? name;
 
-    /// <summary>Writes the arguments of a call.</summary>
-    public JsonElement[] Write(ReadOnlySpan<object?> arguments)
+    /// <summary>Writes a call of this method.</summary>
+    /// <exception cref="OperationRejectedException">Inside a transaction: the key, the id or an argument would arrive as something else.</exception>
+    /// <exception cref="PbftOperationException">The same outside of one. Nothing was sent.</exception>
+    public GrainCall CreateCall(string grain, string key, ReadOnlySpan<object?> arguments, string? id)
     {
-        var written = new JsonElement[Parameters.Length];
-        for (var i = 0; i < written.Length; i++) written[i] = _writers[i](arguments[i]);
-        return written;
+        try
+        {
+            ServiceState.RequireUnicode(key, "The key of a grain");
+            ServiceState.RequireUnicode(id ?? "", "The id of a call");
+            var written = new JsonElement[Parameters.Length];
+            for (var i = 0; i < written.Length; i++) written[i] = _writers[i](arguments[i]);
+            return new(grain, key, Name, written, id);
+        }
+        catch (OperationRejectedException refusal) when (ExecutionScope.Current is null)
+        {
+            throw new PbftOperationException(OperationStatus.Rejected, refusal.Message);
+        }
     }
 
     /// <summary>Reads the arguments of a call.</summary>

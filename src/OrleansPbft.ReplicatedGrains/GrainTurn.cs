@@ -32,6 +32,7 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
     private readonly SynchronizationContext? _contextBefore;
     private readonly int _thread = Environment.CurrentManagedThreadId;
     private Exception? _problem;
+    private string? _reader; // the outermost read-only method that is running
     private int _depth;
     private bool _isOver;
 
@@ -65,11 +66,12 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
     {
         var grain = _classes.Find(call.Grain) ?? throw new OperationRejectedException($"There is no grain {call.Grain}.");
         var method = grain.Find(call.Call) ?? throw new OperationRejectedException($"The grain {call.Grain} has no method {call.Call}.");
-        if (Context is null && !method.IsReadOnly) throw new OperationRejectedException($"{call.Grain}.{call.Call} is not read-only.");
+        if (Context is null && _reader is null && !method.IsReadOnly) throw new OperationRejectedException($"{call.Grain}.{call.Call} is not read-only.");
+        if (!method.IsReadOnly) RequireWriter($"call {call.Grain}.{call.Call}, which is not");
         var arguments = method.Read(call.Args);
         var active = Activate(grain, new(call.Grain, call.Key));
         active.MayChange |= !method.IsReadOnly;
-        var answer = method.Answer.Write(Run(active, call.Call, method, arguments));
+        var answer = method.Answer.Write(method.IsReadOnly ? Read(active, method, arguments) : Run(active, call.Call, method, arguments));
         return _depth > 0 || _problem is null ? answer : throw Refusal("The call", _problem);
     }
 
@@ -86,8 +88,21 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
     /// <summary>Changes a reminder when the call has succeeded. It counts now, because <see cref="Save"/> must not fail after its first write.</summary>
     public void Plan(Reminder reminder, Action<Reminders, Reminder> change)
     {
+        RequireWriter("change a reminder");
+        ServiceState.RequireUnicode(reminder.Name, "The name of a reminder");
         _count.Take(StepsOfReminder + reminder.Key.Length + reminder.Name.Length);
         _reminders.Add(reminders => change(reminders, reminder));
+    }
+
+    /// <summary>Refuses the transaction if a grain that it only read has another state now. That change would be dropped, while the rest stayed.</summary>
+    /// <exception cref="OperationRejectedException">A read-only method has changed a state.</exception>
+    public void RequireReadsUnchanged()
+    {
+        foreach (var grain in _grains.Values)
+        {
+            if (grain.MayChange || grain.IsUnchanged()) continue;
+            throw new OperationRejectedException($"A [ReadOnly] method of {grain.Id.Name} changed its state. Remove the attribute.");
+        }
     }
 
     /// <summary>Writes the states of all grains that were called, or nothing at all. Returns true if reminders have changed.</summary>
@@ -95,6 +110,7 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
     public bool Save()
     {
         if (_problem is not null) throw Refusal("The call", _problem);
+        RequireReadsUnchanged();
         var changes = new (ReplicatedGrain Grain, ReadOnlyMemory<byte>? Json)[_grains.Count];
         var count = 0;
         foreach (var grain in _grains.Values)
@@ -104,7 +120,8 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
 
         var changed = changes.AsSpan(0, count);
         changed.Sort(static (one, other) => string.CompareOrdinal(one.Grain.Id.Path, other.Grain.Id.Path));
-        foreach (ref var change in changed) change.Json = change.Grain.Save(State);
+        foreach (ref var change in changed) change.Json = change.Grain.Save();
+        ExecutionScope.Current?.ThrowIfEscaped();
         foreach (var (grain, json) in changed)
         {
             if (json is { IsEmpty: true }) State.Delete(grain.Id.Path);
@@ -124,6 +141,12 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
 
     TGrain IReplicatedGrains.GetGrain<TGrain>(string key) => GrainProxy.Create<TGrain>(this, key);
 
+    /// <summary>Fails the whole transaction, even if a grain catches the exception.</summary>
+    public void Fail(Exception problem)
+    {
+        if (IsOpen) _problem ??= problem;
+    }
+
     /// <summary>A call from one grain to another. Arguments and result are copies, because both go through JSON.</summary>
     Task<JsonElement> IGrainCaller.CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken)
     {
@@ -131,6 +154,7 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
         try
         {
             _count.Take(StepsOfCall);
+            if (call.Id is not null) throw new OperationRejectedException("A call between replicated grains cannot have an id. Give the id to the call from outside.");
             return Task.FromResult(Run(call));
         }
         catch (Exception problem) // for whoever waits for the task
@@ -138,6 +162,26 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
             _problem ??= problem;
             return Task.FromException<JsonElement>(problem);
         }
+    }
+
+    /// <summary>Runs a read-only method, under which nothing may write.</summary>
+    private Task Read(ReplicatedGrain grain, GrainMethod method, object?[] arguments)
+    {
+        var outer = _reader;
+        _reader ??= $"{grain.Id.Name}.{method.Name}";
+        try
+        {
+            return Run(grain, method.Name, method, arguments);
+        }
+        finally
+        {
+            _reader = outer;
+        }
+    }
+
+    private void RequireWriter(string change)
+    {
+        if (_reader is not null) throw new OperationRejectedException($"{_reader} is [ReadOnly], so it cannot {change}. Remove the attribute.");
     }
 
     /// <summary>Runs a method, or else the reminder that is called <paramref name="name"/>.</summary>

@@ -22,7 +22,10 @@ internal sealed class Reminders(ServiceState state)
     private const string ByTime = "~due/";
 
     /// <summary>The reminder that is due first.</summary>
-    public Reminder? First => state.Range<Reminder>(ByTime).Select(static one => one.Value).FirstOrDefault();
+    public Reminder? First => All.FirstOrDefault();
+
+    /// <summary>All reminders, in the order in which they are due.</summary>
+    public IEnumerable<Reminder> All => state.Range<Reminder>(ByTime).Select(static one => one.Value!);
 
     /// <summary>Sets a reminder, in place of one with the same name.</summary>
     public void Set(Reminder reminder)

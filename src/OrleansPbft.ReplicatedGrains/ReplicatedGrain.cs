@@ -36,9 +36,10 @@ public abstract class ReplicatedGrain : IIncomingGrainCallFilter
     /// <exception cref="OperationRejectedException">A read-only call has no agreed time.</exception>
     protected DateTimeOffset Now => Context.Timestamp.ToDateTimeOffset();
 
-    /// <summary>Random numbers, the same at all replicas. A lying primary can influence them, so do not draw lots with them.</summary>
+    /// <summary>Random numbers, the same at all replicas and different for each call. They are good for ids. They are predictable, so do not use them for secrets or
+    /// to draw lots.</summary>
     /// <exception cref="OperationRejectedException">A read-only call has no random numbers.</exception>
-    protected Random Random => OpenTurn.Random ??= new(unchecked((int)Context.Seed));
+    protected Random Random => OpenTurn.Random ??= Context.CreateRandom();
 
     /// <summary>The client that made the call, by its key. Grains that call each other see the one outside.</summary>
     /// <exception cref="OperationRejectedException">Nobody signs reminders and read-only calls.</exception>
@@ -59,7 +60,7 @@ public abstract class ReplicatedGrain : IIncomingGrainCallFilter
         var method = GrainMethod.Of(context.InterfaceMethod);
         var arguments = new object?[method.Parameters.Length];
         for (var i = 0; i < arguments.Length; i++) arguments[i] = context.Request.GetArgument(i);
-        var call = new GrainCall(GrainClass.NameOf(GetType()), context.TargetId.Key.ToString()!, method.Name, method.Write(arguments), CallIdProxy.Take());
+        var call = method.CreateCall(GrainClass.NameOf(GetType()), context.TargetId.Key.ToString()!, arguments, CallIdProxy.Take());
         return AnswerAsync();
 
         async Task AnswerAsync()
@@ -102,7 +103,10 @@ public abstract class ReplicatedGrain : IIncomingGrainCallFilter
     internal ValueTask Remind(string reminder) => OnReminder(reminder);
 
     /// <summary>Writes the state as it is now; nothing if it must be deleted, and null if it was not used.</summary>
-    internal virtual ReadOnlyMemory<byte>? Save(ServiceState state) => null;
+    internal virtual ReadOnlyMemory<byte>? Save() => null;
+
+    /// <summary>True if the state is what it was when the transaction began.</summary>
+    internal virtual bool IsUnchanged() => true;
 
     private Reminder Named(string name) => new(Id.Name, Id.Key, name, 0, 0);
 }
@@ -128,19 +132,30 @@ public abstract class ReplicatedGrain<TState> : ReplicatedGrain
 
     private TState? Load()
     {
-        var state = Turn!.State;
-        if (state.FindJson(Id.Path) is not { } json) return null;
+        if (Turn!.State.FindJson(Id.Path) is not { } json) return null;
         GrainMeter.Convert(json.Length);
-        return state.FromJson<TState>(json);
+        return ServiceState.FromJson<TState>(json);
     }
 
     /// <summary>Forgets the state, which then takes no more room.</summary>
     protected void ClearState() => (_state, _isCleared) = (null, true);
 
-    internal override ReadOnlyMemory<byte>? Save(ServiceState state)
+    internal override ReadOnlyMemory<byte>? Save() => Write(_state, isKept: true);
+
+    internal override bool IsUnchanged()
     {
-        if (_state is null) return _isCleared ? ReadOnlyMemory<byte>.Empty : default(ReadOnlyMemory<byte>?); // with null here, this would always be the former
-        var json = state.ToJson(Id.Path, _state);
+        if (Write(_state, isKept: false) is not { } now) return true;
+        var stored = Turn!.State.FindJson(Id.Path) ?? ReadOnlyMemory<byte>.Empty;
+        if (now.Span.SequenceEqual(stored.Span)) return true;
+
+        // A new state, or one that an older version stored, is written otherwise although nobody changed it.
+        return now.Span.SequenceEqual(Write((stored.IsEmpty ? null : Load()) ?? new(), isKept: false)!.Value.Span);
+    }
+
+    private ReadOnlyMemory<byte>? Write(TState? state, bool isKept)
+    {
+        if (state is null) return _isCleared ? ReadOnlyMemory<byte>.Empty : default(ReadOnlyMemory<byte>?); // with null here, this would always be the former
+        var json = LimitedJson.Write(state, ServiceJson.Stored, "The value at ", Id.Path, isKept);
         GrainMeter.Convert(json.Length);
         return json;
     }

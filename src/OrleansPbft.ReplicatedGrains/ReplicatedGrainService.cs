@@ -19,6 +19,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>How many steps the calls of the current request took. The same at every replica, because each request begins anew.</summary>
     public int Steps { get; private set; }
 
+    /// <summary>Is told the name and the exception of each reminder that fails, for the log. It must not throw.</summary>
+    public Action<string, Exception>? OnReminderFailed { get; init; }
+
     public override bool Restore(StateTree state)
     {
         if (!base.Restore(state)) return false;
@@ -60,7 +63,13 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                 : throw new OperationRejectedException("The call names no grain.");
         }
 
-        return Run(state, context: null, caller: null, turn => turn.Run(command));
+        if (command.Id is not null) throw new OperationRejectedException($"A call id is for calls that change something. Call {command.Call} without one.");
+        return Run(state, context: null, caller: null, turn =>
+        {
+            var result = turn.Run(command);
+            turn.RequireReadsUnchanged();
+            return result;
+        });
     }
 
     /// <summary>Runs one transaction, with what the request has left of its steps.</summary>
@@ -71,6 +80,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         {
             using var turn = new GrainTurn(classes, state, context, caller, count);
             return run(turn);
+        }
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure) && ExecutionScope.Current?.TakeRefusal() is { } escape)
+        {
+            throw count.Problem ?? escape; // the cause of whatever followed
         }
         catch (Exception failure) when (count.Problem is { } stopped && failure != stopped && !ReplicatedState.IsOfThisMachine(failure))
         {
@@ -104,6 +117,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             catch (Exception failure) when (failure is not ResultTooLargeException && !ReplicatedState.IsOfThisMachine(failure)) // otherwise it stays due
             {
                 // It has changed nothing, and must not stop the reminders after it.
+                OnReminderFailed?.Invoke($"The reminder {due.Grain}/{due.Key}.{due.Name}", failure);
                 problem = failure is OperationRejectedException ? failure.Message : $"{due.Grain}.{due.Name} failed with {failure.GetType().Name}.";
             }
         }

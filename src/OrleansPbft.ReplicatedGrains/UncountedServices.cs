@@ -5,9 +5,15 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Gives grains what their constructors ask for. Making a service takes no steps of the call, because another replica may have made it already.</summary>
 internal sealed class UncountedServices(IServiceProvider services) : IKeyedServiceProvider
 {
-    public object? GetService(Type serviceType) => serviceType == typeof(IServiceProvider) ? this : GrainMeter.Paused(() => services.GetService(serviceType));
+    public object? GetService(Type serviceType) => serviceType == typeof(IServiceProvider) ? this : Resolve(() => services.GetService(serviceType));
 
-    public object? GetKeyedService(Type serviceType, object? serviceKey) => GrainMeter.Paused(() => services.GetKeyedService(serviceType, serviceKey));
+    public object? GetKeyedService(Type serviceType, object? serviceKey) => Resolve(() => services.GetKeyedService(serviceType, serviceKey));
 
-    public object GetRequiredKeyedService(Type serviceType, object? serviceKey) => GrainMeter.Paused(() => services.GetRequiredKeyedService(serviceType, serviceKey));
+    public object GetRequiredKeyedService(Type serviceType, object? serviceKey) => Resolve(() => services.GetRequiredKeyedService(serviceType, serviceKey));
+
+    private static T Resolve<T>(Func<T> resolve)
+    {
+        using var flow = ExecutionContext.SuppressFlow(); // background work that a new singleton starts is not part of this call
+        return GrainMeter.Paused(resolve);
+    }
 }

@@ -17,52 +17,51 @@ public sealed class ServiceState
     private const int KeyBytesMax = PartBytes - 2; // of which a further part has two more
 
     private readonly OrderedStore _store;
-    private readonly JsonSerializerOptions _json;
 
-    internal ServiceState(OrderedStore store, JsonSerializerOptions json) => (_store, _json) = (store, json);
+    internal ServiceState(OrderedStore store) => _store = store;
 
     /// <summary>The value at <paramref name="key"/>, or the default of <typeparamref name="T"/> if there is none.</summary>
     public T? Get<T>(string key) => FindJson(key) is { } json ? FromJson<T>(json) : default;
 
     /// <summary>True if there is a value at <paramref name="key"/>.</summary>
-    public bool Contains(string key) => _store.Find(Encoding.UTF8.GetBytes(key)) is not null;
+    public bool Contains(string key) => _store.Find(BytesOf(key)) is not null;
 
     /// <summary>Sets the value at <paramref name="key"/>.</summary>
-    /// <exception cref="OperationRejectedException">The value takes more than 8 MiB as JSON, or the key almost 128 KiB.</exception>
-    public void Put<T>(string key, T value) => PutJson(key, ToJson(key, value).Span);
+    /// <exception cref="OperationRejectedException">The value takes more than 8 MiB as JSON, or would not be read back as the same. Or the key takes almost
+    /// 128 KiB, or is not valid Unicode.</exception>
+    public void Put<T>(string key, T value)
+    {
+        if (Encoding.UTF8.GetByteCount(key) > KeyBytesMax) throw new OperationRejectedException($"A key has more than {KeyBytesMax} bytes.");
+        PutJson(key, LimitedJson.Write(value, ServiceJson.Stored, "The value at ", key).Span);
+    }
 
     /// <summary>Deletes the value at <paramref name="key"/>. False if there is none.</summary>
-    public bool Delete(string key) => DeleteParts(Encoding.UTF8.GetBytes(key), 0);
+    public bool Delete(string key) => DeleteParts(BytesOf(key), 0);
 
     /// <summary>All keys that start with <paramref name="prefix"/>, with their values, in order.
     /// Do not change the state during the enumeration.</summary>
-    public IEnumerable<KeyValuePair<string, T?>> Range<T>(string prefix)
+    public IEnumerable<KeyValuePair<string, T?>> Range<T>(string prefix) => RangeJson(prefix).Select(static one => KeyValuePair.Create(one.Key, FromJson<T>(one.Json)));
+
+    /// <summary>As <see cref="Range"/>, with the values as they are stored.</summary>
+    internal IEnumerable<(string Key, ReadOnlyMemory<byte> Json)> RangeJson(string prefix)
     {
-        var from = Encoding.UTF8.GetBytes(prefix);
+        var from = BytesOf(prefix);
         foreach (var entry in _store.From(from))
         {
             if (!entry.Key.Span.StartsWith(from) || entry.Key.Span is [FurtherPart, ..]) yield break;
-            yield return new(Encoding.UTF8.GetString(entry.Key.Span), FromJson<T>(JsonOf(entry)));
+            yield return (Encoding.UTF8.GetString(entry.Key.Span), JsonOf(entry));
         }
-    }
-
-    /// <summary>Writes a value that <see cref="PutJson"/> can put at <paramref name="key"/>.</summary>
-    /// <exception cref="OperationRejectedException">As <see cref="Put"/>.</exception>
-    internal ReadOnlyMemory<byte> ToJson<T>(string key, T value)
-    {
-        if (Encoding.UTF8.GetByteCount(key) > KeyBytesMax) throw new OperationRejectedException($"A key has more than {KeyBytesMax} bytes.");
-        return LimitedJson.Write(value, _json, "The value at ", key);
     }
 
     /// <summary>The value at <paramref name="key"/> as it is stored; null if there is none.</summary>
     internal ReadOnlyMemory<byte>? FindJson(string key) =>
-        _store.Find(Encoding.UTF8.GetBytes(key)) is { } entry ? JsonOf(entry) : default(ReadOnlyMemory<byte>?); // a mere null would become an empty value
+        _store.Find(BytesOf(key)) is { } entry ? JsonOf(entry) : default(ReadOnlyMemory<byte>?); // a mere null would become an empty value
 
-    internal T? FromJson<T>(ReadOnlyMemory<byte> json) => JsonSerializer.Deserialize<T>(json.Span, _json);
+    internal static T? FromJson<T>(ReadOnlyMemory<byte> json) => JsonSerializer.Deserialize<T>(json.Span, ServiceJson.Stored);
 
     internal void PutJson(string key, ReadOnlySpan<byte> json)
     {
-        var bytes = Encoding.UTF8.GetBytes(key);
+        var bytes = BytesOf(key);
         var part = 0;
         do
         {
@@ -71,6 +70,23 @@ public sealed class ServiceState
         }
         while (json.Length > 0);
         DeleteParts(bytes, part);
+    }
+
+    /// <summary>Refuses a name with half a surrogate pair. In UTF-8 it would become U+FFFD, and so the same as another name.</summary>
+    /// <exception cref="OperationRejectedException">It is not valid Unicode.</exception>
+    internal static void RequireUnicode(string name, string what)
+    {
+        for (var rest = name.AsSpan(); rest.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var at; rest = rest[(at + 2)..])
+        {
+            if (Rune.DecodeFromUtf16(rest[at..], out _, out _) == System.Buffers.OperationStatus.Done) continue;
+            throw new OperationRejectedException($"{what} is not valid Unicode, perhaps because a surrogate pair was cut.");
+        }
+    }
+
+    private static byte[] BytesOf(string key)
+    {
+        RequireUnicode(key, "A key");
+        return Encoding.UTF8.GetBytes(key);
     }
 
     private static byte[] PartKey(byte[] key, int part) => part == 0 ? key : [FurtherPart, .. key, (byte)part];

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using System.Text.Json.Serialization.Metadata;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
@@ -25,7 +24,7 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     private readonly ServiceState _state;
 
     /// <summary>Starts with an empty state.</summary>
-    protected StateMachine() => _state = new(_store, Json);
+    protected StateMachine() => _state = new(_store);
 
     /// <inheritdoc/>
     /// <remarks>By default the name of the class. Change it when commands or state get another format, such as to "Ledger/2".</remarks>
@@ -36,23 +35,24 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
 
     internal ServiceState Values => _state;
 
-    internal static JsonSerializerOptions Json { get; } = new(JsonSerializerDefaults.Web)
-    {
-        AllowDuplicateProperties = false,
-        Converters = { new JsonStringEnumConverter(), new OffsetRequired() },
-        MaxDepth = LimitedJson.DepthMax,
-        NumberHandling = JsonNumberHandling.Strict,
-        PropertyNameCaseInsensitive = false,
-        RespectNullableAnnotations = true,
-        RespectRequiredConstructorParameters = true,
-        TypeInfoResolver = new DefaultJsonTypeInfoResolver(),
-        UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
-        WriteIndented = false,
-    };
+    internal static JsonSerializerOptions Json => ServiceJson.Messages;
 
     /// <summary>Encodes a command as an operation.</summary>
+    /// <exception cref="ArgumentException">The replicas would read it as something else, such as without a private field.</exception>
     [SuppressMessage("Design", "CA1000", Justification = "Called on the service, a class that is not generic: Library.Encode(command).")]
-    public static byte[] Encode(TCommand command) => JsonSerializer.SerializeToUtf8Bytes(command, Json);
+    public static byte[] Encode(TCommand command)
+    {
+        var json = JsonSerializer.SerializeToUtf8Bytes(command, Json);
+        try
+        {
+            RoundTrip.Require(command, json, Json, "The command");
+            return json;
+        }
+        catch (OperationRejectedException loss)
+        {
+            throw new ArgumentException(loss.Message, nameof(command), loss);
+        }
+    }
 
     /// <summary>Reads a result.</summary>
     /// <exception cref="JsonException">The bytes are not a result of this service.</exception>
@@ -66,7 +66,9 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
         _store.Begin();
         try
         {
+            using var scope = ExecutionScope.Enter();
             Write(Apply(command, _state, context), result);
+            scope.ThrowIfEscaped();
         }
         catch
         {
@@ -90,7 +92,9 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
         _store.Begin();
         try
         {
+            using var scope = ExecutionScope.Enter();
             Write(Query(command, _state), result);
+            scope.ThrowIfEscaped();
         }
         finally
         {
@@ -132,5 +136,6 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     {
         using var writer = new Utf8JsonWriter(result);
         JsonSerializer.Serialize(writer, answer, Json);
+        RoundTrip.Require(answer, json: default, Json, "The result");
     }
 }

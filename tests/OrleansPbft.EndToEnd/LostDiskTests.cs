@@ -29,4 +29,26 @@ public sealed class LostDiskTests
         var (exitCode, said) = await Federation.RunAsync("journal", "verify", federation.JournalOf(2));
         Assert.True(exitCode == 0, said);
     }
+
+    [Fact]
+    public async Task Three_empty_disks_begin_no_second_history()
+    {
+        await using var federation = await Federation.CreateAsync(settings: Federation.Quick);
+        await federation.StartAllAsync();
+        Assert.Equal(0, (await federation.AskAsync("put", "deed", "mine")).ExitCode);
+        await federation.SettledAsync();
+        await federation.KillAllAsync();
+
+        await Task.WhenAll(federation.StartAsync(0), StartElsewhereAsync(1), StartElsewhereAsync(2), StartElsewhereAsync(3));
+
+        await federation[3].SaidAsync("found neither its journal nor a founding mark");
+        Assert.NotEqual(0, (await Federation.RunAsync("put", "deed", "theirs", "--config", federation.PathOf("client"), "--timeout", "3")).ExitCode);
+        Assert.Equal(["Learner", "Learner", "Learner"], (await federation.StatusAsync()).Replicas.Skip(1).Select(static replica => replica.State));
+
+        await federation.KillAllAsync();
+        await federation.StartAllAsync();
+        Assert.StartsWith("deed = mine", (await federation.AskAsync("get", "deed")).Output, StringComparison.Ordinal);
+
+        Task StartElsewhereAsync(int replica) => federation.StartAsync(replica, "--Pbft:JournalDirectory=not-mounted");
+    }
 }

@@ -140,12 +140,17 @@ public sealed class HostTests
         }
     }
 
-    private static async Task<IHost> StartAsync(Type grain, Action<PbftOptions>? configure = null, Action<CancellationToken>? hold = null)
+    internal static async Task<IHost> StartAsync(
+        Type grain, Action<PbftOptions>? configure = null, Action<CancellationToken>? hold = null, Action<ISiloBuilder>? add = null)
     {
         var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { ContentRootPath = AppContext.BaseDirectory });
         builder.Logging.SetMinimumLevel(LogLevel.Warning);
         if (hold is not null) builder.Services.AddSingleton(hold);
-        builder.UseOrleans(silo => AddGrain(silo.UseOneProcess().AddPbft(configure), grain));
+        builder.UseOrleans(silo =>
+        {
+            AddGrain(silo.UseOneProcess().AddPbft(configure), grain);
+            add?.Invoke(silo);
+        });
         var host = builder.Build();
         await host.StartAsync(TestContext.Current.CancellationToken);
         return host;
@@ -153,7 +158,8 @@ public sealed class HostTests
 
     internal static void AddGrain(ISiloBuilder silo, Type grain) => silo.Services.PostConfigure<TypeManifestOptions>(types =>
     {
-        types.InterfaceImplementations.RemoveWhere(static type => type.IsSubclassOf(typeof(ReplicatedGrain))); // some in this project are bad on purpose
+        // Some in this project are bad on purpose.
+        types.InterfaceImplementations.RemoveWhere(static type => type.IsSubclassOf(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain)));
         types.InterfaceImplementations.Add(grain);
     });
 }

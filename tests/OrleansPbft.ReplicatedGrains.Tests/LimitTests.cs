@@ -26,7 +26,7 @@ public sealed class LimitTests
     [InlineData(nameof(IWild.PileUp), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.StackInLoop), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.FailInBackground), "Nobody waits for this.")]
-    [InlineData(nameof(IWild.CutEmoji), "The value at Wild/a has two equal names, perhaps because an emoji in them was cut.")]
+    [InlineData(nameof(IWild.CutEmoji), "The value at Wild/a cannot be kept: it has two equal names, perhaps because a surrogate pair in them was cut.")]
     [InlineData(nameof(IWild.Stack), "The call took more than 1024 bytes on the stack at once, so it was stopped. Use an array.")]
     [InlineData(nameof(IWild.CallYourself), "Grains called each other 32 times deep.")]
     [InlineData(nameof(IWild.Wait), "Wild.Wait waits for something outside. A replicated grain may only wait for other replicated grains.")]

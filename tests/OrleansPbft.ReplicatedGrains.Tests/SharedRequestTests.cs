@@ -36,7 +36,7 @@ public sealed class SharedRequestTests
         var size = Call(nameof(Wild), nameof(IWild.Size));
 
         Assert.Equal(["4000000", "4000000"], Read(new(new() { Cluster = new(4) }, default, _service), out var cost, size, size));
-        Assert.InRange(cost, 2_000_000, 2_001_000);
+        Assert.InRange(cost, 4_000_000, 4_001_000); // each reads the state, and writes it to see that it is unchanged
     }
 
     [Theory]

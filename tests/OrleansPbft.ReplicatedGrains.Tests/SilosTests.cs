@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.TestingHost;
+using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Grains;
 using OrleansPbft.Links.Tests;
@@ -35,6 +36,18 @@ public sealed class SilosTests : IDisposable
         await HostTests.EventuallyAsync(kettle.HasBoiled);
 
         static bool Hosts(InProcessSiloHandle silo, int replica) => silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosts(new(replica));
+    }
+
+    [Fact]
+    public async Task A_call_id_is_refused_where_a_repeated_call_may_reach_another_silo()
+    {
+        await using var cluster = await StartAsync(static _ => typeof(Kettle));
+        var kettle = cluster.Client.GetGrain<IKettle>("kitchen");
+
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => kettle.WithCallId("a").Fill(1));
+
+        Assert.Contains("Use a key of your own", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(1, await kettle.Fill(1));
     }
 
     public void Dispose()

@@ -31,7 +31,7 @@ internal sealed class CapturedLog : ILoggerProvider, ILogger
 
     public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
     {
-        var line = formatter(state, exception);
+        var line = exception is null ? formatter(state, exception) : $"{formatter(state, exception)}\n{exception}";
         lock (_gate)
         {
             _lines.Enqueue(line);

@@ -36,6 +36,9 @@ internal sealed class SealedReplicas : IDisposable
 
     public ClusterInfo Cluster { get; }
 
+    /// <summary>Finds the digest of a request that the replicas answer.</summary>
+    public Func<RequestId, Digest> DigestOf { get; set; } = static _ => default;
+
     public static KeyPair KeyOf(int secret)
     {
         var bytes = new byte[KeyPair.SecretBytes];
@@ -45,10 +48,14 @@ internal sealed class SealedReplicas : IDisposable
 
     /// <summary>A sealed reply of replica <paramref name="i"/>, signed with its own key or with that of <paramref name="key"/>.</summary>
     public byte[] Seal(
-        int i, RequestId request, ReplyStatus status, byte[]? results = null, long sequence = 7, long view = 0, long session = 1, int? key = null)
+        int i, RequestId request, ReplyStatus status, byte[]? results = null, long sequence = 7, long view = 0, long session = 1, int? key = null,
+        Digest? executed = null)
     {
         var reply = new Reply(
-            new(view), request, request.Session == SessionId.None ? new(session) : request.Session, new(sequence), status, results, new(i));
+            new(view), request, request.Session == SessionId.None ? new(session) : request.Session, new(sequence), status, results, new(i))
+        {
+            RequestDigest = executed ?? DigestOf(request),
+        };
         var sealer = key is null ? _sealers[i] : new ReplicaSealer(Cluster.Id, new(i), _keys[key.Value]);
         return sealer.SealReplies([reply])[0];
     }
@@ -64,7 +71,7 @@ internal sealed class SealedReplicas : IDisposable
         var replies = new Reply[requests.Length];
         for (var k = 0; k < replies.Length; k++)
         {
-            replies[k] = new(new(0), requests[k], requests[k].Session, new(7), ReplyStatus.Executed, Results("r"), new(i));
+            replies[k] = new(new(0), requests[k], requests[k].Session, new(7), ReplyStatus.Executed, Results("r"), new(i)) { RequestDigest = DigestOf(requests[k]) };
         }
 
         return _sealers[i].SealReplies(replies);

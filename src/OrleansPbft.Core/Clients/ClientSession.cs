@@ -81,6 +81,9 @@ internal sealed class ClientSession
         if (_inFlight.Remove(number)) Slide();
     }
 
+    /// <summary>Gives the session up, because another program uses its number. New requests need another session.</summary>
+    public void Lose() => IsLost = true;
+
     /// <summary>Returns true when the primary, or f + 1 replicas, last answered that they are too busy to admit the request.</summary>
     public bool IsRefusedBusy(long number) =>
         _inFlight.TryGetValue(number, out var request)
@@ -289,7 +292,7 @@ internal sealed class ClientSession
     }
 
     private static bool AreEqual(Reply left, Reply right) =>
-        left.Session == right.Session && left.Sequence == right.Sequence && left.Status == right.Status &&
+        left.Session == right.Session && left.Sequence == right.Sequence && left.Status == right.Status && left.RequestDigest == right.RequestDigest &&
         left.Results.Span.SequenceEqual(right.Results.Span);
 
     private sealed class RequestInFlight(int replicas, TimeSpan wait, Instant began)

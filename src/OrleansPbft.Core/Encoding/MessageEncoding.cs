@@ -22,7 +22,7 @@ internal static partial class MessageEncoding
     /// <summary>Bytes of the body of a FETCH-BATCH or BATCH: sequence ‖ digest.</summary>
     public const int BatchBodyBytes = sizeof(long) + Digest.Bytes;
 
-    /// <summary>Bytes of a REPLY body without its results.</summary>
+    /// <summary>Bytes of a REPLY body without its results and the digest of its request.</summary>
     public const int ReplyBodyBytesMin = (5 * sizeof(long)) + ClientId.Bytes + sizeof(byte) + sizeof(uint);
 
     /// <summary>Bytes of a REQUEST body without its operations.</summary>
@@ -42,7 +42,7 @@ internal static partial class MessageEncoding
         MessageKind.Request or MessageKind.Read => limits.RequestBytesMax - EnvelopeEncoding.SignedBytes(kind),
         MessageKind.PrePrepare or MessageKind.Prepare or MessageKind.Commit => ProposalBodyBytes,
         MessageKind.Checkpoint => CheckpointBodyBytes,
-        MessageKind.Reply => ReplyBodyBytesMin + limits.ResultsBytesMax,
+        MessageKind.Reply => ReplyBodyBytesMin + limits.ResultsBytesMax + Digest.Bytes,
         MessageKind.Status => StatusBodyBytes + (limits.Replicas * sizeof(long)),
         MessageKind.Suspect => SuspectBodyBytes,
         MessageKind.ViewChange => limits.ViewChangeBodyBytesMax,
@@ -76,6 +76,7 @@ internal static partial class MessageEncoding
         writer.WriteByte((byte)reply.Status);
         writer.WriteLength(reply.Results.Length);
         writer.WriteBytes(reply.Results.Span);
+        if (Reply.IsExecution(reply.Status)) writer.WriteDigest(reply.RequestDigest);
     }
 
     /// <summary>Writes the body of a REQUEST.</summary>
@@ -277,10 +278,13 @@ internal static partial class MessageEncoding
             || (ReplyStatus)status is < ReplyStatus.Executed or > ReplyStatus.ResultDropped
             || !reader.TryReadLength(out var length)) return RejectReason.Malformed;
         if (length > (uint)limits.ResultsBytesMax) return RejectReason.TooLarge;
-        if (!reader.TryReadBytes(length, out var results) || reader.Remaining > 0) return RejectReason.Malformed;
+        var digest = Digest.Zero;
+        if (!reader.TryReadBytes(length, out var results)
+            || (Reply.IsExecution((ReplyStatus)status) && !reader.TryReadDigest(out digest))
+            || reader.Remaining > 0) return RejectReason.Malformed;
 
         var request = new RequestId(new(client), new(requestSession), number);
-        input = Input.Of(new Reply(new(view), request, new(session), new(sequence), (ReplyStatus)status, results, frame.Replica));
+        input = Input.Of(new Reply(new(view), request, new(session), new(sequence), (ReplyStatus)status, results, frame.Replica) { RequestDigest = digest });
         return RejectReason.None;
     }
 

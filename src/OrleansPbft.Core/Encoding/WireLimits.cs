@@ -25,7 +25,8 @@ internal sealed class WireLimits
         ResultsBytesMax = options.ResultBytesMax + OperationResults.BytesMin(options.OperationsMax);
 
         var proposal = EnvelopeEncoding.SignedBytes(MessageKind.PrePrepare) + MessageEncoding.ProposalBodyBytes + sizeof(uint) + BatchEncodingBytesMax;
-        ReplyBytesMax = EnvelopeEncoding.SignedBytes(MessageKind.Reply) + MessageEncoding.ReplyBodyBytesMin + ResultsBytesMax + EnvelopeEncoding.BatchSealBytesMax;
+        ReplyBytesMax = EnvelopeEncoding.SignedBytes(MessageKind.Reply) + MessageEncoding.ReplyBodyBytesMin + ResultsBytesMax + Digest.Bytes
+            + EnvelopeEncoding.BatchSealBytesMax;
         ViewChangeBodyBytesMax = ViewChangeEncoding.ViewChangeBytesMax(LogWindow, CheckpointInterval);
         NewViewBodyBytesMax = ViewChangeEncoding.NewViewBytesMax(Replicas, LogWindow, CheckpointInterval);
         var newView = EnvelopeEncoding.SignedBytes(MessageKind.NewView) + NewViewBodyBytesMax;

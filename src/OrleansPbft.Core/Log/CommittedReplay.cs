@@ -55,7 +55,7 @@ internal sealed class CommittedReplay(
         {
             throw new ArgumentException(
                 $"The state kept at {next.Sequence} does not have the digest d:{next.Digest} with this service and these options. Use those that it was kept with. "
-                + "If you already do, this replica's memory was damaged when it kept the state: remove its journal, and it fetches the state from the others.");
+                + $"If you already do, this replica's memory was damaged when it kept the state. {Advice.FetchFromOthers}");
         }
 
         reached.Add(next);
@@ -76,8 +76,8 @@ internal sealed class CommittedReplay(
             if (checkpoints.TryGetValue(next, out var certified) && state.ComputeDigest() is var actual && actual != certified)
             {
                 _isWrong = kept.Count > 0 ? true : throw new ArgumentException(
-                    $"Executing the journal again gives d:{actual} at {next}, but the cluster certified d:{certified}. Use the service and options that the journal was "
-                    + "written with. If you already do, move the journal away and start the replica with an empty one: it then fetches its state from the others.");
+                    $"Executing the journal again gives d:{actual} at {next}, but the cluster certified d:{certified}. Use the program, runtime, time zone and "
+                    + $"options that the journal was written with. If you already do, the service is not deterministic. {Advice.FetchFromOthers}");
             }
             else if (isWanted(next))
             {

@@ -43,8 +43,18 @@ internal sealed class Reply
 
     /// <summary>Answers a request. The request's <see cref="KeyEpoch"/> says how the answer can be sealed.</summary>
     internal static Reply To(
-        Request request, View view, SessionId session, SequenceNumber sequence, ReplyStatus status, ReadOnlyMemory<byte> results, ReplicaId sender) =>
-        new(view, request.Id, session, sequence, status, results, sender) { KeyEpoch = request.KeyEpoch };
+        Request request, View view, SessionId session, SequenceNumber sequence, ReplyStatus status, ReadOnlyMemory<byte> results, ReplicaId sender,
+        Digest executed = default) =>
+        new(view, request.Id, session, sequence, status, results, sender) { KeyEpoch = request.KeyEpoch, RequestDigest = executed };
+
+    /// <summary>True for a status which says that a request was executed. Only such a reply has a <see cref="RequestDigest"/>.</summary>
+    public static bool IsExecution(ReplyStatus status) => status is ReplyStatus.Executed or ReplyStatus.ResultDropped;
+
+    /// <summary>The <see cref="Core.Request.ComputeDigest">digest</see> of the request that was executed under this id; zero if none was.</summary>
+    public Digest RequestDigest { get; init; }
+
+    /// <summary>The length of its body on the wire.</summary>
+    public int BodyBytes => MessageEncoding.ReplyBodyBytesMin + Results.Length + (IsExecution(Status) ? Digest.Bytes : 0);
 
     /// <summary>The view that replica i is in. It hints at the primary, and is believed once f + 1 replicas give it.</summary>
     public View View { get; }

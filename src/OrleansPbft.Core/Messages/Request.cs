@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
@@ -22,6 +23,26 @@ internal sealed class Request : IClientMessage
 
     /// <summary>The bundle, in order: 1 .. B operations, each opaque to the protocol. A request that opens a session has none.</summary>
     public ImmutableArray<ReadOnlyMemory<byte>> Operations { get; }
+
+    /// <summary>SHA-256 of the bundle: count (u32) ‖ count × (length (u32) ‖ operation). A reply names it, because <see cref="Id"/> can come twice: a cluster
+    /// that is restored from a backup gives out its session numbers again.</summary>
+    public Digest ComputeDigest()
+    {
+        var length = sizeof(uint);
+        foreach (var operation in Operations) length += sizeof(uint) + operation.Length;
+        var rented = ArrayPool<byte>.Shared.Rent(length);
+        var writer = new WireWriter(rented);
+        writer.WriteLength(Operations.Length);
+        foreach (var operation in Operations)
+        {
+            writer.WriteLength(operation.Length);
+            writer.WriteBytes(operation.Span);
+        }
+
+        var digest = Digest.Of(rented.AsSpan(0, length));
+        ArrayPool<byte>.Shared.Return(rented);
+        return digest;
+    }
 
     /// <summary>The signed envelope exactly as received.</summary>
     public ReadOnlyMemory<byte> Envelope { get; }

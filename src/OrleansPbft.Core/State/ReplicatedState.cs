@@ -3,6 +3,11 @@ using System.Text;
 
 namespace OrleansPbft.Core;
 
+/// <summary>Is told that an operation ended with an exception.</summary>
+/// <param name="operation">The operation, as its service got it.</param>
+/// <param name="failure">The exception.</param>
+internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exception failure);
+
 /// <summary>Everything that replicas must agree on: the services, the sessions with their replies, and the agreed time. Executes batches.</summary>
 /// <remarks>One replica owns it and calls it in its own steps, so execution is part of the state machine (ADR 0001). Not thread-safe.</remarks>
 internal sealed class ReplicatedState
@@ -50,6 +55,9 @@ internal sealed class ReplicatedState
 
     /// <summary>The <see cref="Work"/> of all requests that were executed here. It is not part of the state.</summary>
     public long WorkDone { get; private set; }
+
+    /// <summary>Is told each exception with which an operation ends, for the log. It must not throw.</summary>
+    public OperationFailureHandler? OnOperationFailed { get; set; }
 
     /// <summary>How many sessions there are.</summary>
     public int Sessions => _sessions.Count;
@@ -233,8 +241,9 @@ internal sealed class ReplicatedState
         var results = End(_results, out var work);
         _workInBatch[request.Id.Client] = before + work;
         WorkDone += work;
-        _sessions.Keep(session, request.Id.Number, sequence, results);
-        return Reply.To(request, view, session.Id, sequence, ReplyStatus.Executed, results, self);
+        var digest = request.ComputeDigest();
+        _sessions.Keep(session, request.Id.Number, sequence, digest, results);
+        return Reply.To(request, view, session.Id, sequence, ReplyStatus.Executed, results, self, digest);
     }
 
     private bool Become(in StateHeader header, StateTree[] trees, SequenceNumber sequence, in Digest digest)
@@ -287,6 +296,7 @@ internal sealed class ReplicatedState
         }
         catch (OperationRejectedException rejection)
         {
+            OnOperationFailed?.Invoke(operation, rejection);
             results.EndResult(OperationStatus.Rejected, Encoding.UTF8.GetBytes(rejection.Message));
         }
         catch (ResultTooLargeException)
@@ -297,6 +307,7 @@ internal sealed class ReplicatedState
         {
             // Every replica runs the same code on the same state, so every replica gets here. The exception's text may differ between runtimes, so
             // the result holds none of it (S-3).
+            OnOperationFailed?.Invoke(operation, failure);
             results.EndResult(OperationStatus.Failed, default);
         }
     }
@@ -322,7 +333,7 @@ internal sealed class ReplicatedState
     {
         var kept = session.ReplyOf(request.Id.Number);
         return Reply.To(
-            request, view, session.Id, kept.Sequence, kept.Results is null ? ReplyStatus.ResultDropped : ReplyStatus.Executed, kept.Results, self);
+            request, view, session.Id, kept.Sequence, kept.Results is null ? ReplyStatus.ResultDropped : ReplyStatus.Executed, kept.Results, self, kept.Request);
     }
 
     private Reply Refusal(Request request, ReplyStatus status, View view, ReplicaId self) =>

@@ -19,8 +19,9 @@ internal enum RequestState
 /// <summary>The result of an executed request. It never changes, so images of its session can share it.</summary>
 /// <param name="number">Its number in the session.</param>
 /// <param name="sequence">Where it was executed.</param>
+/// <param name="request">The digest of the request.</param>
 /// <param name="results">Its encoded results; null when they were dropped to save room.</param>
-internal sealed class KeptReply(long number, SequenceNumber sequence, byte[]? results)
+internal sealed class KeptReply(long number, SequenceNumber sequence, Digest request, byte[]? results)
 {
     private Digest? _digest;
 
@@ -28,16 +29,18 @@ internal sealed class KeptReply(long number, SequenceNumber sequence, byte[]? re
 
     public SequenceNumber Sequence => sequence;
 
+    public Digest Request => request;
+
     public byte[]? Results => results;
 
     /// <summary>The digest of the results, cached when first used; zero if the results were dropped.</summary>
     public Digest Digest => _digest ??= results is null ? Digest.Zero : Digest.Of(results);
 
     /// <summary>The same without results.</summary>
-    public KeptReply WithoutResults() => new(number, sequence, results: null);
+    public KeptReply WithoutResults() => new(number, sequence, request, results: null);
 
     /// <summary>The same without the cached digest.</summary>
-    public KeptReply WithoutDigest() => new(number, sequence, results);
+    public KeptReply WithoutDigest() => new(number, sequence, request, results);
 }
 
 /// <summary>One session: its owner, its window of executed requests, and their results. Part of the replicated state (rules C-2, C-3).</summary>
@@ -96,7 +99,7 @@ internal sealed class Session
     public KeptReply ReplyOf(long number) => _kept[number % _kept.Length]!;
 
     /// <summary>Notes that <paramref name="number"/> was executed, and keeps its results. Drops the oldest results beyond <paramref name="bytesMax"/>.</summary>
-    public void Keep(long number, SequenceNumber sequence, byte[] results, int bytesMax)
+    public void Keep(long number, SequenceNumber sequence, Digest request, byte[] results, int bytesMax)
     {
         if (number > Highest)
         {
@@ -106,7 +109,7 @@ internal sealed class Session
             Highest = number;
         }
 
-        _kept[number % _kept.Length] = new(number, sequence, results);
+        _kept[number % _kept.Length] = new(number, sequence, request, results);
         _keptBytes += results.Length;
         DropOldest(bytesMax);
         IsDirty = true;

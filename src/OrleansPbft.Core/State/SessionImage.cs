@@ -11,7 +11,7 @@ namespace OrleansPbft.Core;
 internal sealed class SessionImage : StateLeaf
 {
     private const int HeaderBytes = ClientId.Bytes + (5 * sizeof(long)) + sizeof(uint);
-    private const int KeptBytesMin = (2 * sizeof(long)) + sizeof(byte);
+    private const int KeptBytesMin = (2 * sizeof(long)) + Digest.Bytes + sizeof(byte);
     private const int DigestedBytes = KeptBytesMin + Digest.Bytes;
 
     private readonly KeptReply[] _kept;
@@ -94,6 +94,7 @@ internal sealed class SessionImage : StateLeaf
         {
             writer.WriteInt64(reply.Number);
             writer.WriteInt64(reply.Sequence.Value);
+            writer.WriteDigest(reply.Request);
             writer.WriteByte(reply.Results is null ? (byte)0 : (byte)1);
             if (reply.Results is not { } results) continue;
             writer.WriteLength(results.Length);
@@ -107,10 +108,10 @@ internal sealed class SessionImage : StateLeaf
     private static KeptReply? ReadKept(ref WireReader reader)
     {
         if (!reader.TryReadInt64(out var number) || !reader.TryReadInt64(out var sequence) || sequence < 1) return null;
-        if (!reader.TryReadByte(out var hasResults) || hasResults > 1) return null;
-        if (hasResults == 0) return new(number, new(sequence), results: null);
+        if (!reader.TryReadDigest(out var request) || !reader.TryReadByte(out var hasResults) || hasResults > 1) return null;
+        if (hasResults == 0) return new(number, new(sequence), request, results: null);
         if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out var results)) return null;
-        return new(number, new(sequence), results.ToArray());
+        return new(number, new(sequence), request, results.ToArray());
     }
 
     private static Digest DigestOf(SessionId id, ClientId client, long nonce, SequenceNumber openedAt, long highest, long lastUse, ReadOnlySpan<KeptReply> kept)
@@ -130,8 +131,9 @@ internal sealed class SessionImage : StateLeaf
             var entry = rented.AsSpan(length, DigestedBytes);
             BinaryPrimitives.WriteInt64LittleEndian(entry, reply.Number);
             BinaryPrimitives.WriteInt64LittleEndian(entry[8..], reply.Sequence.Value);
-            entry[16] = reply.Results is null ? (byte)0 : (byte)1;
-            reply.Digest.CopyTo(entry[17..]);
+            reply.Request.CopyTo(entry[16..]);
+            entry[48] = reply.Results is null ? (byte)0 : (byte)1;
+            reply.Digest.CopyTo(entry[49..]);
             length += DigestedBytes;
         }
 

@@ -60,10 +60,10 @@ internal sealed class SessionTable
     }
 
     /// <summary>Keeps the results of an executed request; the session becomes the most recently used.</summary>
-    public void Keep(Session session, long number, SequenceNumber sequence, byte[] results)
+    public void Keep(Session session, long number, SequenceNumber sequence, Digest request, byte[] results)
     {
         if (!session.IsDirty) _dirty.Add(session);
-        session.Keep(number, sequence, results, _options.SessionReplyBytesMax);
+        session.Keep(number, sequence, request, results, _options.SessionReplyBytesMax);
         SessionOrder.Remove(session);
         Append(session);
     }

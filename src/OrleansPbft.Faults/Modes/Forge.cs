@@ -23,7 +23,10 @@ internal sealed class Forge(BehaviourContext context) : Behaviour(context)
         foreach (var reply in told)
         {
             Act();
-            var forged = new Reply(reply.View, reply.Request, reply.Session, reply.Sequence, reply.Status, Falsehood.Of(reply.Results), Victim());
+            var forged = new Reply(reply.View, reply.Request, reply.Session, reply.Sequence, reply.Status, Falsehood.Of(reply.Results), Victim())
+            {
+                RequestDigest = reply.RequestDigest,
+            };
             envelopes.Add(new(reply.Request.Client, Context.Seals.Forge(forged)));
         }
     }

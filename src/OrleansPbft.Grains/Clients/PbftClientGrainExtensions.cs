@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Grains;
 
@@ -14,7 +15,7 @@ public static class PbftClientGrainExtensions
         return new ClientOfGrain(grains.GetGrain<IClientGrain>(session), service: null);
     }
 
-    private sealed class ClientOfGrain(IClientGrain grain, string? service) : IPbftClient
+    private sealed class ClientOfGrain(IClientGrain grain, string? service) : ITransientKeyClient
     {
         public IPbftClient For(string service) => new ClientOfGrain(grain, service);
 

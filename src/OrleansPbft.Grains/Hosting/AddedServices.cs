@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Grains.Hosts;
 using OrleansPbft.Grains.Replicated;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
@@ -18,7 +19,11 @@ internal sealed record ServiceRegistration(string Name, Func<IServiceProvider, I
 internal sealed class AddedServices(IServiceProvider services, IEnumerable<ServiceRegistration> added) : IPostConfigureOptions<PbftOptions>
 {
     private static readonly ServiceRegistration Grains = new(
-        GrainCall.Service, static provider => new ReplicatedGrainService(provider.GetRequiredService<GrainClasses>(), provider.GetRequiredService<ReminderClock>()));
+        GrainCall.Service,
+        static provider => new ReplicatedGrainService(provider.GetRequiredService<GrainClasses>(), provider.GetRequiredService<ReminderClock>())
+        {
+            OnReminderFailed = provider.GetRequiredService<FailureLog>().Report,
+        });
 
     private static readonly ServiceRegistration[] BuiltIn =
         [new(nameof(KeyValueStore), static _ => new KeyValueStore()), new(nameof(Counter), static _ => new Counter())];
@@ -37,11 +42,12 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
             : _all.Last(one => one.Name == name).Create(provider))]; // the last one of a name wins, as in any service collection
 
     /// <summary>Says why the replicated grains cannot run; null if they can.</summary>
-    public string? FindProblem()
+    public string? FindProblem(bool runsGrains)
     {
         try
         {
-            services.GetRequiredService<GrainClasses>();
+            foreach (var type in GrainsService.TypesIn(services)) GrainRules.RequireReplicated(type); // Orleans would run it, whatever the replicas do
+            if (runsGrains) services.GetRequiredService<GrainClasses>();
             return null;
         }
         catch (NotSupportedException problem)

@@ -69,6 +69,7 @@ internal static class LocalKeys
             KeyFile.Save(PathOf(unfinished, i), key);
         }
 
+        for (var i = 0; i < replicas; i++) new FoundingMark(ConfigFolder.JournalOf(Path.GetDirectoryName(folder)!, i)).Create();
         new DirectoryStorage(unfinished).FlushDirectory(); // the keys must be on disk before any journal is
         Directory.Move(unfinished, folder);
         new DirectoryStorage(Path.GetDirectoryName(folder)!).FlushDirectory();

@@ -37,7 +37,7 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
         Require(
             offset == TimeSpan.Zero || options.FaultInjection.Enabled,
             $"FaultInjection:ClockOffset ({offset}) is a fault on purpose, so it needs FaultInjection:Enabled to be true.");
-        if (chosen.Contains(GrainCall.Service) && services.FindProblem() is { } problem) problems.Add(problem);
+        if (services.FindProblem(runsGrains: chosen.Contains(GrainCall.Service)) is { } problem) problems.Add(problem);
         return problems.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(problems);
 
         void Require(bool holds, string sentence)

@@ -16,6 +16,7 @@ using OrleansPbft.Grains;
 using OrleansPbft.Grains.Clients;
 using OrleansPbft.Grains.Hosts;
 using OrleansPbft.Grains.Network;
+using OrleansPbft.Grains.Programs;
 using OrleansPbft.Grains.Replicated;
 using OrleansPbft.Grains.Silos;
 using OrleansPbft.Observation;
@@ -132,7 +133,10 @@ public static class PbftSiloBuilderExtensions
         });
         services.TryAddSingleton(static provider => new ClusterJournals(
             provider.GetRequiredService<ReplicaJournals>(), provider.GetRequiredService<ProtocolHistory>(), provider.GetRequiredService<IOptions<PbftOptions>>()));
+        services.TryAddSingleton(new ServiceDescriptors(services));
+        services.TryAddSingleton<FailureLog>();
         services.TryAddSingleton<MachineHosts>();
+        services.TryAddSingleton<FinalCheckpoint>();
         services.TryAddSingleton(static provider => new ReplicaInbox(provider.GetRequiredService<MachineHosts>(), provider.GetRequiredService<ReplicaGrains>()));
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, MemberCheck>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, PbftStarter>());

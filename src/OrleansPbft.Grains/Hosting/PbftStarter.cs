@@ -10,7 +10,8 @@ namespace OrleansPbft.Grains;
 /// first request.</summary>
 /// <remarks>It depends on the machines, which open their journals. So a problem with a journal stops the start, and does not appear later in a grain.</remarks>
 internal sealed class PbftStarter(
-    PbftCluster cluster, MachineHosts machines, IGrainFactory grains, IOptions<PbftOptions> options, IHostEnvironment environment, ILogger<PbftStarter> log)
+    PbftCluster cluster, MachineHosts machines, FinalCheckpoint final, IGrainFactory grains, IOptions<PbftOptions> options, IHostEnvironment environment,
+    ILogger<PbftStarter> log)
     : IHostedLifecycleService
 {
     /// <summary>How long a primary goes on after it has resigned. It helps to begin the next view, and passes on the requests of clients that have yet to hear of it.</summary>
@@ -19,12 +20,9 @@ internal sealed class PbftStarter(
     /// <summary>How long a silo stays in its Orleans cluster after it has sent its clients away. Once it leaves, the silos that they move to are busy with that.</summary>
     private static readonly TimeSpan MoveOver = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>True if the other replicas are in other processes, so that they go on when this one stops.</summary>
-    private bool HasPeers => cluster.Hosted.Length < cluster.Options.Cluster.Replicas;
-
     public Task StartingAsync(CancellationToken cancellationToken)
     {
-        if (HasPeers) Rehearsal.Run();
+        if (!cluster.IsLocal) Rehearsal.Run();
         return Task.CompletedTask;
     }
 
@@ -35,7 +33,7 @@ internal sealed class PbftStarter(
     /// <summary>Has a primary resign, so that its peers need not find out that it is gone (VC-11).</summary>
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
-        if (!HasPeers || cluster.Hosted is not [var own] || machines.Replica(own.Index).Primary != own) return;
+        if (cluster.IsLocal || cluster.Hosted is not [var own] || machines.Replica(own.Index).Primary != own) return;
         machines.Replica(own.Index).Resign();
         await Task.Delay(HandOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
@@ -61,6 +59,7 @@ internal sealed class PbftStarter(
     public async Task StopAsync(CancellationToken cancellationToken)
     {
         if (!cluster.Elsewhere.IsEmpty) await Task.Delay(MoveOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await final.SaveAsync(cancellationToken);
         var ended = cluster.Hosted.SelectMany(replica => new[] { machines.Leader(replica.Index).StopAsync(), machines.Replica(replica.Index).StopAsync() });
         await Task.WhenAll(ended).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }

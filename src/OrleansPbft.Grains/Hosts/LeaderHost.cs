@@ -41,6 +41,18 @@ internal sealed class LeaderHost : MachineHost
     /// <summary>Takes the newest view and progress of the replica.</summary>
     public void Update(LeaderUpdate update) => _loop.Update(update);
 
+    /// <inheritdoc cref="LeaderLoop.Close"/>
+    public void Close() => _loop.Close();
+
+    /// <summary>True once the leader is closed, and its replica has executed all that it proposed.</summary>
+    public bool IsDrained
+    {
+        get
+        {
+            lock (_loop.Stepping) return _machine is { IsClosed: true, Outstanding: 0 };
+        }
+    }
+
     /// <summary>Gets the status of this leader.</summary>
     public LeaderStatus GetStatus()
     {

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Grains.Network;
+using OrleansPbft.Grains.Programs;
 using OrleansPbft.Hosting;
 using OrleansPbft.Journal;
 using OrleansPbft.Observation;
@@ -30,6 +31,7 @@ internal sealed class MachineHosts : IDisposable
         IGrainFactory grains,
         ReplicaMetrics metrics,
         ProtocolHistory history,
+        FailureLog failures,
         ILoggerFactory logs)
     {
         var clock = new HostClock(time);
@@ -39,22 +41,27 @@ internal sealed class MachineHosts : IDisposable
         var leaders = ImmutableArray.CreateBuilder<LeaderHost>(cluster.Hosted.Length);
         var opening = clock.Now;
         peers = new LocalPeers(id => Replica(id.Index), peers);
-        journals.Open(cluster);
+        var created = cluster.Hosted.ToDictionary(static id => id, _ => services.Create(cluster, provider));
+        journals.Open(cluster, new ApplicationProgram(provider, created[cluster.Hosted[0]]));
         foreach (var id in cluster.Hosted)
         {
             var keys = new ReplicaKeys(cluster.SealerOf(id), cluster.CreateSessions(id, sessionOptions, time), cluster.SealsOf(id));
             if (keys.Sessions is { } sessions) _sessions.Add(sessions);
             var faults = mayFail ? new FaultSwitch(id, new PeerSink(id, peers), time) : null;
-            var state = new ReplicatedState(cluster.Options, cluster.Id, services.Create(cluster, provider));
+            var state = new ReplicatedState(cluster.Options, cluster.Id, created[id]);
             var machine = new Replica(id, cluster.Options, state);
             var journal = journals.Recover(id, machine);
+            state.OnOperationFailed = failures.Report; // not for what was executed again: that was logged the first time
             var replicaLog = logs.CreateLogger<ReplicaHost>();
             var observer = new ReplicaObserver(id, machine, cluster.Id, cluster.Options, history, metrics, clock, replicaLog);
             if (journal is not NullJournal) observer.OnRecovered(opening, clock.Now);
             leaders.Add(new(
                 new(id, cluster.Options), keys, cluster.Opener, cluster.Options, clock, journal, peers, metrics, faults, observer.Leader, logs.CreateLogger<LeaderHost>()));
             replicas.Add(new(
-                machine, keys, cluster.CreateOpener(id, keys.Sessions), cluster.Options, clock, journal, peers, new(leaders[^1], grains), metrics, faults, observer, replicaLog));
+                machine, keys, cluster.CreateOpener(id, keys.Sessions), cluster.Options, clock, journal, peers, new(leaders[^1], grains), metrics, faults, observer, replicaLog)
+            {
+                OnVoting = () => journals.EndFounding(id),
+            });
         }
 
         _hosted = cluster.Hosted;

@@ -111,6 +111,18 @@ internal sealed class ReplicaHost : MachineHost
         }
     }
 
+    /// <inheritdoc cref="Replica.StableState"/>
+    public StateSnapshot? StableState
+    {
+        get
+        {
+            lock (_loop.Stepping) return _machine.StableState;
+        }
+    }
+
+    /// <summary>Called when the replica has ceased to be a learner, and its journal says so.</summary>
+    public required Action OnVoting { get; init; }
+
     /// <summary>True if the queue has room for more messages of a peer.</summary>
     public bool HasRoom(ReplicaId from) => _loop.HasRoom(from);
 
@@ -154,7 +166,7 @@ internal sealed class ReplicaHost : MachineHost
     public override string? OnPerforming(Instant now, in Effect effect)
     {
         if (effect.Kind == EffectKind.Accuse) OnAccused(effect.Evidence);
-        else if (effect.Kind == EffectKind.Report) Count(effect.Event);
+        else if (effect.Kind == EffectKind.Report) OnReported(effect.Event);
         return base.OnPerforming(now, effect);
     }
 
@@ -183,10 +195,11 @@ internal sealed class ReplicaHost : MachineHost
         if (System.Numerics.BitOperations.IsPow2(_accusations)) Log.Accused(Id, evidence);
     }
 
-    private void Count(in ProtocolEvent what)
+    private void OnReported(in ProtocolEvent what)
     {
         if (what.Kind == ProtocolEventKind.Ignored) _ignored[(int)what.Amount]++;
         else if (what.Kind == ProtocolEventKind.RefusedBusy) _refusedBusy++;
+        else if (what.Kind == ProtocolEventKind.TookPart) OnVoting();
     }
 
     private ImmutableDictionary<string, long> IgnoredByReason()

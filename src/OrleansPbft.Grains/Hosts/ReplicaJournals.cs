@@ -2,6 +2,8 @@ using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Grains.Programs;
 using OrleansPbft.Journal;
 using OrleansPbft.Journal.Storage;
 
@@ -14,13 +16,16 @@ namespace OrleansPbft.Grains.Hosts;
 internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<ReplicaJournals> log, Func<string, IJournalStorage>? media = null)
     : IAsyncDisposable, IDisposable
 {
-    private readonly List<JournalDirectory> _directories = [];
+    private readonly Dictionary<ReplicaId, JournalDirectory> _directories = [];
     private readonly Dictionary<ReplicaId, ReplicaJournal> _opened = [];
     private readonly Dictionary<ReplicaId, RecoveredJournal> _recovered = []; // each only until its replica has recovered, because it holds the whole state
 
     /// <summary>Opens the journals of this process's replicas. With <see cref="Durability.None"/> it only checks that there are none to ignore.</summary>
-    /// <exception cref="JournalException">A journal is in use, damaged, lost, unreadable or another replica's. Or there is one, but durability is off.</exception>
-    public void Open(PbftCluster cluster)
+    /// <param name="cluster">The cluster.</param>
+    /// <param name="program">The application code of this process.</param>
+    /// <exception cref="JournalException">A journal is in use, damaged, lost, unreadable, another replica's or another program's. Or there is one, but durability
+    /// is off.</exception>
+    public void Open(PbftCluster cluster, ApplicationProgram program)
     {
         if (options.Value.Durability == Durability.None)
         {
@@ -28,23 +33,19 @@ internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<Rep
             return;
         }
 
-        var missing = new List<ReplicaId>();
-        foreach (var replica in cluster.Hosted)
+        var (present, identity) = (cluster.Hosted.Where(Exists).ToArray(), program.Identify());
+        foreach (var replica in present) Acquire(cluster.Id, replica);
+        foreach (var replica in present) Access(replica, () => RequireCompatible(cluster, replica, program, identity));
+        foreach (var replica in present) Open(replica);
+        RequireEnough(cluster);
+        foreach (var replica in cluster.Hosted.Except(present))
         {
-            if (Exists(replica)) Open(cluster.Id, replica);
-            else missing.Add(replica);
+            Acquire(cluster.Id, replica);
+            Open(replica);
         }
 
-        // Up to f replicas may lose their journals, and learn everything again from the others (D-5). If more do, confirmed requests may be lost.
-        var missingMax = cluster.Options.Cluster.MaxFaulty;
-        if (missing.Count > missingMax && _recovered.Values.Any(static one => !one.IsNew))
-        {
-            throw new JournalLostException(
-                $"The journals of {string.Join(", ", missing)} are lost, and the cluster in {options.Value.JournalDirectory} is not new. At most {missingMax} of "
-                + $"{cluster.Options.Cluster.Replicas} replicas can lose their journals at a time. Restore their folders, or give a new cluster another JournalDirectory.");
-        }
-
-        foreach (var replica in missing) Open(cluster.Id, replica);
+        foreach (var (replica, directory) in _directories) Access(replica, () => Record(directory, identity));
+        HasProgram = !identity.IsEmpty;
     }
 
     /// <summary>Restores a replica from its journal, or begins an incarnation (D-5) if the journal is new.</summary>
@@ -58,6 +59,9 @@ internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<Rep
         {
             machine.Recover(recovered.Records);
             if (recovered.IsNew) machine.Join(DrawIncarnation());
+            if (!machine.IsLearner) EndFounding(replica); // a crash may have come between its first vote and that
+            machine.IsFounder = IsFounder(replica);
+            if (machine is { IsLearner: true, IsFounder: false }) log.JournalMissing(replica, PathOf(replica));
             return recovered.Journal;
         }
         catch (ArgumentException refused)
@@ -66,6 +70,12 @@ internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<Rep
         }
     }
 
+    /// <summary>Deletes the founding mark of a replica that votes now.</summary>
+    public void EndFounding(ReplicaId replica) => Access(replica, new FoundingMark(PathOf(replica)).Delete);
+
+    /// <summary>True if the journals name application code, so that a clean stop should save the state for its next version.</summary>
+    public bool HasProgram { get; private set; }
+
     /// <summary>The open journals and their folders, in the order of their replicas.</summary>
     public IEnumerable<(ReplicaId Replica, ReplicaJournal Journal, string Directory)> Opened =>
         _opened.OrderBy(static one => one.Key).Select(one => (one.Key, one.Value, PathOf(one.Key)));
@@ -73,7 +83,7 @@ internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<Rep
     public async ValueTask DisposeAsync()
     {
         foreach (var journal in _opened.Values) await journal.DisposeAsync();
-        foreach (var directory in _directories) directory.Dispose();
+        foreach (var directory in _directories.Values) directory.Dispose();
         _opened.Clear();
         _directories.Clear();
     }
@@ -86,7 +96,7 @@ internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<Rep
     /// <remarks>A local cluster makes new keys at every start without journals, so it cannot contradict itself.</remarks>
     private void RefuseToPassOver(PbftCluster cluster)
     {
-        if (options.Value.JournalDirectory.Trim().Length == 0 || cluster.Hosted.Length == cluster.Options.Cluster.Replicas) return;
+        if (options.Value.JournalDirectory.Trim().Length == 0 || cluster.IsLocal) return;
         foreach (var replica in cluster.Hosted.Where(Exists))
         {
             throw new JournalPassedOverException(
@@ -98,34 +108,81 @@ internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<Rep
     /// <summary>Draws a random number for an incarnation. No two incarnations of a replica may have the same number, and a clock cannot promise that.</summary>
     private static long DrawIncarnation() => 1 + (BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & (WireLimits.NumberMax >> 1));
 
-    private void Open(ClusterId cluster, ReplicaId replica)
+    private static void Record(JournalDirectory directory, ProgramIdentity identity)
     {
-        try
-        {
-            OpenDirectory(cluster, replica);
-        }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
-        {
-            throw new JournalAccessException(PathOf(replica), failure);
-        }
+        if (directory.Program != identity.ToString()) directory.Program = identity.ToString();
     }
 
-    private void OpenDirectory(ClusterId cluster, ReplicaId replica)
+    /// <summary>Refuses other code than that which wrote a journal, unless it would execute no old request and can read all that is stored.</summary>
+    private void RequireCompatible(PbftCluster cluster, ReplicaId replica, ApplicationProgram program, ProgramIdentity identity)
     {
-        var directory = JournalDirectory.Acquire(MediumOf(replica), cluster, replica);
-        _directories.Add(directory);
-        var recovered = directory.Open();
+        var directory = _directories[replica];
+        if (directory.Program == identity.ToString()) return;
+        var difference = identity.DescribeChangeFrom(directory.Program);
+        var refusal = $"The journal in {PathOf(replica)} was written by other code: {difference}. Nothing was changed, and all data is still there.";
+        var isFinal = directory.TryLoadFinalState(out var state);
+        if (isFinal && state is null) return; // it has executed nothing
+        if (!cluster.IsLocal)
+        {
+            throw new JournalMismatchException(
+                $"{refusal} A cluster of several processes cannot change its code, because its replicas would disagree. Start the previous build.");
+        }
+
+        if (state is null)
+        {
+            throw new JournalMismatchException(
+                $"{refusal} That code did not stop cleanly, so this build would execute its last calls again, perhaps with other results. "
+                + "Start the previous build, stop it with Ctrl-C or SIGTERM, and then start this one.");
+        }
+
+        if (program.FindLosses(state) is [_, ..] losses)
+        {
+            throw new JournalMismatchException(
+                $"{refusal} This build would lose some of it:{string.Concat(losses.Select(static loss => $"\n  * {loss}"))}\n"
+                + "Change the code as it says, or start the previous build.");
+        }
+
+        log.ProgramChanged(replica, state.Sequence, difference);
+    }
+
+    /// <summary>Refuses a local cluster that has lost more than f journals, because confirmed requests may be gone with them. Fewer are fetched from the others.</summary>
+    private void RequireEnough(PbftCluster cluster)
+    {
+        var size = cluster.Options.Cluster;
+        var lost = cluster.Hosted.Where(replica => _recovered.GetValueOrDefault(replica)?.IsNew != false && !IsFounder(replica)).ToArray();
+        if (!cluster.IsLocal || lost.Length <= size.MaxFaulty) return;
+        throw new JournalLostException(
+            $"The journals of {string.Join(", ", lost)} are lost, and the cluster in {options.Value.JournalDirectory} is not new. At most {size.MaxFaulty} of "
+            + $"{size.Replicas} replicas can lose their journals at a time. Put their folders back, or give a new cluster another JournalDirectory.");
+    }
+
+    private void Acquire(ClusterId cluster, ReplicaId replica) => _directories.Add(replica, Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica)));
+
+    private void Open(ReplicaId replica)
+    {
+        var recovered = Access(replica, _directories[replica].Open);
         _opened.Add(replica, recovered.Journal);
         _recovered.Add(replica, recovered);
         log.JournalOpened(replica, PathOf(replica), recovered.Journal.Epoch);
         if (recovered.Torn is { } torn) log.TornTailCut(replica, torn.File, torn.Offset, torn.Record);
     }
 
-    private bool Exists(ReplicaId replica)
+    private bool Exists(ReplicaId replica) => Access(replica, () => MediumOf(replica).List().Any(static name => name.EndsWith(".segment", StringComparison.Ordinal)));
+
+    private bool IsFounder(ReplicaId replica) => Access(replica, () => new FoundingMark(PathOf(replica)).Exists);
+
+    private void Access(ReplicaId replica, Action action) => Access(replica, () =>
+    {
+        action();
+        return true;
+    });
+
+    /// <summary>Uses a replica's directory, and names it if the operating system refuses.</summary>
+    private T Access<T>(ReplicaId replica, Func<T> use)
     {
         try
         {
-            return MediumOf(replica).List().Any(static name => name.EndsWith(".segment", StringComparison.Ordinal));
+            return use();
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
@@ -135,5 +192,5 @@ internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<Rep
 
     private IJournalStorage MediumOf(ReplicaId replica) => media?.Invoke(PathOf(replica)) ?? new DirectoryStorage(PathOf(replica));
 
-    private string PathOf(ReplicaId replica) => Path.Combine(options.Value.JournalDirectory, $"replica-{replica.Index}");
+    private string PathOf(ReplicaId replica) => ConfigFolder.JournalOf(options.Value.JournalDirectory, replica.Index);
 }

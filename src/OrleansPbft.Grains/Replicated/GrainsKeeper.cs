@@ -28,7 +28,7 @@ internal sealed class GrainsKeeper(IServiceProvider services, PbftCluster cluste
     /// <summary>Says so if most replicas have other grains than this silo. Its replica would answer differently.</summary>
     private async Task CompareAsync(GrainClasses classes, GrainClient client, CancellationToken stop)
     {
-        if (cluster.Hosted.Length == cluster.Membership.Cluster.Replicas) return;
+        if (cluster.IsLocal) return;
         while (true)
         {
             try
@@ -77,7 +77,7 @@ internal sealed class GrainsKeeper(IServiceProvider services, PbftCluster cluste
 
             try
             {
-                if ((await client.RemindAsync(stop)).Problem is { } problem) log.ReminderFailed(problem);
+                await client.RemindAsync(stop); // the replicas log a reminder that fails
                 await Task.WhenAny(changed, Task.Delay(Stagger, time, stop)); // this silo's replica may be behind, or the agreed time
             }
             catch (PbftException failure)

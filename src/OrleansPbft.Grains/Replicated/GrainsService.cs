@@ -28,12 +28,14 @@ internal static class GrainsService
         });
         services.TryAddKeyedSingleton(GrainCall.Service, static (provider, _) => SiloClient.Create(provider, provider.GetRequiredService<CallerKey>().Keys));
         services.TryAddSingleton(static provider => new GrainClient(provider.GetRequiredKeyedService<SiloClient>(GrainCall.Service)));
-        services.TryAddSingleton<IGrainCaller>(static provider => provider.GetRequiredService<GrainClient>());
+        services.TryAddSingleton<IGrainCaller, OrleansCaller>();
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IOutgoingGrainCallFilter, TransactionBoundary>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, GrainsKeeper>());
     }
 
-    /// <summary>Finds the classes as Orleans does: in the program, and in everything that it refers to.</summary>
+    /// <summary>Finds the classes as Orleans does: in the program, and in everything that it refers to. It includes those that only have the interface,
+    /// so that they can be refused.</summary>
     public static IEnumerable<Type> TypesIn(IServiceProvider provider) =>
         provider.GetRequiredService<IOptions<TypeManifestOptions>>().Value.InterfaceImplementations
-            .Where(static type => !type.IsAbstract && type.IsSubclassOf(typeof(ReplicatedGrain)));
+            .Where(static type => !type.IsAbstract && (type.IsSubclassOf(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain))));
 }

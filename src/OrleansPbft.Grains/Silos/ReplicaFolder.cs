@@ -101,9 +101,6 @@ internal sealed class ReplicaFolder
         }
     }
 
-    /// <summary>The default folder of the journal, beside the keys.</summary>
-    private const string JournalName = "journal";
-
     private const string UrlsKey = "Urls";
 
     /// <summary>Resolves a path relative to the folder, because a silo can be started from anywhere.</summary>
@@ -125,7 +122,7 @@ internal sealed class ReplicaFolder
         };
         var defaults = new MemoryConfigurationSource
         {
-            InitialData = [new(KeyOf(nameof(PbftOptions.Durability)), nameof(Durability.Sync)), new(KeyOf(nameof(PbftOptions.JournalDirectory)), JournalName)], // D-1
+            InitialData = [new(KeyOf(nameof(PbftOptions.Durability)), nameof(Durability.Sync)), new(KeyOf(nameof(PbftOptions.JournalDirectory)), ConfigFolder.Journals)],
         };
         var place = 1 + sources.ToList().FindLastIndex(static source => source is JsonConfigurationSource);
         sources.Insert(place, defaults);

@@ -11,6 +11,9 @@ internal static class FileNames
     /// <summary>This file says in words who the owner is.</summary>
     public const string Owner = "owner";
 
+    /// <summary>This file names the application code that executed the journal's requests.</summary>
+    public const string Program = "program";
+
     private const string SegmentSuffix = ".segment";
     private const string SnapshotSuffix = ".snapshot";
     private const string UnfinishedSuffix = ".new";

@@ -3,10 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Format;
 
-/// <summary>The first block of a segment (docs/journal-format.md). It is durable before the segment gets its name, and never written again.</summary>
+/// <summary>The first block of a segment (docs/journal-format.md). It is durable before the segment gets its name, and never written in place.</summary>
 /// <param name="Cluster">The cluster that the journal is for.</param>
 /// <param name="Replica">The replica that the journal is for.</param>
-/// <param name="Epoch">The number of the opening of the journal that wrote the segment.</param>
+/// <param name="Epoch">The number of the last opening of the journal that wrote to the segment.</param>
 /// <param name="Segment">Its number: 1, 2, 3 ...</param>
 /// <param name="First">The number of its first record. Every record before it is durable. Whatever earlier segments hold from this number on is void.</param>
 /// <param name="Length">The length of the file in bytes, which it has from the start.</param>
@@ -18,8 +18,8 @@ internal readonly record struct SegmentHead(
     /// <summary>The head has a block of its own, so no later write touches a sector that it is in.</summary>
     public const int Bytes = 4096;
 
-    /// <summary>Version 2 added fetched states, the batches of commits, and states of several trees. Journals of version 1 are refused (ADR 0020).</summary>
-    public const int Version = 2;
+    /// <summary>The version of the format. Journals of other versions are refused.</summary>
+    public const int Version = 3;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSEG\0"u8;
 
@@ -36,8 +36,16 @@ internal readonly record struct SegmentHead(
         FileHead.Seal(block);
     }
 
-    /// <summary>Returns true for the head of a segment of version 1.</summary>
-    public static bool IsOfFirstFormat(ReadOnlySpan<byte> block) => FileHead.FindProblem(block, Magic, version: 1) is null;
+    /// <summary>Returns true for the head of a segment of an older version.</summary>
+    public static bool IsOfOlderFormat(ReadOnlySpan<byte> block)
+    {
+        for (var version = 1; version < Version; version++)
+        {
+            if (FileHead.FindProblem(block, Magic, version) is null) return true;
+        }
+
+        return false;
+    }
 
     /// <summary>Reads a head. If it is invalid, returns null and says why.</summary>
     public static SegmentHead? Read(ReadOnlySpan<byte> block, out string problem)

@@ -14,7 +14,7 @@ internal readonly record struct SnapshotHead(ClusterId Cluster, ReplicaId Replic
 {
     public const int Bytes = SegmentHead.Bytes;
 
-    public const int Version = 2;
+    public const int Version = 3;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSNAP"u8;
 

@@ -28,6 +28,12 @@ internal sealed class JournalFacts
     /// <summary>How many records were appended by the replica.</summary>
     public long Records { get; private set; }
 
+    /// <summary>The highest sequence number that was committed; zero if none was.</summary>
+    public SequenceNumber HighestCommitted { get; private set; }
+
+    /// <summary>True if the last record says that everything before it is durable.</summary>
+    public bool EndsWithMark { get; private set; }
+
     /// <summary>Reads all segments of a journal.</summary>
     public static JournalFacts Read(IJournalStorage storage, JournalLayout layout)
     {
@@ -46,12 +52,14 @@ internal sealed class JournalFacts
             foreach (var (offset, head, body) in file.Records(layout.EndOf(i)))
             {
                 var kind = (byte)(head.Kind & ~RecordKinds.Repeated);
+                facts.EndsWithMark = kind == RecordKinds.Mark;
                 if (!RecordKinds.IsOfReplica(kind)) continue;
                 facts.Records++;
                 facts.Views.Note(kind, body.Span);
                 if (!RecordKinds.IsOfSequence(kind) || !RecordCodec.TryReadHead((JournalRecordKind)kind, body, out var record)) continue;
                 highest = Math.Max(highest, record.Sequence.Value);
                 facts.Track.Note(record.Kind, record.Sequence.Value, record.Digest, RecordCodec.HasBatch(body));
+                if (record.Kind == JournalRecordKind.Committed && record.Sequence > facts.HighestCommitted) facts.HighestCommitted = record.Sequence;
                 if (record.Kind != JournalRecordKind.StableCheckpoint) continue;
                 if (record.Sequence > facts.Stable.Sequence) facts.Stable = new(record.Sequence, record.Digest);
                 if (record.Sequence == layout.Snapshot?.Sequence) facts.SnapshotAt = used + offset;

@@ -45,6 +45,17 @@ internal sealed class SegmentFile
         }
     }
 
+    /// <summary>Copies the segment, with zeroes in place of everything from record <paramref name="end"/> on.</summary>
+    /// <param name="end">The number of the first record to leave out.</param>
+    /// <param name="offset">Where the zeroes begin.</param>
+    public byte[] CopyUpTo(long end, out long offset)
+    {
+        offset = SegmentHead.Bytes + Records(end).Sum(static record => record.Head.FrameBytes);
+        var copy = new byte[_bytes.Length];
+        _bytes.AsSpan(0, (int)offset).CopyTo(copy);
+        return copy;
+    }
+
     /// <summary>Returns how far the journal was durable, as far as any record at or after <paramref name="offset"/> says. 0 if there is no such record.</summary>
     /// <remarks>Every place where a record can begin is checked, because a damaged record does not say where the next one begins.</remarks>
     public long DurableBehind(long offset)

@@ -1,4 +1,5 @@
 using Microsoft.Win32.SafeHandles;
+using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Journal.Storage;
 
@@ -7,7 +8,6 @@ internal sealed class DirectoryFile : IJournalFile
 {
     private readonly SafeFileHandle _handle;
     private readonly string _path;
-    private bool _hasGrown = true; // since the last flush; then the length must be made durable too
 
     private DirectoryFile(SafeFileHandle handle, string path)
     {
@@ -48,18 +48,10 @@ internal sealed class DirectoryFile : IJournalFile
             throw new StorageFullException(failure.Message, failure);
         }
 
-        if (offset + bytes.Length <= Length) return;
-        Length = offset + bytes.Length;
-        _hasGrown = true;
+        Length = Math.Max(Length, offset + bytes.Length);
     }
 
-    public void Flush()
-    {
-        // If the file already has its length and its blocks, only the data must be flushed. This is several times faster than flushing the file's times as well.
-        if (OperatingSystem.IsLinux() && !_hasGrown) PosixCalls.FlushData(_handle, _path);
-        else RandomAccess.FlushToDisk(_handle);
-        _hasGrown = false;
-    }
+    public void Flush() => FileSync.Flush(_handle, _path);
 
     public void Dispose() => _handle.Dispose();
 }

@@ -1,3 +1,5 @@
+using OrleansPbft.Cryptography;
+
 namespace OrleansPbft.Journal.Storage;
 
 /// <summary>A directory of the file system.</summary>
@@ -40,10 +42,16 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
     });
 
     /// <inheritdoc/>
-    public void Delete(string name) => File.Delete(PathOf(name));
+    public void Delete(string name)
+    {
+        if (Directory.Exists(Name)) File.Delete(PathOf(name));
+    }
 
     /// <inheritdoc/>
-    public void FlushDirectory() => PosixCalls.FlushDirectory(Name);
+    public void FlushDirectory() => FileSync.FlushDirectory(Name);
+
+    /// <inheritdoc/>
+    public IJournalStorage Subdirectory(string name) => new DirectoryStorage(PathOf(name));
 
     /// <inheritdoc/>
     public IDisposable? TryLock(string name)
@@ -86,7 +94,7 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
         Attempt(() => OperatingSystem.IsWindows()
             ? Directory.CreateDirectory(Name)
             : Directory.CreateDirectory(Name, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute));
-        foreach (var parent in parents) PosixCalls.FlushDirectory(parent); // otherwise a crash may remove the directory, with everything in it
+        foreach (var parent in parents) FileSync.FlushDirectory(parent); // otherwise a crash may remove the directory, with everything in it
     }
 
     private string PathOf(string name) => Path.Combine(Name, name);

@@ -35,6 +35,9 @@ internal interface IJournalStorage
     /// <exception cref="IOException">They may be lost.</exception>
     void FlushDirectory();
 
+    /// <summary>Gets a directory inside this one. It is made with its first file.</summary>
+    IJournalStorage Subdirectory(string name);
+
     /// <summary>Takes a lock that lasts until it is disposed of, or the process ends in whatever way. Null if somebody else has it.</summary>
     /// <exception cref="IOException">Whether the lock is free cannot be found out.</exception>
     IDisposable? TryLock(string name);

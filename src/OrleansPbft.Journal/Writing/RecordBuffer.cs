@@ -17,6 +17,9 @@ internal sealed class RecordBuffer
     /// <summary>How many of them are written.</summary>
     public int Written { get; set; }
 
+    /// <summary>True if the journal must be copied before any of these records is written.</summary>
+    public bool SetsJournalAside { get; set; }
+
     /// <summary>True when all records are written.</summary>
     public bool IsDone => Written == _records.Count;
 

@@ -65,6 +65,27 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
         _journal!.OnStateKept(record.Sequence); // that state, or a later one, is kept already
     }
 
+    /// <summary>True if the state at <paramref name="sequence"/>, or a later one, is durable.</summary>
+    public bool Has(SequenceNumber sequence)
+    {
+        lock (_gate) return _track.Snapshot >= sequence.Value;
+    }
+
+    /// <summary>Writes a state, worthwhile or not. Nothing may be appended meanwhile. Only for journals with threads.</summary>
+    /// <returns>Completes when the state is durable, or could not be written.</returns>
+    public async Task SaveAsync(StateSnapshot snapshot, long usedBytes)
+    {
+        await IdleAsync().ConfigureAwait(false);
+        lock (_gate)
+        {
+            if (_track.Snapshot >= snapshot.Sequence.Value) return;
+            _next = new(snapshot, IsFetched: false, usedBytes);
+            BeginNext();
+        }
+
+        await IdleAsync().ConfigureAwait(false);
+    }
+
     /// <summary>For journals without threads: writes some more of a snapshot after a flush, or all of it if a replica waits for a fetched state.</summary>
     /// <returns>True if the record that names the snapshot must be flushed at once.</returns>
     public bool WriteInline()
@@ -120,6 +141,18 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
         get
         {
             lock (_gate) return _isWritten ? null : _underWay;
+        }
+    }
+
+    /// <summary>Completes when no state is being written. One that ends may begin the next.</summary>
+    private async Task IdleAsync()
+    {
+        while (true)
+        {
+            Task task;
+            lock (_gate) task = _task;
+            if (task.IsCompleted) return;
+            await task.ConfigureAwait(false);
         }
     }
 

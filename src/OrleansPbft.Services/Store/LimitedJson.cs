@@ -25,33 +25,20 @@ internal sealed class LimitedJson : IBufferWriter<byte>
 
     private string What => _name.What + _name.Key;
 
-    /// <exception cref="OperationRejectedException">It is too large, or two names in it are equal.</exception>
-    public static ReadOnlyMemory<byte> Write<T>(T value, JsonSerializerOptions options, string what, string key = "")
+    /// <exception cref="OperationRejectedException">It is too large, or it must be kept and would not be read back as the same.</exception>
+    public static ReadOnlyMemory<byte> Write<T>(T value, JsonSerializerOptions options, string what, string key = "", bool isKept = true)
     {
         var output = _spare ?? new();
         (_spare, output._name) = (null, (what, key)); // a getter may write other JSON meanwhile
         JsonSerializer.Serialize(output._writer, value, options);
         var json = output._written.WrittenMemory;
-        if (json.Span.IndexOf("\\uFFFD"u8) >= 0) RequireReadable(json.Span, output.What);
+        if (isKept) RoundTrip.Require(value, json.Span, options, what, key);
         if (output._written.Capacity > RoomMin) return json;
         json = json.ToArray();
         output._writer.Reset(output);
         output._written.ResetWrittenCount();
         _spare = output;
         return json;
-    }
-
-    // Two names that were cut inside an emoji become the same one, and then nobody could read the value again.
-    private static void RequireReadable(ReadOnlySpan<byte> json, string what)
-    {
-        try
-        {
-            JsonElement.Parse(json, new() { AllowDuplicateProperties = false });
-        }
-        catch (JsonException)
-        {
-            throw new OperationRejectedException($"{what} has two equal names, perhaps because an emoji in them was cut.");
-        }
     }
 
     public void Advance(int count)

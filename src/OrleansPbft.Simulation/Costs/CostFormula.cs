@@ -50,7 +50,7 @@ internal sealed class CostFormula(CostPlan plan, int operationBytes, int results
     {
         get
         {
-            var each = EnvelopeEncoding.HeaderBytes(MessageKind.Reply) + MessageEncoding.ReplyBodyBytesMin + resultsBytes + SealBytes;
+            var each = EnvelopeEncoding.HeaderBytes(MessageKind.Reply) + MessageEncoding.ReplyBodyBytesMin + resultsBytes + Digest.Bytes + SealBytes;
             if (_hasMacs || plan.Batch == 1) return each * plan.Batch;
             var hashes = Enumerable.Range(0, plan.Batch).Sum(index => (long)EnvelopeEncoding.PathLength(index, plan.Batch));
             return ((each + EnvelopeEncoding.BatchSealHeaderBytes) * plan.Batch) + (hashes * Digest.Bytes);

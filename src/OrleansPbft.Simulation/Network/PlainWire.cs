@@ -49,7 +49,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         var envelopes = new byte[replies.Length][];
         for (var i = 0; i < envelopes.Length; i++)
         {
-            envelopes[i] = Start(MessageKind.Reply, replies[i].Sender, MessageEncoding.ReplyBodyBytesMin + replies[i].Results.Length, payloadBytes: 0, out var writer);
+            envelopes[i] = Start(MessageKind.Reply, replies[i].Sender, replies[i].BodyBytes, payloadBytes: 0, out var writer);
             MessageEncoding.WriteReply(ref writer, replies[i]);
         }
 

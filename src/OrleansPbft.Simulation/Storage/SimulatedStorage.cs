@@ -74,7 +74,7 @@ internal sealed class SimulatedStorage : IJournalStorage
         lock (_gate)
         {
             RequireUp();
-            return [.. _names.Keys.Order(StringComparer.Ordinal)];
+            return [.. _names.Keys.Where(static name => !name.Contains('/', StringComparison.Ordinal)).Order(StringComparer.Ordinal)];
         }
     }
 
@@ -129,6 +129,9 @@ internal sealed class SimulatedStorage : IJournalStorage
     });
 
     /// <inheritdoc/>
+    public IJournalStorage Subdirectory(string name) => new Nested(this, name + "/");
+
+    /// <inheritdoc/>
     public IDisposable? TryLock(string name)
     {
         lock (_gate)
@@ -136,6 +139,12 @@ internal sealed class SimulatedStorage : IJournalStorage
             RequireUp();
             return _locks.Add(name) ? new Held(this, name) : null;
         }
+    }
+
+    /// <summary>Forgets who holds which lock, as a network file system may.</summary>
+    public void BreakLocks()
+    {
+        lock (_gate) _locks.Clear();
     }
 
     /// <summary>Makes another disk with the same files, all durable. This one stays usable.</summary>
@@ -281,6 +290,35 @@ internal sealed class SimulatedStorage : IJournalStorage
             if (From is not null) names.Remove(From);
             if (To is not null) names[To] = Inode!;
         }
+    }
+
+    /// <summary>A subdirectory: the files whose names begin with a prefix.</summary>
+    private sealed class Nested(SimulatedStorage disk, string prefix) : IJournalStorage
+    {
+        public string Name => $"{disk.Name}/{prefix[..^1]}";
+
+        public IReadOnlyList<string> List()
+        {
+            lock (disk._gate)
+            {
+                disk.RequireUp();
+                return [.. disk._names.Keys.Where(name => name.StartsWith(prefix, StringComparison.Ordinal)).Select(name => name[prefix.Length..]).Order(StringComparer.Ordinal)];
+            }
+        }
+
+        public IJournalFile Create(string name) => disk.Create(prefix + name);
+
+        public IJournalFile Open(string name) => disk.Open(prefix + name);
+
+        public void Rename(string from, string to) => disk.Rename(prefix + from, prefix + to);
+
+        public void Delete(string name) => disk.Delete(prefix + name);
+
+        public void FlushDirectory() => disk.FlushDirectory();
+
+        public IJournalStorage Subdirectory(string name) => disk.Subdirectory(prefix + name);
+
+        public IDisposable? TryLock(string name) => disk.TryLock(prefix + name);
     }
 
     private sealed class Held(SimulatedStorage storage, string name) : IDisposable

@@ -60,10 +60,12 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts a program, by its name in the project file.</summary>
+    /// <summary>Starts a program, by its name in the project file or the path of its assembly.</summary>
     public static ProgramProcess Start(string program, IEnumerable<string> arguments, params ReadOnlySpan<(string Name, string Value)> environment)
     {
-        var path = typeof(ProgramProcess).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(metadata => metadata.Key == program).Value!;
+        var path = Path.IsPathRooted(program)
+            ? program
+            : typeof(ProgramProcess).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(metadata => metadata.Key == program).Value!;
         var start = new ProcessStartInfo(Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet")
         {
             RedirectStandardInput = true,

@@ -31,9 +31,9 @@ internal sealed class SiloProcess : IAsyncDisposable
 
     public static Task<SiloProcess> StartAsync(params string[] settings) => StartAsync(settings, []);
 
-    public static async Task<SiloProcess> StartAsync(string[] settings, (string Name, string Value)[] environment)
+    public static async Task<SiloProcess> StartAsync(string[] settings, (string Name, string Value)[] environment, string program = "Silo")
     {
-        var process = ProgramProcess.Start("Silo", ["--Urls=http://127.0.0.1:0", .. settings], environment);
+        var process = ProgramProcess.Start(program, ["--Urls=http://127.0.0.1:0", .. settings], environment);
         await process.LineAsync("Serving.");
         var line = await process.LineAsync("  HTTP API");
         return new(process, new(new Uri(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[^1]).GetLeftPart(UriPartial.Authority)));

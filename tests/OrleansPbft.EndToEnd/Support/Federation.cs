@@ -30,7 +30,7 @@ internal sealed class Federation : IAsyncDisposable
     public string Folder { get; }
 
     /// <summary>The program that each silo runs.</summary>
-    public string Program { get; init; } = "Silo";
+    public string Program { get; set; } = "Silo";
 
     /// <summary>The settings with which every silo is started.</summary>
     public string[] Settings { get; init; } = [];

@@ -30,12 +30,12 @@ public sealed class DurabilityTests : IDisposable
 
             var client = silo.Connect();
             await client.OpenAsync();
-            for (var i = 0; i < 20; i++) Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([(byte)i])).Reply.Status);
+            for (var i = 0; i < 23; i++) Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([(byte)i])).Reply.Status); // up to a checkpoint, so the stop adds nothing
             var after = await silo.Converge(silo.Cluster.Options.Cluster.All);
 
             (executed, digest, cluster) = (after[0].LastExecuted, after[0].StateDigest, silo.Cluster.Id);
             Assert.All(after, status => Assert.Equal(digest, status.StateDigest));
-            Assert.True(executed >= 21 * (start + 1));
+            Assert.True(executed >= 24 * (start + 1));
         }
     }
 

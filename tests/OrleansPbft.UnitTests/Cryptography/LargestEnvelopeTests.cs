@@ -66,7 +66,7 @@ public sealed class LargestEnvelopeTests : IDisposable
         var limits = new WireLimits(new() { Cluster = new(4) });
 
         Assert.Equal(
-            (61_588, 254_972, 263_549, 528_201, 1_050_777),
+            (61_588, 254_972, 265_597, 530_249, 1_050_777),
             (limits.ViewChangeBodyBytesMax, limits.NewViewBodyBytesMax, limits.ChunkBytesMax, limits.ChunksBodyBytesMax, limits.EnvelopeBytesMax));
     }
 

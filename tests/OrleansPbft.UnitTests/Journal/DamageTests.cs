@@ -103,7 +103,7 @@ public sealed class DamageTests
 
         Assert.Equal((Path.Combine("disk", First), bad), (damage.File, damage.Offset));
         Assert.Contains($"disk{Path.DirectorySeparatorChar}{First} at byte {bad}", damage.Message, StringComparison.Ordinal);
-        Assert.Contains("learns its state from the others", damage.Message, StringComparison.Ordinal); // the message says what to do
+        Assert.Contains("fetches the state from the others", damage.Message, StringComparison.Ordinal); // the message says what to do
     }
 
     /// <summary>This is the very last record. Only the mark behind it shows that it was confirmed.</summary>
@@ -219,7 +219,7 @@ public sealed class DamageTests
         var found = 0;
         foreach (var name in segments)
         {
-            for (var at = HeadBytes; at < HeadBytes + 1500; at += 3)
+            for (var at = HeadBytes; at < HeadBytes + 1500; at += 2)
             {
                 var copy = storage.Copy();
                 copy.Damage(name, Flip(at, bit: at % 8));
@@ -254,9 +254,9 @@ public sealed class DamageTests
     [Fact]
     public void A_newer_version_of_the_format_is_refused()
     {
-        var storage = JournalOfVersion(3);
+        var storage = JournalOfVersion(4);
 
-        Assert.Contains("version 3", Assert.Throws<JournalDamagedException>(() => Disk.Open(storage)).Message, StringComparison.Ordinal);
+        Assert.Contains("version 4", Assert.Throws<JournalDamagedException>(() => Disk.Open(storage)).Message, StringComparison.Ordinal);
     }
 
     /// <summary>ADR 0020: this journal is not damaged. Moving it away at every replica, as after damage, would lose the data of the cluster.</summary>
@@ -265,7 +265,7 @@ public sealed class DamageTests
     {
         var storage = JournalOfVersion(1);
 
-        Assert.Contains("copy it with a client", Assert.Throws<JournalMismatchException>(() => Disk.Open(storage)).Message, StringComparison.Ordinal);
+        Assert.Contains("copy the data there with a client", Assert.Throws<JournalMismatchException>(() => Disk.Open(storage)).Message, StringComparison.Ordinal);
     }
 
     private static SimulatedStorage JournalOfVersion(byte version)

@@ -46,6 +46,18 @@ public sealed class DirectoryStorageTests : IDisposable
         Assert.Empty(report.Leftovers);
     }
 
+    /// <summary>Linux cannot flush the null device. The base library's own flush does not report that, nor any other failure.</summary>
+    [Fact]
+    public void A_flush_that_the_operating_system_fails_is_reported()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "It needs a file that cannot be flushed.");
+        File.CreateSymbolicLink(System.IO.Path.Combine(_temporary.FullName, "failing"), "/dev/null");
+        using var file = new DirectoryStorage(_temporary.FullName).Create("failing");
+        file.Write(0, [1]);
+
+        Assert.StartsWith("Could not flush", Assert.Throws<IOException>(file.Flush).Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void A_directory_in_use_cannot_be_acquired_again()
     {

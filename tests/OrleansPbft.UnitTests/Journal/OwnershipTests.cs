@@ -47,14 +47,13 @@ public sealed class OwnershipTests
         var storage = new SimulatedStorage();
         var first = Disk.Open(storage).Journal;
         first.Save(Make.Prepared(1));
-        var other = storage.Copy();
-        var second = Disk.Open(other).Journal; // after the records of the first one
+        storage.BreakLocks();
+        var second = Disk.Open(storage).Journal;
         second.Save(Make.Prepared(2));
 
         first.Save(Make.Prepared(3));
-        other.Damage("0000000001.segment", _ => storage.Contents("0000000001.segment")); // in reality, both use the same disk
 
-        Assert.Equal(new[] { Make.Prepared(1), Make.Prepared(2) }.Described(), Disk.Reread(ref other).Described());
+        Assert.Equal(new[] { Make.Prepared(1), Make.Prepared(2) }.Described(), Disk.Reread(ref storage).Described());
     }
 
     [Fact]

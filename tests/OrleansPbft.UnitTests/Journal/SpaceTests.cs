@@ -34,6 +34,38 @@ public sealed class SpaceTests
         Assert.Equal(Enumerable.Range(0, saved + 3).Select(static n => Make.Describe(Make.Prepared(n))), Disk.Reread(ref storage).Described());
     }
 
+    [Fact]
+    public async Task The_size_of_a_journal_does_not_depend_on_how_often_it_is_opened()
+    {
+        var storage = new SimulatedStorage { BytesMax = (2 * (8 << 10)) + 10 }; // one segment, and its copy
+        for (var start = 1; start <= 200; start++)
+        {
+            var journal = Disk.Open(storage).Journal;
+            if (start % 10 == 0) journal.Save(Make.Prepared(start));
+            if (start % 2 == 0) await journal.DisposeAsync();
+            storage = storage.AfterKill();
+        }
+
+        Assert.Equal(20, Disk.Open(storage).Records.Count());
+        Assert.Equal(["0000000001.segment", "owner"], storage.List());
+    }
+
+    [Fact]
+    public async Task A_failed_flush_of_the_next_segment_fails_the_journal()
+    {
+        var storage = new SimulatedStorage { FailsFlushOf = static name => name.StartsWith("spare", StringComparison.Ordinal) };
+        await using var journal = Disk.Open(storage, Disk.Options() with { Inline = false }).Journal;
+
+        await Assert.ThrowsAsync<JournalFailedException>(async () =>
+        {
+            for (var n = 1; n < 1000; n++)
+            {
+                journal.Append(Make.Prepared(n));
+                await journal.FlushAsync(TestContext.Current.CancellationToken);
+            }
+        });
+    }
+
     /// <summary>The disk may be full at any byte. All confirmed records are there, and when there is room again, all appended records are.</summary>
     [Fact]
     public void A_disk_that_fills_up_at_any_byte_loses_no_record()

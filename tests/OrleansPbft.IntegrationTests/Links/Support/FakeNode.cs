@@ -81,7 +81,8 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
             if (only is not null && only != i) continue;
             link.Replies.Send(new(i), isOpening
                 ? replicas.Seal(i, request, ReplyStatus.SessionOpened, session: place)
-                : replicas.Seal(i, request, ReplyStatus.Executed, SealedReplicas.Results([.. input.Request.Operations.Select(static _ => "done")]), sequence: place));
+                : replicas.Seal(i, request, ReplyStatus.Executed, SealedReplicas.Results([.. input.Request.Operations.Select(static _ => "done")]), sequence: place,
+                    executed: input.Request.ComputeDigest()));
         }
     }
 

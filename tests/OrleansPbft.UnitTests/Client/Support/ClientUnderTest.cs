@@ -15,6 +15,7 @@ internal sealed class ClientUnderTest : IAsyncDisposable
         options = (options ?? new()) with { SharesRequests = sharesRequests }; // most tests are about the window, and need a request for each call
         Replicas = new(window: window);
         Transport = new(new WireLimits(Replicas.Options));
+        Replicas.DigestOf = Transport.DigestOf;
         Client = new(Replicas.Cluster, _key, Transport, Verifier, options, Time);
     }
 

@@ -130,7 +130,7 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
                     ? (_all.SessionOf(request), 1, ReplyStatus.SessionOpened)
                     : (request.Id.Session, _executed, ReplyStatus.Executed);
                 var results = request.OpensSession ? default : SealedReplicas.Results("r");
-                _outgoing.Answer([new(new(0), request.Id, session, new(sequence), status, results, _id) { KeyEpoch = request.KeyEpoch }], []);
+                _outgoing.Answer([Reply.To(request, new(0), session, new(sequence), status, results, _id, request.ComputeDigest())], []);
             }
         }
 

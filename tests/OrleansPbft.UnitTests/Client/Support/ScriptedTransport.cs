@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text;
 using System.Threading.Channels;
 using OrleansPbft.Core;
@@ -16,6 +17,7 @@ internal sealed record Sent(RequestId Request, ReplicaSet To, ReadOnlyMemory<byt
 internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
 {
     private readonly Channel<Sent> _sent = Channel.CreateUnbounded<Sent>();
+    private readonly ConcurrentDictionary<RequestId, Digest> _digests = [];
     private readonly List<IEnvelopeReceiver> _receivers = [];
 
     public TransportState State { get; set; } = TransportState.Connected;
@@ -38,7 +40,8 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
     private Sent RequestOf(in EnvelopeFrame frame, ReplicaSet to)
     {
         Assert.Equal(RejectReason.None, MessageEncoding.TryReadRequest(frame, limits, ClientId.Of(frame.ClientKey.Span), out var request));
-        return new(request!.Id, to, frame.Envelope) { Operations = [.. request.Operations.Select(static one => Encoding.UTF8.GetString(one.Span))] };
+        _digests[request!.Id] = request.ComputeDigest();
+        return new(request.Id, to, frame.Envelope) { Operations = [.. request.Operations.Select(static one => Encoding.UTF8.GetString(one.Span))] };
     }
 
     private Sent ReadOf(in EnvelopeFrame frame, ReplicaSet to)
@@ -89,6 +92,9 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
 
     /// <summary>Whether another envelope was sent.</summary>
     public bool TryNext(out Sent? sent) => _sent.Reader.TryRead(out sent);
+
+    /// <summary>The digest of a request that was sent; zero for any other.</summary>
+    public Digest DigestOf(RequestId request) => _digests.GetValueOrDefault(request);
 
     public int Receivers => _receivers.Count;
 

@@ -21,7 +21,7 @@ public sealed class NeighbourTests
     {
         var session = new Session(new(1), default, nonce: 1, openedAt: new(1), window: 64);
 
-        foreach (var number in new[] { 2, 3, 1 }) session.Keep(number, new(7), new byte[1000], bytesMax: 2000);
+        foreach (var number in new[] { 2, 3, 1 }) session.Keep(number, new(7), request: default, new byte[1000], bytesMax: 2000);
 
         Assert.Equal([false, true, true], Enumerable.Range(1, 3).Select(number => session.ReplyOf(number).Results is not null));
     }

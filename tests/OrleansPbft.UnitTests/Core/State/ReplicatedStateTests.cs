@@ -54,8 +54,8 @@ public sealed class ReplicatedStateTests
         var cramped = new SessionTable(new() { Cluster = new(4), SessionReplyBytesMax = 399 });
         var roots = new List<(Digest Roomy, Digest Cramped)>();
         Change(table => table.Open(Make.Id(number: 7, session: 0), new(1), Make.Noon));
-        Change(table => table.Keep(table.Find(Make.Id(1))!, number: 1, new(2), new byte[200]));
-        Change(table => table.Keep(table.Find(Make.Id(2))!, number: 2, new(3), new byte[200]));
+        Change(table => table.Keep(table.Find(Make.Id(1))!, number: 1, new(2), request: default, new byte[200]));
+        Change(table => table.Keep(table.Find(Make.Id(2))!, number: 2, new(3), request: default, new byte[200]));
 
         Assert.Equal([true, true, false], roots.Select(static r => r.Roomy == r.Cramped));
         Assert.NotNull(roomy.Find(Make.Id(1))!.ReplyOf(1).Results);

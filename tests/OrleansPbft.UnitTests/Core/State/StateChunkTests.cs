@@ -184,10 +184,12 @@ public sealed class StateChunkTests
         var (key, value) = ("key"u8.ToArray(), "value"u8.ToArray());
         Assert.Equal([2, .. U32(3), .. key, .. I64(1), .. U32(5), .. value], service);
         byte[] results = [.. session.AsSpan(session.Length - 22)]; // one result of 13 bytes
+        var put = KeyValueOperation.Put("key", "value"u8);
+        var request = Sha([.. U32(1), .. U32(put.Length), .. put]);
         byte[] sessionFields = [.. I64(1), .. new byte[15], 1, .. I64(Make.Open().Id.Number), .. I64(1), .. I64(1), .. I64(2)];
-        Assert.Equal([2, .. sessionFields, .. U32(1), .. I64(1), .. I64(1), 1, .. U32(results.Length), .. results], session);
+        Assert.Equal([2, .. sessionFields, .. U32(1), .. I64(1), .. I64(1), .. request, 1, .. U32(results.Length), .. results], session);
 
-        byte[] sessionDigested = [.. "OrleansPbft/1 session\0"u8, .. I64(1), 1, .. new byte[15], .. sessionFields.AsSpan(24), .. I64(1), .. I64(1), 1, .. Sha(results)];
+        byte[] sessionDigested = [.. "OrleansPbft/1 session\0"u8, .. I64(1), 1, .. new byte[15], .. sessionFields.AsSpan(24), .. I64(1), .. I64(1), .. request, 1, .. Sha(results)];
         var serviceRoot = Sha([0, .. Sha(key), .. Sha([.. I64(1), .. value])]);
         var sessionsRoot = Sha([0, .. Sha([0, 0, 0, 0, 0, 0, 0, 1]), .. Sha(sessionDigested)]);
         byte[] header =

@@ -53,6 +53,8 @@ internal sealed class GatedStorage : IJournalStorage
 
     public void FlushDirectory() => _storage.FlushDirectory();
 
+    public IJournalStorage Subdirectory(string name) => _storage.Subdirectory(name);
+
     public IDisposable? TryLock(string name) => _storage.TryLock(name);
 
     private sealed class File(GatedStorage storage, IJournalFile file, bool isSegment) : IJournalFile

@@ -82,6 +82,8 @@ public sealed class SabotageTests(ITestOutputHelper output)
             if (!skipsNames) medium.FlushDirectory();
         }
 
+        public IJournalStorage Subdirectory(string name) => medium.Subdirectory(name);
+
         public IDisposable? TryLock(string name) => medium.TryLock(name);
 
         private IJournalFile Of(string name, IJournalFile file) => kind is not null && name.Contains(kind, StringComparison.Ordinal) ? new SkippingFile(file, flushesKept) : file;

@@ -3,11 +3,14 @@ using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using OrleansPbft.Client;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Which types may be in a state, an argument or a result: those of which equal contents have equal bytes at every replica.</summary>
-internal static class SameBytes
+/// <summary>Which types may be in a state, an argument or a result: those of which equal contents have equal bytes at every replica, and
+/// whose fields JSON can keep.</summary>
+/// <remarks>It refuses at the start what a type alone shows. <see cref="RoundTrip"/> checks each value.</remarks>
+internal static class SerializationValidator
 {
     private static readonly HashSet<Type> Values =
     [
@@ -58,10 +61,16 @@ internal static class SameBytes
                 $"{path} is of the type {Describe(type)}, which replicas could write differently. Use a record, a List or a Dictionary of plain values.");
         }
 
+        if (json.Kind == JsonTypeInfoKind.Object && RoundTrip.IsOfRuntime(type) && !(type.IsGenericType && type.GetGenericTypeDefinition() == typeof(KeyValuePair<,>)))
+        {
+            throw new NotSupportedException($"{path} is of the type {Describe(type)}, whose value would not be kept. Use a number, a string or a record of your own.");
+        }
+
         if (!isExact && json is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null } && Array.Find(type.Assembly.GetTypes(), one => one.BaseType == type) is { } heir)
         {
             throw new NotSupportedException(
-                $"{path} can be a {Describe(heir)}, of which only the {Describe(type)} would be written. Add [JsonDerivedType] to {Describe(type)}, or seal it.");
+                $"{path} can be a {Describe(heir)}, of which only the {Describe(type)} would be written. "
+                + $"Add [JsonDerivedType(typeof({Describe(heir)}), \"name\")] to {Describe(type)}, or seal it.");
         }
 
         if (json.KeyType is { } key) Check(key, path + "[key]", seen);
@@ -70,7 +79,7 @@ internal static class SameBytes
         {
             if (property is { Get: null, Set: null }) continue; // [JsonIgnore]
             if (property.CustomConverter is not null) throw new NotSupportedException($"{path}.{property.Name} has a converter, which may write anything. Remove it.");
-            if (IsLost(property)) throw new NotSupportedException($"{path}.{property.Name} is written, but cannot be read again. Give it a public setter, or [JsonIgnore].");
+            if (IsLost(property)) throw new NotSupportedException($"{path}.{property.Name} is written, but cannot be read again. Give it a public setter.");
             Check(property.PropertyType, $"{path}.{property.Name}", seen);
         }
 
@@ -79,7 +88,21 @@ internal static class SameBytes
             throw new NotSupportedException($"{path}.{field.Name} is a field, which is not written. Make it a property.");
         }
 
-        foreach (var derived in json.PolymorphismOptions?.DerivedTypes ?? []) Check(derived.DerivedType, $"{path} ({derived.DerivedType.Name})", seen);
+        if (json.Kind == JsonTypeInfoKind.Object && !type.IsAbstract && FindHiddenField(json) is { } hidden)
+        {
+            throw new NotSupportedException($"{path}.{hidden} would not be kept. Make it a property with a public getter and setter.");
+        }
+
+        foreach (var derived in json.PolymorphismOptions?.DerivedTypes ?? [])
+        {
+            if (derived.TypeDiscriminator is null && derived.DerivedType != type)
+            {
+                throw new NotSupportedException(
+                    $"{path} can be a {Describe(derived.DerivedType)}, which would be read back as a {Describe(type)}. Give its [JsonDerivedType] a name as second argument.");
+            }
+
+            Check(derived.DerivedType, $"{path} ({derived.DerivedType.Name})", seen);
+        }
     }
 
     private static string ShapeOf(JsonTypeInfo json)
@@ -90,6 +113,15 @@ internal static class SameBytes
                 $"{(one.IsRequired ? "required " : "")}{one.Name}: {Describe(one.PropertyType)}{(one.IsGetNullable && !one.PropertyType.IsValueType ? "?" : "")}");
         var heirs = json.PolymorphismOptions?.DerivedTypes.Select(static one => $" or {one.TypeDiscriminator}: {Describe(one.DerivedType)}");
         return $"{Describe(json.Type)} {{ {string.Join(", ", members)} }}{string.Concat(heirs ?? [])}";
+    }
+
+    /// <summary>Names a field that no member of the JSON can fill. A setter with a body may fill any field, so only its values can tell.</summary>
+    private static string? FindHiddenField(JsonTypeInfo json)
+    {
+        var fields = RoundTrip.FieldsOf(json.Type).Select(static one => one.Name).ToArray();
+        var filled = json.Properties.Where(static one => one is not { Set: null, AssociatedParameter: null })
+            .Select(static one => ((MemberInfo)one.AttributeProvider!).Name).ToArray();
+        return filled.Except(fields).Any() ? null : fields.Except(filled).FirstOrDefault();
     }
 
     /// <summary>True for a property that keeps a value but has neither a public setter nor a parameter of the constructor.</summary>

@@ -1,10 +1,26 @@
 using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
 
-namespace OrleansPbft.Journal.Storage;
+namespace OrleansPbft.Cryptography;
 
-/// <summary>Two system calls that a journal needs, and the base library does not offer.</summary>
-internal static partial class PosixCalls
+/// <summary>Flushes files and directories to the disk, and reports every failure.</summary>
+/// <remarks>Use this in place of <c>RandomAccess.FlushToDisk</c> and <c>FileStream.Flush(true)</c>. In .NET 10.0.12 on Linux, those return normally when
+/// <c>fsync</c> fails.</remarks>
+internal static partial class FileSync
 {
+    private const int FullSync = 51; // F_FULLFSYNC: on macOS, fsync leaves the data in the drive's cache
+
+    /// <summary>Makes a file's bytes and its length durable.</summary>
+    /// <param name="file">The open file.</param>
+    /// <param name="path">Its path, for the message.</param>
+    /// <exception cref="IOException">It failed. What was written may be lost.</exception>
+    public static void Flush(SafeFileHandle file, string path)
+    {
+        // fdatasync includes the length, and leaves out the file's times. That is several times faster than fsync.
+        if (OperatingSystem.IsWindows()) RandomAccess.FlushToDisk(file);
+        else if ((OperatingSystem.IsMacOS() ? Control(file, FullSync) : FlushData(file)) != 0) throw Failure(path, "flush");
+    }
+
     /// <summary>Makes the names in a directory durable. The base library opens no directories.</summary>
     /// <remarks>Windows has no such call. There, NTFS writes changes of names to its own log in order, and a journal needs no more than that order.</remarks>
     /// <exception cref="IOException">It failed.</exception>
@@ -23,14 +39,6 @@ internal static partial class PosixCalls
         }
     }
 
-    /// <summary>Makes a file's bytes durable, and of its attributes only those needed to read them. Its times, which change with
-    /// every write, are left out.</summary>
-    /// <exception cref="IOException">It failed.</exception>
-    public static void FlushData(SafeHandle file, string path)
-    {
-        if (FlushData(file) != 0) throw Failure(path, "flush");
-    }
-
     private static IOException Failure(string path, string call)
     {
         var error = Marshal.GetLastPInvokeError();
@@ -45,6 +53,9 @@ internal static partial class PosixCalls
 
     [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
     private static partial int FlushData(SafeHandle descriptor);
+
+    [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    private static partial int Control(SafeHandle descriptor, int command);
 
     [LibraryImport("libc", EntryPoint = "close", SetLastError = true)]
     private static partial int Close(int descriptor);

@@ -1,0 +1,47 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Services;
+
+#pragma warning disable PBFT003, PBFT005, PBFT009 // it guards replicated code, and is none
+
+/// <summary>Marks code that a replica runs for an operation, and the tasks that it starts. Such code must not call out: every replica would send its own call,
+/// and no rollback could take those back.</summary>
+internal sealed class ExecutionScope : IDisposable
+{
+    private static readonly AsyncLocal<ExecutionScope?> Ambient = new();
+
+    private readonly ExecutionScope? _outer = Ambient.Value;
+    private readonly int _thread = Environment.CurrentManagedThreadId;
+    private OperationRejectedException? _refusal;
+
+    private ExecutionScope() => Ambient.Value = this;
+
+    /// <summary>The scope that the caller runs in; null outside of any operation.</summary>
+    public static ExecutionScope? Current => Ambient.Value;
+
+    /// <summary>Begins a scope, which lasts until it is disposed.</summary>
+    public static ExecutionScope Enter() => new();
+
+    /// <summary>Refuses a call before it is sent. The operation then fails, even if it catches the exception.</summary>
+    /// <param name="call">What was called, such as "IBank.Deposit through Orleans".</param>
+    /// <returns>The exception to throw.</returns>
+    public OperationRejectedException Refuse(string call)
+    {
+        var refusal = new OperationRejectedException(
+            $"Replicated code called {call}. The call was not sent, because every replica would send it, outside of the transaction. "
+            + "A replicated grain calls other replicated grains through its GrainFactory property.");
+        if (Environment.CurrentManagedThreadId == _thread) _refusal ??= refusal; // when another thread gets here differs between replicas
+        return refusal;
+    }
+
+    /// <exception cref="OperationRejectedException">A call was refused in this scope.</exception>
+    public void ThrowIfEscaped()
+    {
+        if (TakeRefusal() is { } refusal) throw refusal;
+    }
+
+    /// <summary>Returns the first refusal since the last time; null if there was none.</summary>
+    public OperationRejectedException? TakeRefusal() => Interlocked.Exchange(ref _refusal, null);
+
+    public void Dispose() => Ambient.Value = _outer;
+}

@@ -1,0 +1,95 @@
+using System.Buffers.Binary;
+using System.Numerics;
+using System.Security.Cryptography;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Services;
+
+/// <summary>Makes random numbers that are the same at every replica.</summary>
+public static class OperationContextExtensions
+{
+    /// <summary>Makes a generator for one operation. Each operation of a cluster gets another sequence, from a seed of 256 bits, so ids drawn from it do not repeat.</summary>
+    /// <remarks>Two generators for the same operation give the same numbers. They are predictable, and a faulty primary can influence them: do not use them
+    /// for secrets or to draw lots. The algorithm is xoshiro256** (Blackman and Vigna, 2018).</remarks>
+    public static Random CreateRandom(this OperationContext context) => new OperationRandom(context);
+}
+
+/// <summary>A generator of our own, because <c>new Random(seed)</c> has only 2^31 sequences, and another .NET may change them.</summary>
+internal sealed class OperationRandom : Random
+{
+    private ulong _s0, _s1, _s2, _s3;
+
+    public OperationRandom(in OperationContext context)
+        : base(0) // not used: every virtual method is overridden
+    {
+        Span<byte> seed = stackalloc byte[20];
+        BinaryPrimitives.WriteUInt64LittleEndian(seed, context.Seed);
+        BinaryPrimitives.WriteInt64LittleEndian(seed[8..], context.Sequence.Value);
+        BinaryPrimitives.WriteInt32LittleEndian(seed[16..], context.Position);
+        Span<byte> state = stackalloc byte[SHA256.HashSizeInBytes];
+        SHA256.HashData(seed, state);
+        (_s0, _s1) = (BinaryPrimitives.ReadUInt64LittleEndian(state), BinaryPrimitives.ReadUInt64LittleEndian(state[8..]));
+        (_s2, _s3) = (BinaryPrimitives.ReadUInt64LittleEndian(state[16..]), BinaryPrimitives.ReadUInt64LittleEndian(state[24..]));
+    }
+
+    public override int Next() => Next(int.MaxValue);
+
+    public override int Next(int maxValue) => (int)NextInt64(maxValue);
+
+    public override int Next(int minValue, int maxValue) => (int)NextInt64(minValue, maxValue);
+
+    public override long NextInt64() => NextInt64(long.MaxValue);
+
+    public override long NextInt64(long maxValue)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(maxValue);
+        return NextInt64(0, maxValue);
+    }
+
+    public override long NextInt64(long minValue, long maxValue)
+    {
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(minValue, maxValue);
+        var range = unchecked((ulong)(maxValue - minValue));
+        if (range == 0) return minValue;
+        var biased = (0 - range) % range; // Lemire, "Fast Random Integer Generation in an Interval", 2019
+        while (true)
+        {
+            var high = Math.BigMul(NextUInt64(), range, out var low);
+            if (low >= biased) return unchecked(minValue + (long)high);
+        }
+    }
+
+    public override double NextDouble() => (NextUInt64() >> 11) * (1.0 / (1UL << 53));
+
+    public override float NextSingle() => (NextUInt64() >> 40) * (1.0f / (1U << 24));
+
+    public override void NextBytes(byte[] buffer)
+    {
+        ArgumentNullException.ThrowIfNull(buffer);
+        NextBytes(buffer.AsSpan());
+    }
+
+    public override void NextBytes(Span<byte> buffer)
+    {
+        Span<byte> word = stackalloc byte[sizeof(ulong)];
+        for (var at = 0; at < buffer.Length; at += word.Length)
+        {
+            BinaryPrimitives.WriteUInt64LittleEndian(word, NextUInt64());
+            word[..Math.Min(word.Length, buffer.Length - at)].CopyTo(buffer[at..]);
+        }
+    }
+
+    protected override double Sample() => NextDouble();
+
+    private ulong NextUInt64()
+    {
+        var (result, shifted) = (BitOperations.RotateLeft(_s1 * 5, 7) * 9, _s1 << 17);
+        _s2 ^= _s0;
+        _s3 ^= _s1;
+        _s1 ^= _s2;
+        _s0 ^= _s3;
+        _s2 ^= shifted;
+        _s3 = BitOperations.RotateLeft(_s3, 45);
+        return result;
+    }
+}

@@ -1,0 +1,176 @@
+using System.Reflection;
+using System.Security.Cryptography;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.EndToEnd;
+
+/// <summary>Old calls never run under new code. Each version is a real build of an application.</summary>
+[Trait("Category", "Long")]
+public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixture<NewVersionTests.Builds>, IDisposable
+{
+    private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("orleanspbft-versions-");
+
+    private string[] Settings => ["--Pbft:Durability=Sync", $"--Pbft:JournalDirectory={_data.FullName}"];
+
+    public void Dispose() => _data.Delete(recursive: true);
+
+    [Fact]
+    public async Task A_local_cluster_takes_new_code_after_a_clean_stop_and_only_then()
+    {
+        await using (var killed = await StartAsync(builds.First)) Assert.Equal(100, await PutAsync(killed, 100));
+
+        Assert.Contains("Purses has changed. Nothing was changed, and all data is still there. That code did not stop cleanly", await RefusalAsync(builds.Second), StringComparison.Ordinal);
+
+        await using (var previous = await StartAsync(builds.FirstAgain)) // as the message advises
+        {
+            Assert.Equal(200, await PutAsync(previous, 100));
+            await StopAsync(previous);
+        }
+
+        Assert.Matches("Purse/alice: its state cannot be read.*'cents'", await RefusalAsync(builds.Renamed));
+
+        await using (var next = await StartAsync(builds.Second)) Assert.Equal(299, await PutAsync(next, 100));
+        await using var again = await StartAsync(builds.Second);
+        Assert.Equal(398, await PutAsync(again, 100));
+    }
+
+    [Fact]
+    public async Task A_federation_refuses_new_code_and_goes_on_with_the_old()
+    {
+        await using var federation = await Federation.CreateAsync(["--service", "Grains"], Federation.Quick, program: builds.First);
+        await federation.StartAllAsync(without: 0); // so replica 3 takes part in every call
+        Assert.Equal(0, (await federation.AskAsync("call", "Purse", "alice", "Put", "100")).ExitCode);
+        await Poll.UntilNoneAsync(async () => (await federation.StatusAsync()).Replicas[3].LastExecuted >= 2 ? null : "replica 3 has not executed the call");
+        federation[3].Signal(ProgramProcess.Terminate);
+        Assert.Equal(0, await federation[3].ExitAsync());
+        await federation.KillAsync(3);
+
+        federation.Program = builds.Second;
+        await using var refused = federation.BeginAnother(3);
+
+        Assert.Equal(1, await refused.ExitAsync());
+        Assert.Contains("A cluster of several processes cannot change its code", refused.Errors, StringComparison.Ordinal);
+        federation.Program = builds.First;
+        await federation.StartAsync(3);
+        Assert.StartsWith("200", (await federation.AskAsync("call", "Purse", "alice", "Put", "100")).Output, StringComparison.Ordinal);
+    }
+
+    private static async Task<long> PutAsync(SiloProcess silo, long cents)
+    {
+        var (_, body) = await silo.SendAsync(HttpMethod.Post, "/v1/grains", $$"""{"grain":"Purse","key":"alice","call":"Put","args":[{{cents}}]}""");
+        return body.GetProperty("answer").GetInt64();
+    }
+
+    private static async Task StopAsync(SiloProcess silo)
+    {
+        silo.Process.Signal(ProgramProcess.Terminate);
+        Assert.Equal(0, await silo.Process.ExitAsync());
+        Assert.Contains("All replicas saved the state at n128", silo.Process.Output, StringComparison.Ordinal);
+    }
+
+    private Task<SiloProcess> StartAsync(string program) => SiloProcess.StartAsync(Settings, [], program);
+
+    /// <summary>Starts a program that must end at once and leave every byte of the data as it was. Returns its message.</summary>
+    private async Task<string> RefusalAsync(string program)
+    {
+        var before = DigestData();
+        await using var silo = ProgramProcess.Start(program, ["--Urls=http://127.0.0.1:0", .. Settings]);
+        Assert.Equal(1, await silo.ExitAsync());
+        Assert.Equal(before, DigestData());
+        return silo.Errors;
+    }
+
+    private string[] DigestData() =>
+    [
+        .. _data.EnumerateFiles("*", SearchOption.AllDirectories).Where(static file => file.Name != "owner")
+            .Select(static file => $"{file.FullName} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file.FullName)))}").Order(),
+    ];
+
+    /// <summary>Builds the versions against the libraries that are built already.</summary>
+    public sealed class Builds : IAsyncLifetime
+    {
+        private const string Source = """
+            using OrleansPbft.ReplicatedGrains;
+
+            return OrleansPbft.Silo.PbftHost.Run(args);
+
+            namespace Purses
+            {
+                public interface IPurse : IReplicatedGrain
+                {
+                    Task<long> Put(long cents);
+                }
+
+                public sealed class PurseState
+                {
+                    public long Cents { get; set; }
+                }
+
+                public sealed class Purse : ReplicatedGrain<PurseState>, IPurse
+                {
+                    public Task<long> Put(long cents) => Task.FromResult(State.Cents += cents);
+                }
+            }
+            """;
+
+        private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-builds-");
+
+        public string First { get; private set; } = "";
+
+        /// <summary>The same source, built in another directory with another version number.</summary>
+        public string FirstAgain { get; private set; } = "";
+
+        /// <summary>Has a new property, and takes a fee of 1.</summary>
+        public string Second { get; private set; } = "";
+
+        /// <summary>Has renamed the stored property.</summary>
+        public string Renamed { get; private set; } = "";
+
+        public async ValueTask InitializeAsync()
+        {
+            First = await BuildAsync("first", Source, version: "1.0.0");
+            FirstAgain = await BuildAsync("elsewhere", Source, version: "1.10.0-beta");
+            Second = await BuildAsync(
+                "second",
+                Source.Replace("{ get; set; }", "{ get; set; }\npublic string Note { get; set; } = \"\";", StringComparison.Ordinal).Replace("+= cents", "+= cents - 1", StringComparison.Ordinal),
+                version: "1.0.0");
+            Renamed = await BuildAsync("renamed", Source.Replace("Cents", "Balance", StringComparison.Ordinal), version: "1.0.0");
+        }
+
+        public ValueTask DisposeAsync()
+        {
+            _folder.Delete(recursive: true);
+            return default;
+        }
+
+        private async Task<string> BuildAsync(string name, string source, string version)
+        {
+            var folder = _folder.CreateSubdirectory(name).FullName;
+            var configuration = typeof(Builds).Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
+            await File.WriteAllTextAsync(Path.Combine(folder, "Program.cs"), source);
+            await File.WriteAllTextAsync(Path.Combine(folder, "Purses.csproj"), $"""
+                <Project Sdk="Microsoft.NET.Sdk">
+                  <PropertyGroup>
+                    <OutputType>Exe</OutputType>
+                    <TargetFramework>net10.0</TargetFramework>
+                    <ImplicitUsings>enable</ImplicitUsings>
+                    <Nullable>enable</Nullable>
+                    <NuGetAudit>false</NuGetAudit>
+                    <Version>{version}</Version>
+                  </PropertyGroup>
+                  <ItemGroup>
+                    <PackageReference Include="Microsoft.Orleans.Server" Version="{OrleansVersion()}" />
+                    <ProjectReference Include="{Path.Combine(Repository.Root, "src/OrleansPbft.Silo/OrleansPbft.Silo.csproj")}" />
+                  </ItemGroup>
+                  <Import Project="{Path.Combine(Repository.Root, "eng/Grains.targets")}" />
+                </Project>
+                """);
+            await using var build = ProgramProcess.StartCommand("dotnet", ["build", folder, "-c", configuration, "--no-dependencies", "-nodeReuse:false"]);
+            Assert.True(await build.ExitAsync() == 0, build.Output);
+            return Path.Combine(folder, "bin", configuration, "net10.0", "Purses.dll");
+        }
+
+        private static string OrleansVersion() => System.Xml.Linq.XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props")).Descendants("PackageVersion")
+            .Single(static package => (string?)package.Attribute("Include") == "Microsoft.Orleans.Server").Attribute("Version")!.Value;
+    }
+}
