@@ -101,6 +101,16 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
                     Task<long> Put(long cents);
                 }
 
+                public interface IBell : IGrainWithStringKey // Orleans generates a file for each interface, named after the assembly's version
+                {
+                    Task Ring();
+                }
+
+                file static class Limits
+                {
+                    public static readonly long[] Cents = [1, 10, 100];
+                }
+
                 public sealed class PurseState
                 {
                     public long Cents { get; set; }

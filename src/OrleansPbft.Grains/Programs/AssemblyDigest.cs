@@ -4,13 +4,14 @@ using System.Reflection.Metadata.Ecma335;
 using System.Reflection.PortableExecutable;
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.RegularExpressions;
 
 namespace OrleansPbft.Grains.Programs;
 
 /// <summary>Digests what an assembly does: its types, IL, constants and resources (ECMA-335, partition II).</summary>
 /// <remarks>It leaves out the version, the assembly's attributes, the module's id and the symbols. Those change with the commit or the directory of a
 /// build, and the same source must give the same digest.</remarks>
-internal sealed class AssemblyDigest : IDisposable
+internal sealed partial class AssemblyDigest : IDisposable
 {
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly PEReader _image;
@@ -123,11 +124,17 @@ internal sealed class AssemblyDigest : IDisposable
     {
         foreach (var handle in handles)
         {
-            if (handle.Kind == HandleKind.String) Add(Encoding.UTF8.GetBytes(_metadata.GetString((StringHandle)handle)));
-            else if (handle.Kind == HandleKind.Blob) Add(_metadata.GetBlobBytes((BlobHandle)handle));
+            if (handle.Kind == HandleKind.String) AddWithoutPaths(_metadata.GetString((StringHandle)handle));
+            else if (handle.Kind == HandleKind.Blob) AddWithoutPaths(Encoding.Latin1.GetString(_metadata.GetBlobBytes((BlobHandle)handle)));
             else Add(MetadataTokens.GetToken(handle));
         }
     }
+
+    private void AddWithoutPaths(string text) => Add(Encoding.UTF8.GetBytes(PathChecksum().Replace(text, "")));
+
+    /// <summary>The compiler puts a checksum of the file's path into the name of each <c>file class</c>. Source generators make many.</summary>
+    [GeneratedRegex("(?<=>)F[0-9A-F]{64}(?=__)")]
+    private static partial Regex PathChecksum();
 
     private void Add(ReadOnlySpan<byte> bytes)
     {
