@@ -21,7 +21,7 @@ internal static partial class Log
 
     [LoggerMessage(1005, LogLevel.Warning, "{Replica} found neither its journal nor a founding mark in {Directory}, so it waits for the state of the others. "
         + "That is right after a lost disk. If its journal is elsewhere, stop the silo, and mount the volume or correct JournalDirectory. "
-        + "If the cluster is new, stop the silo, and move the directory that 'keys init' made in the folder 'journal' here")]
+        + "If the cluster is new, stop the silo, and move the file 'founding', which 'keys init' made below the folder 'journal', into this directory. Leave the other files here")]
     public static partial void JournalMissing(this ILogger log, ReplicaId replica, string directory);
 
     [LoggerMessage(1007, LogLevel.Information, "{Replica} continues from the state at {Sequence} with new code: {Difference}")]

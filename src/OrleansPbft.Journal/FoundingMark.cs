@@ -22,7 +22,7 @@ internal sealed class FoundingMark(string directory)
     public void Create() => _storage.WriteText(
         Name,
         "This file lets the replica found its cluster. The silo deletes it once it has.\n"
-        + "Move it with its directory, but never copy it: replicas that start from copies would begin a second history.\n");
+        + "Move it to where the journal is kept, but never copy it: replicas that start from copies would begin a second history.\n");
 
     /// <summary>Deletes the file for good, if it is there.</summary>
     /// <exception cref="IOException">It cannot be deleted.</exception>

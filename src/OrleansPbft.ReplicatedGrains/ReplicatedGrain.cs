@@ -155,7 +155,7 @@ public abstract class ReplicatedGrain<TState> : ReplicatedGrain
     private ReadOnlyMemory<byte>? Write(TState? state, bool isKept)
     {
         if (state is null) return _isCleared ? ReadOnlyMemory<byte>.Empty : default(ReadOnlyMemory<byte>?); // with null here, this would always be the former
-        var json = LimitedJson.Write(state, ServiceJson.Stored, "The value at ", Id.Path, isKept);
+        var json = LimitedJson.Write(state, isKept ? ServiceJson.Stored : ServiceJson.Compared, "The value at ", Id.Path, isKept);
         GrainMeter.Convert(json.Length);
         return json;
     }

@@ -117,7 +117,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             catch (Exception failure) when (failure is not ResultTooLargeException && !ReplicatedState.IsOfThisMachine(failure)) // otherwise it stays due
             {
                 // It has changed nothing, and must not stop the reminders after it.
-                OnReminderFailed?.Invoke($"The reminder {due.Grain}/{due.Key}.{due.Name}", failure);
+                ExecutionScope.RunOutside(() => OnReminderFailed?.Invoke($"The reminder {due.Grain}/{due.Key}.{due.Name}", failure));
                 problem = failure is OperationRejectedException ? failure.Message : $"{due.Grain}.{due.Name} failed with {failure.GetType().Name}.";
             }
         }

@@ -58,7 +58,8 @@ internal static class SerializationValidator
         if (!isKnown)
         {
             throw new NotSupportedException(
-                $"{path} is of the type {Describe(type)}, which replicas could write differently. Use a record, a List or a Dictionary of plain values.");
+                $"{path} is of the type {Describe(type)}, which replicas could write differently. "
+                + (type == typeof(DateTime) ? "Use DateTimeOffset." : "Use a record, a List or a Dictionary of plain values."));
         }
 
         if (json.Kind == JsonTypeInfoKind.Object && RoundTrip.IsOfRuntime(type) && !(type.IsGenericType && type.GetGenericTypeDefinition() == typeof(KeyValuePair<,>)))
@@ -90,7 +91,8 @@ internal static class SerializationValidator
 
         if (json.Kind == JsonTypeInfoKind.Object && !type.IsAbstract && FindHiddenField(json) is { } hidden)
         {
-            throw new NotSupportedException($"{path}.{hidden} would not be kept. Make it a property with a public getter and setter.");
+            throw new NotSupportedException(
+                $"{path}.{hidden} would not be kept. Make it a property with a public getter and setter. If it is only a cache, mark the field [NonSerialized].");
         }
 
         foreach (var derived in json.PolymorphismOptions?.DerivedTypes ?? [])

@@ -1,8 +1,9 @@
 using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Gives grains what their constructors ask for. Making a service takes no steps of the call, because another replica may have made it already.</summary>
+/// <summary>Gives grains what their constructors ask for. Making a service is no part of the call, because another replica may have made it already.</summary>
 internal sealed class UncountedServices(IServiceProvider services) : IKeyedServiceProvider
 {
     public object? GetService(Type serviceType) => serviceType == typeof(IServiceProvider) ? this : Resolve(() => services.GetService(serviceType));
@@ -14,6 +15,6 @@ internal sealed class UncountedServices(IServiceProvider services) : IKeyedServi
     private static T Resolve<T>(Func<T> resolve)
     {
         using var flow = ExecutionContext.SuppressFlow(); // background work that a new singleton starts is not part of this call
-        return GrainMeter.Paused(resolve);
+        return ExecutionScope.RunOutside(() => GrainMeter.Paused(resolve));
     }
 }

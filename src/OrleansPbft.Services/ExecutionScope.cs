@@ -22,6 +22,28 @@ internal sealed class ExecutionScope : IDisposable
     /// <summary>Begins a scope, which lasts until it is disposed.</summary>
     public static ExecutionScope Enter() => new();
 
+    /// <summary>Runs code that belongs to the process and not to the operation, because other replicas may not run it at this point.</summary>
+    public static T RunOutside<T>(Func<T> code)
+    {
+        var scope = Ambient.Value;
+        Ambient.Value = null;
+        try
+        {
+            return code();
+        }
+        finally
+        {
+            Ambient.Value = scope;
+        }
+    }
+
+    /// <inheritdoc cref="RunOutside{T}"/>
+    public static void RunOutside(Action code) => RunOutside(() =>
+    {
+        code();
+        return true;
+    });
+
     /// <summary>Refuses a call before it is sent. The operation then fails, even if it catches the exception.</summary>
     /// <param name="call">What was called, such as "IBank.Deposit through Orleans".</param>
     /// <returns>The exception to throw.</returns>

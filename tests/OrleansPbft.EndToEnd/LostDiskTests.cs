@@ -31,6 +31,24 @@ public sealed class LostDiskTests
     }
 
     [Fact]
+    public async Task A_cluster_that_started_on_empty_volumes_is_founded_by_following_the_warning()
+    {
+        const string OnVolume = "--Pbft:JournalDirectory=volume";
+        await using var federation = await Federation.CreateAsync(settings: Federation.Quick);
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(replica => federation.StartAsync(replica, OnVolume)));
+
+        for (var replica = 0; replica < 4; replica++)
+        {
+            await federation[replica].SaidAsync("move the file 'founding'");
+            await federation.KillAsync(replica);
+            File.Move(Path.Combine(federation.JournalOf(replica), "founding"), federation.PathOf($"replica-{replica}", "volume", $"replica-{replica}", "founding"));
+            await federation.StartAsync(replica, OnVolume);
+        }
+
+        Assert.Equal(0, (await federation.AskAsync("put", "deed", "mine")).ExitCode);
+    }
+
+    [Fact]
     public async Task Three_empty_disks_begin_no_second_history()
     {
         await using var federation = await Federation.CreateAsync(settings: Federation.Quick);

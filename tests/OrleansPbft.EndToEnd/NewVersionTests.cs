@@ -35,6 +35,26 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     }
 
     [Fact]
+    public async Task Another_class_behind_an_injected_service_is_new_code()
+    {
+        await using (var killed = await StartAsync(builds.First)) Assert.Equal(100, await PutAsync(killed, 100));
+
+        Assert.Contains("the registration of Purses.IFees has changed. Nothing was changed", await RefusalAsync(builds.First, ("FEES", "one cent")), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_clean_stop_saves_the_state_although_the_primary_lost_its_journal()
+    {
+        await using (var killed = await StartAsync(builds.First)) Assert.Equal(100, await PutAsync(killed, 100));
+        Directory.Delete(Path.Combine(_data.FullName, "replica-0"), recursive: true);
+
+        await using (var previous = await StartAsync(builds.First)) await StopAsync(previous);
+
+        await using var next = await StartAsync(builds.Second);
+        Assert.Equal(199, await PutAsync(next, 100));
+    }
+
+    [Fact]
     public async Task A_federation_refuses_new_code_and_goes_on_with_the_old()
     {
         await using var federation = await Federation.CreateAsync(["--service", "Grains"], Federation.Quick, program: builds.First);
@@ -71,10 +91,10 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     private Task<SiloProcess> StartAsync(string program) => SiloProcess.StartAsync(Settings, [], program);
 
     /// <summary>Starts a program that must end at once and leave every byte of the data as it was. Returns its message.</summary>
-    private async Task<string> RefusalAsync(string program)
+    private async Task<string> RefusalAsync(string program, params (string, string)[] environment)
     {
         var before = DigestData();
-        await using var silo = ProgramProcess.Start(program, ["--Urls=http://127.0.0.1:0", .. Settings]);
+        await using var silo = ProgramProcess.Start(program, ["--Urls=http://127.0.0.1:0", .. Settings], environment);
         Assert.Equal(1, await silo.ExitAsync());
         Assert.Equal(before, DigestData());
         return silo.Errors;
@@ -90,9 +110,11 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     public sealed class Builds : IAsyncLifetime
     {
         private const string Source = """
+            using Microsoft.Extensions.DependencyInjection;
             using OrleansPbft.ReplicatedGrains;
 
-            return OrleansPbft.Silo.PbftHost.Run(args);
+            var fees = Environment.GetEnvironmentVariable("FEES") is null ? typeof(Purses.NoFee) : typeof(Purses.OneCent);
+            return OrleansPbft.Silo.PbftHost.Run(args, silo => silo.Services.AddSingleton(typeof(Purses.IFees), fees));
 
             namespace Purses
             {
@@ -111,14 +133,29 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
                     public static readonly long[] Cents = [1, 10, 100];
                 }
 
+                public interface IFees
+                {
+                    long Cents { get; }
+                }
+
+                public sealed class NoFee : IFees
+                {
+                    public long Cents => 0;
+                }
+
+                public sealed class OneCent : IFees
+                {
+                    public long Cents => 1;
+                }
+
                 public sealed class PurseState
                 {
                     public long Cents { get; set; }
                 }
 
-                public sealed class Purse : ReplicatedGrain<PurseState>, IPurse
+                public sealed class Purse(IFees fees) : ReplicatedGrain<PurseState>, IPurse
                 {
-                    public Task<long> Put(long cents) => Task.FromResult(State.Cents += cents);
+                    public Task<long> Put(long cents) => Task.FromResult(State.Cents += cents - fees.Cents);
                 }
             }
             """;

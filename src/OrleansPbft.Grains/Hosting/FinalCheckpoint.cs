@@ -10,6 +10,9 @@ internal sealed class FinalCheckpoint(PbftCluster cluster, MachineHosts machines
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
 
+    /// <summary>How many polls without progress make the replicas suspect the primary. No request waits, so their own timers do not run.</summary>
+    private const int MaxPollsWithoutProgress = 200;
+
     /// <summary>Saves the state, if the cluster is local, durable and has application code. If it cannot, it logs why. The journals are complete either way.</summary>
     /// <param name="cancellationToken">The host's shutdown time-out.</param>
     public async Task SaveAsync(CancellationToken cancellationToken)
@@ -42,7 +45,7 @@ internal sealed class FinalCheckpoint(PbftCluster cluster, MachineHosts machines
         if (replicas.Any(static replica => !replica.IsDriven)) return "The replicas were not running.";
         foreach (var faulty in replicas.Where(static replica => replica.GetFault().Mode is not null)) faulty.SetFault(null);
         foreach (var leader in leaders) leader.Close();
-        while (true)
+        for (var (executed, polls) = (0L, 0); ; polls++)
         {
             if (replicas.Concat<MachineHost>(leaders).FirstOrDefault(static one => (one.Halted ?? one.Silent) is not null) is { } stopped)
             {
@@ -50,6 +53,13 @@ internal sealed class FinalCheckpoint(PbftCluster cluster, MachineHosts machines
             }
 
             if (leaders.All(static leader => leader.IsDrained) && IsAtOneCheckpoint(replicas)) return null;
+            if (replicas.Max(static replica => replica.Gauges.LastExecuted) is var highest && highest > executed) (executed, polls) = (highest, 0);
+            if (polls == MaxPollsWithoutProgress)
+            {
+                foreach (var replica in replicas) replica.OnGone(replica.Primary);
+                polls = 0;
+            }
+
             await Task.Delay(PollInterval, cancellationToken);
         }
     }

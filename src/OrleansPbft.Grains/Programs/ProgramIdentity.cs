@@ -1,6 +1,6 @@
 namespace OrleansPbft.Grains.Programs;
 
-/// <summary>Names a version of the application code that replicas execute: a line with name and digest for each assembly.</summary>
+/// <summary>Names a version of the application code that replicas execute: a line with name and digest for each assembly and injected service.</summary>
 internal sealed class ProgramIdentity
 {
     private readonly SortedDictionary<string, string> _digests = new(StringComparer.Ordinal);

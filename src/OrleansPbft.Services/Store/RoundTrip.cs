@@ -175,11 +175,13 @@ internal sealed class RoundTrip
     private sealed record Loss(string Problem, string Path = "")
     {
         public static Loss Changed { get; } = new(
-            "would be read back as another value. Keep it in a property with a public getter and setter, of a type such as a number, a string, a record or a List.");
+            "would be read back as another value. Keep it in a property with a public getter and setter, of a type such as a number, a string, a record or a List. "
+            + "If it is skipped when it has its type's default, give it no other initial value.");
 
         public static Loss NotUnicode { get; } = new("is not valid Unicode, perhaps because a surrogate pair was cut.");
 
-        public static Loss Shared { get; } = new("is an object that another member holds too, and would be read back as two. Keep it in one place, or copy it.");
+        public static Loss Shared { get; } = new("is an object that another member holds too, and would be read back as two. Keep it in one place, or copy it. "
+            + "A record's 'with' shares its lists, so declare those as IReadOnlyList or ImmutableList.");
 
         public static Loss OfComparer { get; } = new("has a comparer, which is not kept. Use the default comparer, and normalize the keys.");
 

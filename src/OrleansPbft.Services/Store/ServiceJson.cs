@@ -13,6 +13,9 @@ internal static class ServiceJson
     /// <summary>For the state. It leaves out computed properties, so everything that is stored is data, and the next version may compute them otherwise.</summary>
     public static JsonSerializerOptions Stored { get; } = Create(new() { Modifiers = { RemoveComputed } });
 
+    /// <summary>Writes like <see cref="Stored"/>, but also a new state whose members are still null. It is only for comparing states.</summary>
+    public static JsonSerializerOptions Compared { get; } = new(Stored) { RespectNullableAnnotations = false };
+
     private static JsonSerializerOptions Create(DefaultJsonTypeInfoResolver resolver)
     {
         var options = new JsonSerializerOptions(JsonSerializerDefaults.Web)
