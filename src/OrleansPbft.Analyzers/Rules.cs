@@ -32,7 +32,7 @@ internal static class Rules
         Rule(StaticState, "A replicated service uses static state",
             "'{0}' can change, and differs between the replicas of '{1}'. Make it constant, or keep the value in the ServiceState."),
         Rule(InstanceState, "A replicated service keeps state in a field",
-            "'{0}' changes, but is not part of the state that the replicas of '{1}' share. Keep the value in the ServiceState."),
+            "'{0}' changes, but is not part of the state that the replicas of '{1}' share. Keep the value in State in a grain, or in the ServiceState in a service."),
     }.ToImmutableDictionary(static rule => rule.Id);
 
     private static DiagnosticDescriptor Rule(string id, string title, string message) =>

@@ -56,7 +56,8 @@ internal static class StoredStateCheck
             case (JsonValueKind.Object, JsonValueKind.Object):
                 var members = rewritten.EnumerateObject().ToDictionary(static one => one.Name, static one => one.Value, StringComparer.Ordinal);
                 return stored.EnumerateObject()
-                    .Select(one => FindMissing(one.Value, members.GetValueOrDefault(one.Name)) is { } path ? $".{one.Name}{path}" : null).FirstOrDefault(static path => path is not null);
+                    .Select(one => FindMissing(one.Value, members.GetValueOrDefault(one.Name)) is { } path ? $".{one.Name}{path}" : null)
+                    .FirstOrDefault(static path => path is not null);
             case (JsonValueKind.Array, JsonValueKind.Array) when stored.GetArrayLength() == rewritten.GetArrayLength():
                 return stored.EnumerateArray().Zip(rewritten.EnumerateArray(), FindMissing).FirstOrDefault(static path => path is not null) is { } inner ? $"[]{inner}" : null;
             default:

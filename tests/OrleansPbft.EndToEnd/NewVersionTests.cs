@@ -19,7 +19,8 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     {
         await using (var killed = await StartAsync(builds.First)) Assert.Equal(100, await PutAsync(killed, 100));
 
-        Assert.Contains("Purses has changed. Nothing was changed, and all data is still there. That code did not stop cleanly", await RefusalAsync(builds.Second), StringComparison.Ordinal);
+        Assert.Contains("Purses has changed. Nothing was changed, and all data is still there. That code did not stop cleanly",
+            await RefusalAsync(builds.Second), StringComparison.Ordinal);
 
         await using (var previous = await StartAsync(builds.FirstAgain)) // as the message advises
         {
@@ -179,7 +180,8 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
             FirstAgain = await BuildAsync("elsewhere", Source, version: "1.10.0-beta");
             Second = await BuildAsync(
                 "second",
-                Source.Replace("{ get; set; }", "{ get; set; }\npublic string Note { get; set; } = \"\";", StringComparison.Ordinal).Replace("+= cents", "+= cents - 1", StringComparison.Ordinal),
+                Source.Replace("{ get; set; }", "{ get; set; }\npublic string Note { get; set; } = \"\";", StringComparison.Ordinal)
+                    .Replace("+= cents", "+= cents - 1", StringComparison.Ordinal),
                 version: "1.0.0");
             Renamed = await BuildAsync("renamed", Source.Replace("Cents", "Balance", StringComparison.Ordinal), version: "1.0.0");
         }

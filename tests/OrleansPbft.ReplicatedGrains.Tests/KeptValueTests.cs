@@ -221,7 +221,7 @@ public sealed class KeptValueTests
 
         public Mixed WithExtra()
         {
-            _extra++;
+            _extra = checked(_extra + 1);
             return this;
         }
     }

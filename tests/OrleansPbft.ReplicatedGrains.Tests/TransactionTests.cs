@@ -227,7 +227,7 @@ public sealed class TransactionTests
         Task Up();
     }
 
-    public interface INew : IOld, IReplicatedGrain;
+    public interface IHalfReplicated : IOld, IReplicatedGrain;
 
     public interface INumbered : IReplicatedGrain, IGrainWithIntegerKey;
 
@@ -239,7 +239,7 @@ public sealed class TransactionTests
 
     public sealed class Unreplicated : Grain, IEmpty;
 
-    public sealed class HalfReplicated : ReplicatedGrain, INew
+    public sealed class HalfReplicated : ReplicatedGrain, IHalfReplicated
     {
         public Task Up() => Task.CompletedTask;
     }

@@ -78,7 +78,8 @@ internal sealed class RoundTrip
         if (ReferenceEquals(value, copy) || copy is JsonElement { ValueKind: not JsonValueKind.Undefined } or JsonNode or JsonDocument) return null;
         if (value is null || copy is null || depth == MaxDepth) return Loss.Changed;
         var shape = ShapeOf(value.GetType());
-        if (shape.IsScalar) return value.Equals(copy) ? null : value is string or char && copy.ToString()!.Contains('\uFFFD', StringComparison.Ordinal) ? Loss.NotUnicode : Loss.Changed;
+        if (shape.IsScalar && value.Equals(copy)) return null;
+        if (shape.IsScalar) return value is string or char && copy.ToString()!.Contains('\uFFFD', StringComparison.Ordinal) ? Loss.NotUnicode : Loss.Changed;
         if (value.GetType() != copy.GetType() && !(shape.IsPlainCollection && copy is IEnumerable)) return Loss.OfType(value.GetType(), copy.GetType());
         if (!value.GetType().IsValueType)
         {

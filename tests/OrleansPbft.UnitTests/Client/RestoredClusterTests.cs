@@ -15,7 +15,11 @@ public sealed class RestoredClusterTests
         var (call, sent) = await test.SubmitFirstAsync();
         var other = new Request(sent.Request, [ClientUnderTest.Bytes("another operation")], default).ComputeDigest();
 
-        foreach (var replica in new[] { 0, 1 }) test.Transport.Deliver(test.Replicas.Seal(replica, sent.Request, (ReplyStatus)status, SealedReplicas.Results("r"), executed: other));
+        foreach (var replica in new[] { 0, 1 })
+        {
+            test.Transport.Deliver(test.Replicas.Seal(replica, sent.Request, (ReplyStatus)status, SealedReplicas.Results("r"), executed: other));
+        }
+
 
         await Assert.ThrowsAsync<PbftSessionLostException>(call.InTime);
         var (next, again) = await test.SubmitFirstAsync(session: 2);
