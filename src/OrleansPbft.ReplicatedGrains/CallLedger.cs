@@ -29,7 +29,9 @@ internal sealed class CallLedger(ServiceState state, OperationContext context)
         {
             return kept.Call == digest
                 ? JsonElement.Parse(kept.Result)
-                : throw new OperationRejectedException($"This client has given the id {id} to another call. Choose a new one.");
+                : throw new OperationRejectedException(
+                    $"This client has given the id {id} to another call, which has executed. Choose a new id only for a new call. "
+                    + "If this is a retry and the method has changed since, do not send it again.");
         }
 
         var result = execute(call, context);

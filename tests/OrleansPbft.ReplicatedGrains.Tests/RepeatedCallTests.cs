@@ -30,7 +30,8 @@ public sealed class RepeatedCallTests
     {
         Deposit(10, "a");
 
-        Assert.Equal("This client has given the id a to another call. Choose a new one.", Assert.Throws<OperationRejectedException>(() => Deposit(11, "a")).Message);
+        var refusal = Assert.Throws<OperationRejectedException>(() => Deposit(11, "a"));
+        Assert.StartsWith("This client has given the id a to another call, which has executed.", refusal.Message, StringComparison.Ordinal);
         _grains.Client = new(2);
         Assert.Equal(20, Deposit(10, "a"));
     }
