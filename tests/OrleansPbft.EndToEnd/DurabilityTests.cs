@@ -41,6 +41,16 @@ public sealed class DurabilityTests : IDisposable
     }
 
     [Fact]
+    public async Task A_local_cluster_does_not_serve_from_memory_beside_its_journals()
+    {
+        await (await SiloProcess.StartAsync(Settings)).DisposeAsync();
+
+        await using var silo = ProgramProcess.Start("Silo", ["--Urls=http://127.0.0.1:0", $"--Pbft:JournalDirectory={_directory.FullName}"]);
+
+        await silo.AssertRefusesAsync(1, "but Durability is None");
+    }
+
+    [Fact]
     public async Task A_second_silo_on_the_same_journals_is_refused_in_one_line_that_names_the_first()
     {
         await using var first = await SiloProcess.StartAsync(Settings);

@@ -12,7 +12,7 @@ internal static class LocalKeys
     private const string Folder = "keys";
 
     /// <summary>Reads the keys of n replicas, or makes them if there are none.</summary>
-    /// <exception cref="JournalMismatchException">The keys belong to a cluster of another size.</exception>
+    /// <exception cref="JournalMismatchException">The keys belong to a cluster of another size, or are missing although there are journals.</exception>
     /// <exception cref="JournalAccessException">A key cannot be read or written, its file holds no key, or others than its owner can open it.</exception>
     public static ImmutableArray<KeyPair> LoadOrCreate(string journalDirectory, int replicas)
     {
@@ -45,7 +45,16 @@ internal static class LocalKeys
     private static ImmutableArray<KeyPair> LoadOrCreateAll(string journalDirectory, int replicas)
     {
         var folder = Path.Combine(journalDirectory, Folder);
-        if (!Directory.Exists(folder)) Create(folder, replicas);
+        if (!Directory.Exists(folder))
+        {
+            if (Enumerable.Range(0, replicas).Any(replica => HasJournal(journalDirectory, replica)))
+            {
+                throw new JournalMismatchException($"{journalDirectory} has journals, but their keys in {folder} are missing. Put that folder back. Nothing was changed.");
+            }
+
+            Create(folder, replicas);
+        }
+
         var found = Directory.GetFiles(folder, "replica-*.pem").Length;
         if (found != replicas)
         {
@@ -56,6 +65,9 @@ internal static class LocalKeys
 
         return [.. Enumerable.Range(0, replicas).Select(i => KeyFile.Load(PathOf(folder, i)))];
     }
+
+    private static bool HasJournal(string journalDirectory, int replica) =>
+        ConfigFolder.JournalOf(journalDirectory, replica) is var path && Directory.Exists(path) && Directory.EnumerateFiles(path, "*.segment").Any();
 
     /// <summary>Makes all keys or none. The folder gets its name only when it is complete.</summary>
     private static void Create(string folder, int replicas)

@@ -91,17 +91,17 @@ internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<Rep
     /// <summary>Waits for the last flush. Service containers that are disposed synchronously need this method.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    /// <summary>Refuses to start a replica of a federation without the journal that it has. The replica still has its key, so it could contradict what
-    /// it signed before.</summary>
-    /// <remarks>A local cluster makes new keys at every start without journals, so it cannot contradict itself.</remarks>
+    /// <summary>Refuses to start a replica without the journal that it has. It would acknowledge writes that the journal lacks, and could contradict
+    /// what it signed before.</summary>
     private void RefuseToPassOver(PbftCluster cluster)
     {
-        if (options.Value.JournalDirectory.Trim().Length == 0 || cluster.IsLocal) return;
+        if (options.Value.JournalDirectory.Trim().Length == 0) return;
         foreach (var replica in cluster.Hosted.Where(Exists))
         {
             throw new JournalPassedOverException(
                 $"There is a journal of {replica} in {PathOf(replica)}, but Durability is None. The journal would miss what the replica sends now, so the replica could "
-                + "contradict itself later. Set Durability to Sync. To measure without journals, make another federation with the console's 'keys init'.");
+                + "contradict itself later. Set Durability to Sync. To work without journals, "
+                + (cluster.IsLocal ? "leave out JournalDirectory." : "make another federation with the console's 'keys init'."));
         }
     }
 

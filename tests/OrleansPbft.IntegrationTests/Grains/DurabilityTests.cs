@@ -49,6 +49,20 @@ public sealed class DurabilityTests : IDisposable
         Assert.Contains($"process {Environment.ProcessId}", refusal.Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Journals_without_their_keys_are_refused_until_the_keys_are_back()
+    {
+        var (keys, away) = (Path.Combine(_directory.FullName, "keys"), Path.Combine(_directory.FullName, "away"));
+        await (await StartAsync()).DisposeAsync();
+        Directory.Move(keys, away);
+
+        var refusal = await Assert.ThrowsAsync<JournalMismatchException>(StartAsync);
+
+        Assert.Contains("Put that folder back", refusal.Message, StringComparison.Ordinal);
+        Directory.Move(away, keys);
+        await (await StartAsync()).DisposeAsync();
+    }
+
     /// <summary>A replica without its journal could contradict its own votes. It joins as a learner, says so, and takes part again after more requests (D-5).</summary>
     [Trait("Category", "Long")]
     [Fact]
