@@ -57,12 +57,10 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
     public async Task The_error_for_a_missing_segment_names_its_file()
     {
         using var journal = fixture.Copy();
-        var segments = (await journal.RecordsAsync()).Select(static record => record.File).Distinct().ToArray();
-        Assert.True(segments.Length >= 3, string.Join(' ', segments));
-        journal.Remove(segments[1]);
+        File.Copy(Path.Combine(journal.Path, "0000000001.segment"), Path.Combine(journal.Path, "0000000003.segment")); // this journal fills only one
 
-        await ExpectRefusalAsync(journal, segments[1], "the file is missing");
-        await ExpectVerifiedAsync(journal, 1, segments[1]);
+        await ExpectRefusalAsync(journal, "0000000002.segment", "the file is missing");
+        await ExpectVerifiedAsync(journal, 1, "0000000002.segment");
     }
 
     /// <summary>The same silo is started twice. The second process names the one that has the journal, and the first is not affected.</summary>
@@ -210,8 +208,6 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
             using var stream = new FileStream(System.IO.Path.Combine(Path, file), FileMode.Open, FileAccess.Write);
             stream.SetLength(bytes);
         }
-
-        public void Remove(string file) => File.Delete(System.IO.Path.Combine(Path, file));
 
         /// <summary>Makes it look like another replica's journal. Returns the value for <c>JournalDirectory</c>.</summary>
         public string RenameTo(string name)

@@ -85,7 +85,7 @@ public sealed class DurabilityTests : IDisposable
             Assert.Equal("Learner", learner.State);
             Assert.All(await silo.Converge(silo.Cluster.Options.Cluster.All.Without(new(2))), static status => Assert.Equal(("Normal", null), (status.State, status.SilentUpTo)));
             bound = learner.SilentUpTo!.Value;
-            Assert.InRange(bound, 17, 18); // what it executed, plus L
+            Assert.Equal(24, bound); // the checkpoint of the clean stop, plus L
             if (start == 0) continue;
 
             var client = silo.Connect();

@@ -10,6 +10,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
+using OrleansPbft.Journal;
 using OrleansPbft.Tests;
 using static OrleansPbft.Silo.Tests.OwnServiceTests;
 
@@ -132,6 +133,7 @@ public sealed class OwnHostTests : IAsyncDisposable
             KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), client);
             File.WriteAllText(Path.Combine(folder, ConfigFolder.Cluster), file.ToJson());
             File.WriteAllText(Path.Combine(folder, ConfigFolder.Settings), $$"""{ "Urls": "http://{{FreeAddress()}}" }"""); // for our endpoints, not for the application's
+            new FoundingMark(ConfigFolder.JournalOf(Path.Combine(folder, ConfigFolder.Journals), i)).Create();
             key.Dispose();
             return StartAsync(silo => configure(silo, folder, file.Addresses[i].Port).AddService<Dice>());
         }));
