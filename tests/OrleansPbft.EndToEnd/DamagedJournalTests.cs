@@ -1,4 +1,6 @@
 using System.Text.Json;
+using OrleansPbft.Core;
+using OrleansPbft.Journal;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -57,10 +59,20 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
     public async Task The_error_for_a_missing_segment_names_its_file()
     {
         using var journal = fixture.Copy();
-        File.Copy(Path.Combine(journal.Path, "0000000001.segment"), Path.Combine(journal.Path, "0000000003.segment")); // this journal fills only one
+        Directory.Delete(journal.Path, recursive: true); // the federation filled only one segment, so this writes small ones
+        using (var directory = JournalDirectory.Acquire(journal.Path, fixture.Federation.File.Membership.Id, new(Replica), new() { SegmentBytes = 8 << 10 }))
+        {
+            await using var small = directory.Open().Journal;
+            for (var n = 1; n <= 500; n++) small.Append(new(JournalRecordKind.Prepared, View.Initial, new(n), Digest.Of([(byte)n]), null));
+            await small.FlushAsync(TestContext.Current.CancellationToken);
+        }
 
-        await ExpectRefusalAsync(journal, "0000000002.segment", "the file is missing");
-        await ExpectVerifiedAsync(journal, 1, "0000000002.segment");
+        var segments = (await journal.RecordsAsync()).Select(static record => record.File).Distinct().ToArray();
+        Assert.True(segments.Length >= 3, string.Join(' ', segments));
+        File.Delete(Path.Combine(journal.Path, segments[1]));
+
+        await ExpectRefusalAsync(journal, segments[1], "the file is missing");
+        await ExpectVerifiedAsync(journal, 1, segments[1]);
     }
 
     /// <summary>The same silo is started twice. The second process names the one that has the journal, and the first is not affected.</summary>
