@@ -8,7 +8,7 @@ using OrleansPbft.ReplicatedGrains;
 
 // Run four replicas in this process.
 var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { Args = args, ContentRootPath = AppContext.BaseDirectory });
-builder.Logging.SetMinimumLevel(LogLevel.Warning);
+builder.Logging.SetMinimumLevel(LogLevel.Error); // at Warning, the silo also logs the stack of each refused bid
 builder.UseOrleans(static silo => silo.UseOneProcess().AddPbft());
 using var host = builder.Build();
 await host.StartAsync();

@@ -60,7 +60,7 @@ public sealed class HostileInputTests
         Assert.All(
             client.Received.Where(reply => reply.Request.Number == 1 && reply.Request.Session == client.Session),
             reply => Assert.True(reply.Results.Span.SequenceEqual(first.Reply.Results.Span)));
-        Assert.All(await silo.StatusOfAll(), status => Assert.Equal(second.Reply.Sequence.Value, status.LastExecuted));
+        await TestSilo.Eventually(async () => (await silo.StatusOfAll()).All(status => status.LastExecuted == second.Reply.Sequence.Value));
     }
 
     [Fact]
