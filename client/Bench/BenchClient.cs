@@ -10,7 +10,7 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
     /// <summary>The loop ends after this many failures in a row, because the cluster is probably gone.</summary>
     public const int FailuresInARowMax = 20;
 
-    /// <summary>Connects and opens the session, by sending one request that is not measured.</summary>
+    /// <summary>Connects and finds the primary, by sending one request that is not measured.</summary>
     public Task OpenAsync(CancellationToken cancellationToken) => AskAsync(source.Next(), cancellationToken);
 
     /// <summary>Sends requests as long as the gate lets them begin.</summary>

@@ -126,7 +126,7 @@ internal sealed record BenchReport
     }
 }
 
-/// <summary>How many requests to read were answered by q replicas, and how many had to be ordered (rule C-7).</summary>
+/// <summary>How many requests to read were answered by q replicas, and how many had to be ordered.</summary>
 internal sealed record BenchReadRequests(long Quorum, long Ordered);
 
 /// <summary>Percentiles of latency, in milliseconds.</summary>

@@ -6,7 +6,7 @@ namespace OrleansPbft.ClientConsole.Bench;
 /// <summary>Runs a benchmark, from the first connection to the report.</summary>
 internal sealed partial class BenchRun : IAsyncDisposable
 {
-    /// <summary>How many sessions are opened at a time.</summary>
+    /// <summary>How many clients connect at a time.</summary>
     private const int OpenedAtOnce = 32;
 
     /// <summary>How long the replicas may take to execute all requests after the last one was sent.</summary>

@@ -22,7 +22,7 @@ internal abstract class BackupFaultDemo : LiveDemo
         await narrator.StepAsync("Before: all replicas are correct. A client adds 1 to a counter.", cancellationToken);
         var client = stage.OpenClient();
         var other = stage.OpenClient();
-        await other.AskAsync("open a session", KeyValueOperation.Get(stage.Key), cancellationToken);
+        await other.AskAsync("find the primary", KeyValueOperation.Get(stage.Key), cancellationToken);
         var first = await AddAsync(stage, client, cancellationToken);
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));

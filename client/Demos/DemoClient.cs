@@ -66,7 +66,10 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
 
     void IClientObserver.OnSent(RequestId request, ReplicaSet to) => Find(request).OnSent(to);
 
-    void IClientObserver.OnReply(Reply reply) => Find(reply.Request).OnReply(reply);
+    void IClientObserver.OnReply(Reply reply)
+    {
+        if (reply.Status != ReplyStatus.NotPrimary) Find(reply.Request).OnReply(reply); // a redirection is no answer, and the real one follows
+    }
 
     void IClientObserver.OnRejected(RequestId request, RejectReason reason) => Find(request).OnRejected();
 
@@ -82,7 +85,6 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
         {
             if (_exchanges.TryGetValue(request, out var exchange)) return exchange;
             exchange = new(request, Replicas, _time);
-            if (request.Session == SessionId.None) return exchange; // the request that opens the session is not part of the scenario
             _exchanges.Add(request, exchange);
             return _current = exchange;
         }

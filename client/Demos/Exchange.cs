@@ -82,7 +82,7 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
         return reply is not null;
     }
 
-    /// <summary>True if a client counts two replies as the same answer (rule C-4).</summary>
+    /// <summary>True if a client counts two replies as the same answer.</summary>
     public static bool AreEqual(Reply one, Reply other) =>
-        one.Session == other.Session && one.Sequence == other.Sequence && one.Status == other.Status && one.Results.Span.SequenceEqual(other.Results.Span);
+        one.Sequence == other.Sequence && one.Status == other.Status && one.Results.Span.SequenceEqual(other.Results.Span);
 }

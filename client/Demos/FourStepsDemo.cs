@@ -21,7 +21,7 @@ internal sealed class FourStepsDemo : LiveDemo
         var size = stage.Cluster;
         await narrator.StepAsync($"Before: {size.Replicas} replicas, of which f = {size.MaxFaulty} may be faulty.", cancellationToken);
         var client = stage.OpenClient();
-        await client.AskAsync("open a session", KeyValueOperation.Get(stage.Key), cancellationToken);
+        var first = await client.AskAsync("find the primary", KeyValueOperation.Get(stage.Key), cancellationToken);
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
 
         await narrator.StepAsync("A client signs a request, sends it, and collects the replies of all replicas.", cancellationToken);
@@ -54,7 +54,8 @@ internal sealed class FourStepsDemo : LiveDemo
             "reply-step",
             ("equal", Wording.Ids(equal)),
             ("agreed", Wording.Ids(outcome.Replicas.ToIndexes())));
-        await narrator.CheckAsync(wentTo.Count == 1 && wentTo.ToIndexes()[0] == before.Primary, "the request went only to the primary");
+        var known = size.PrimaryOf(first.Outcome?.View ?? outcome.View).Index; // a planned rotation may have followed the first request
+        await narrator.CheckAsync(wentTo.ToIndexes() is [var only] && (only == before.Primary || only == known), "the request went only to the primary");
         await narrator.CheckAsync(outcome.Replicas.Count >= size.WeakQuorum, $"the client accepted the answer with f + 1 = {size.WeakQuorum} equal replies");
         await narrator.CheckAsync(
             Enumerable.Range(0, size.Replicas).All(replica => asked.VerdictOn(replica) != Verdict.Different), "no replica gave a different answer");

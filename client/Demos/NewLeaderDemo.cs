@@ -62,7 +62,7 @@ internal sealed class NewLeaderDemo : LiveDemo
             $"A replica gives up a view when f + 1 = {stage.Cluster.WeakQuorum} suspect its primary, and leaves it when q = {stage.Cluster.Quorum} have given it up. "
             + "The next primary begins its view with a NEW-VIEW that has q signed VIEW-CHANGEs. They prove what may have been decided.");
         await stage.ObserveAsync(
-            $"The answer came after {Wording.Of(asked.Elapsed)}. A replica waits {before.RequestTimeoutSeconds:0.###} s for a request before it suspects the primary, "
+            $"The answer came after {Wording.Of(asked.Elapsed)}. A replica waits {before.RequestTimeoutSeconds:0.###} s for progress before it suspects the primary, "
             + $"and less if the primary is silent. It then waits {before.ViewChangeTimeoutSeconds:0.###} s for the new view, at first, before it tries the next one.",
             "new-view",
             ("milliseconds", Wording.Milliseconds(asked.Elapsed)),

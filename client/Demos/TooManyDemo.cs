@@ -22,7 +22,6 @@ internal sealed class TooManyDemo : LiveDemo
         await narrator.StepAsync("Before: a client adds 1 to a counter.", cancellationToken);
         var patient = stage.OpenClient(Endurance);
         var impatient = stage.OpenClient(Impatience);
-        await impatient.AskAsync("open a session", KeyValueOperation.Get(stage.Key), cancellationToken);
         var first = await stage.AskAsync(patient, $"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));

@@ -151,7 +151,7 @@ internal static class Wording
         json["status"] = reply.Status.ToString();
         json["sequence"] = reply.Sequence.Value;
         json["view"] = reply.View.Number;
-        json["session"] = reply.Session.Value;
+        json["session"] = reply.Request.Session.Value;
         json["milliseconds"] = Milliseconds(at);
         return json;
     }

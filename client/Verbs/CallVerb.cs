@@ -28,7 +28,7 @@ internal static class CallVerb
             }
 
             var client = await context.ConnectAsync(parse, cancelled);
-            if (!client.Cluster.Services.Contains(GrainCall.Service)) throw new UsageException("This cluster has no replicated grains. docs/grains.md says how to write one.");
+            if (!client.Cluster.Services.Contains(GrainCall.Service)) throw new UsageException("This cluster has no replicated grains. See docs/guides/grains.md.");
             var grains = new GrainClient(client);
             var known = context.Seen.Grains = await grains.DescribeAsync(cancelled);
             if (parse.GetValue(grain) is not { } name) return List(known);

@@ -5,7 +5,7 @@ using OrleansPbft.Journal.Inspection;
 
 namespace OrleansPbft.ClientConsole.Verbs;
 
-/// <summary>journal: shows the journal of a replica without changing it, even while the replica runs (rule D-2).</summary>
+/// <summary>journal: shows the journal of a replica without changing it, even while the replica runs.</summary>
 internal static class JournalVerb
 {
     private const int DefaultLimit = 1000;

@@ -56,7 +56,7 @@ internal static class StatusView
     {
         { Fault: not null } => Screen.Bad,
         { State: "Normal" } => Screen.Good,
-        { State: "ViewChanging" or "Behind" or "Learner" } => Screen.Doubtful,
+        { State: "ViewChanging" or "Behind" or "Recovering" } => Screen.Doubtful,
         _ => Screen.Bad,
     };
 
@@ -64,7 +64,7 @@ internal static class StatusView
     {
         var how = replica.State == ReplicaStatusDocument.OutOfSpace ? "sends nothing" : "stopped for good";
         if (replica.HaltedBecause is { } cause) yield return $"replica {replica.Id} {how}: {cause}";
-        if (replica.State == "Learner") yield return $"replica {replica.Id} lost its journal and is silent: {Outlook(replica)}";
+        if (replica.State == "Recovering") yield return $"replica {replica.Id} lost its journal and is silent: {Outlook(replica)}";
         foreach (var evidence in replica.Evidence.Distinct(StringComparer.Ordinal)) yield return $"replica {replica.Id} accuses: {evidence}";
     }
 

@@ -3,7 +3,7 @@ using Microsoft.CodeAnalysis;
 
 namespace OrleansPbft.Analyzers;
 
-/// <summary>The rules of docs/determinism.md. In a message, {0} is the symbol, and {1} the service whose replicas would disagree.</summary>
+/// <summary>The rules of docs/guides/determinism.md. In a message, {0} is the symbol, and {1} the service whose replicas would disagree.</summary>
 internal static class Rules
 {
     public const string HashOrder = "PBFT007";

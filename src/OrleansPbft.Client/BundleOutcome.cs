@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The accepted answer to a bundle of operations. It is final: f + 1 replicas gave it, so at least one correct replica did (rule C-4).</summary>
+/// <summary>The accepted answer to a bundle of operations. It is final: f + 1 replicas gave it, so at least one correct replica did.</summary>
 /// <param name="Results">The result of each operation of the bundle, in order.</param>
 /// <param name="View">The view that the client believes the cluster is in. The replicas did not agree on this.</param>
 /// <param name="Sequence">The sequence number at which the bundle was executed. After a quorum read: the last one whose effects the results include.</param>
@@ -28,9 +28,9 @@ public readonly record struct OperationOutcome(OperationResult Result, View View
 /// <summary>How the cluster found an answer.</summary>
 public enum AnswerPath
 {
-    /// <summary>The replicas ordered the operations and executed them (rule C-4).</summary>
+    /// <summary>The replicas ordered the operations and executed them.</summary>
     Ordered = 0,
 
-    /// <summary>q replicas were asked for their state. Nothing was ordered (rule C-7).</summary>
+    /// <summary>q replicas were asked for their state. Nothing was ordered.</summary>
     Quorum,
 }

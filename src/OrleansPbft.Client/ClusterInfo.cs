@@ -42,7 +42,7 @@ public sealed class ClusterInfo
     /// <summary>The public keys of the replicas.</summary>
     internal Membership Membership { get; }
 
-    /// <summary>The cluster's id, which is part of every signature (rule A-1).</summary>
+    /// <summary>The cluster's id, which is part of every signature.</summary>
     public ClusterId Id => Membership.Id;
 
     /// <summary>n and its thresholds.</summary>

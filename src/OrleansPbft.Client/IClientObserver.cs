@@ -9,7 +9,7 @@ namespace OrleansPbft.Client;
 internal interface IClientObserver
 {
     /// <summary>The client gives a request to the transport, for the first time or again. Without a connection the request waits in the client.</summary>
-    /// <param name="request">The request. If it opens a session, its own session is <see cref="SessionId.None"/>.</param>
+    /// <param name="request">The request.</param>
     /// <param name="to">The replicas that it goes to.</param>
     void OnSent(RequestId request, ReplicaSet to);
 

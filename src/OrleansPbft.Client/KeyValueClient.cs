@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>A client of a replicated <see cref="KeyValueStore"/>. Reads are linearizable, ordered or not (rule C-7).</summary>
+/// <summary>A client of a replicated <see cref="KeyValueStore"/>. Reads are linearizable, ordered or not.</summary>
 /// <remarks>Every method throws what <see cref="PbftClient.SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
 /// throws, and <see cref="PbftOperationException"/> for keys and values that the store does not accept.</remarks>
 /// <param name="client">The client of the cluster.</param>

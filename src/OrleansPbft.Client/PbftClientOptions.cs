@@ -7,7 +7,7 @@ public sealed record PbftClientOptions
     /// <value>10 s by default; above 0 and at most 1 h, or <see cref="Timeout.InfiniteTimeSpan"/> for ever. A call can have its own time-out.</value>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long to wait for f + 1 equal replies at first, before the request goes to all replicas (rule C-4). Once the client knows how quick
+    /// <summary>How long to wait for f + 1 equal replies at first, before the request goes to all replicas. Once the client knows how quick
     /// the answers are, it waits for 40 % of this and twice their usual time.</summary>
     /// <value>500 ms by default; above 0. It should be far below the replicas' own request time-out. Then a lost message makes nobody suspect the primary, and
     /// the backups soon notice if the primary is silent.</value>
@@ -26,11 +26,6 @@ public sealed record PbftClientOptions
     /// <value>16,384 by default; 1 or more.</value>
     public int WaitingMax { get; init; } = 16_384;
 
-    /// <summary>How long a session can be idle before the next request opens a new one. The cluster evicts the sessions that are idle longest (rule C-2), and a
-    /// request in an evicted session ends in a <see cref="PbftSessionLostException"/>.</summary>
-    /// <value>1 min by default; above 0.</value>
-    public TimeSpan SessionIdleMax { get; init; } = TimeSpan.FromMinutes(1);
-
     /// <summary>Observes what is sent, and every single reply.</summary>
     /// <value>Nobody by default.</value>
     internal IClientObserver? Observer { get; init; }
@@ -47,7 +42,6 @@ public sealed record PbftClientOptions
             RetransmitAfterMax >= RetransmitAfter && RetransmitAfterMax <= TimeSpan.FromHours(1),
             $"RetransmitAfterMax ({RetransmitAfterMax}) must be at least RetransmitAfter ({RetransmitAfter}), and at most 1 h.");
         Require(WaitingMax >= 1, $"WaitingMax ({WaitingMax}) must be 1 or more.");
-        Require(SessionIdleMax > TimeSpan.Zero, $"SessionIdleMax ({SessionIdleMax}) must be above 0.");
         return problems;
 
         void Require(bool holds, string problem)

@@ -23,7 +23,7 @@ public abstract class PbftException(string code, string message, bool mayHaveExe
 /// <param name="inner">What went wrong in this client in the meantime, if anything did.</param>
 public sealed class PbftTimeoutException(string message, bool mayHaveExecuted, Exception? inner = null) : PbftException("no-quorum", message, mayHaveExecuted, inner);
 
-/// <summary>The cluster was too busy until the request's time was up (rule C-6), or the queue of this client is full.</summary>
+/// <summary>The cluster was too busy until the request's time was up, or the queue of this client is full.</summary>
 /// <param name="message">Says who is busy.</param>
 /// <param name="retryAfter">See <see cref="RetryAfter"/>.</param>
 /// <param name="mayHaveExecuted">False if the queue of this client is full.</param>
@@ -40,7 +40,7 @@ public sealed class PbftBusyException(string message, TimeSpan retryAfter, bool 
 public sealed class PbftConnectionException(string message, bool mayHaveExecuted, Exception? inner = null)
     : PbftException("unreachable", message, mayHaveExecuted, inner);
 
-/// <summary>The cluster serves only clients on its list, and this one is not on it (rule C-1).</summary>
+/// <summary>The cluster serves only clients on its list, and this one is not on it.</summary>
 public sealed class PbftNotListedException : PbftException
 {
     /// <summary>Makes the exception.</summary>
@@ -60,12 +60,13 @@ public sealed class PbftNotListedException : PbftException
     }
 }
 
-/// <summary>The cluster no longer knows the session of the request, or the session has moved past it (rules C-2, C-3).</summary>
+/// <summary>The cluster cannot say whether the request was executed: it expired long ago, or this machine's clock is wrong
+/// by several minutes.</summary>
 /// <remarks>The client opens a new session for the next requests. It does not repeat this one, because the cluster may have executed it.</remarks>
 /// <param name="message">What the replicas said.</param>
 public sealed class PbftSessionLostException(string message) : PbftException("session-lost", message, mayHaveExecuted: true);
 
-/// <summary>The cluster executed the operations once, but no longer keeps their results (rule C-3).</summary>
+/// <summary>The cluster executed the operations once, but no longer keeps their results.</summary>
 /// <param name="sequence">See <see cref="Sequence"/>.</param>
 public sealed class PbftResultDroppedException(SequenceNumber sequence)
     : PbftException("result-dropped", $"The operations were executed at {sequence}, but the cluster no longer keeps their results. Read what they changed.", mayHaveExecuted: true)
@@ -74,7 +75,7 @@ public sealed class PbftResultDroppedException(SequenceNumber sequence)
     public SequenceNumber Sequence { get; } = sequence;
 }
 
-/// <summary>The replicated service refused the operation. All replicas refused it alike, and nothing changed (rule S-3).</summary>
+/// <summary>The replicated service refused the operation. All replicas refused it alike, and nothing changed.</summary>
 /// <param name="status">See <see cref="Status"/>.</param>
 /// <param name="message">The service's reason.</param>
 public sealed class PbftOperationException(OperationStatus status, string message)

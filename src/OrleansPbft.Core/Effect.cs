@@ -7,7 +7,7 @@ internal enum EffectKind : byte
     None = 0,
 
     /// <summary>Make <see cref="Effect.Record"/> durable before performing any later <see cref="Broadcast"/>,
-    /// <see cref="Send"/>, <see cref="Reply"/> or <see cref="AnswerRead"/> (D-1).</summary>
+    /// <see cref="Send"/>, <see cref="Reply"/> or <see cref="AnswerRead"/>.</summary>
     Persist,
 
     /// <summary>Seal the vote or message and send it to all other replicas. A proposal also goes to this replica's own <c>Replica</c>.</summary>
@@ -22,7 +22,7 @@ internal enum EffectKind : byte
     /// <summary>Seal <see cref="Effect.ReplyMessage"/> and send it to its client.</summary>
     Reply,
 
-    /// <summary>Seal <see cref="Effect.ReadReplyMessage"/> and send it to its client (C-7).</summary>
+    /// <summary>Seal <see cref="Effect.ReadReplyMessage"/> and send it to its client.</summary>
     AnswerRead,
 
     /// <summary>Hand <see cref="Effect.Request"/> to this replica's own <c>Leader</c>.</summary>
@@ -65,9 +65,6 @@ internal readonly struct Effect
     /// <summary>The destination of <see cref="EffectKind.Send"/> and <see cref="EffectKind.Relay"/>.</summary>
     public ReplicaId To { get; }
 
-    /// <summary>Of an <see cref="EffectKind.Order"/>: the backup that demands the request, or else this replica.</summary>
-    public ReplicaId AskedBy => To;
-
     /// <summary>True when a vote is broadcast or sent, and not a message.</summary>
     public bool IsVote => _subject is null && _vote.Phase != 0;
 
@@ -81,13 +78,7 @@ internal readonly struct Effect
     public Input AsInput() => IsVote ? Input.Of(_vote) : _subject is Request request ? Input.Of(request) : Message.AsInput();
 
     /// <summary>The sealed bytes to pass on unchanged, of a <see cref="EffectKind.Relay"/>.</summary>
-    public ReadOnlyMemory<byte> Envelope => _subject switch
-    {
-        Request request => request.Envelope,
-        PrePrepare proposal => proposal.Envelope,
-        NewView newView => newView.Envelope,
-        _ => default,
-    };
+    public ReadOnlyMemory<byte> Envelope => Request?.Envelope ?? Message.Envelope;
 
     /// <summary>The request that is ordered or relayed, or null.</summary>
     public Request? Request => _subject as Request;
@@ -125,17 +116,15 @@ internal readonly struct Effect
 
     internal static Effect Send(ReplicaId to, IPeerMessage message) => new(EffectKind.Send, message, to: to);
 
-    internal static Effect Relay(ReplicaId to, PrePrepare proposal) => new(EffectKind.Relay, proposal, to: to);
+    internal static Effect Relay(ReplicaId to, IPeerMessage message) => new(EffectKind.Relay, message, to: to);
 
     internal static Effect Relay(ReplicaId to, Request request) => new(EffectKind.Relay, request, to: to);
-
-    internal static Effect Relay(ReplicaId to, NewView newView) => new(EffectKind.Relay, newView, to: to);
 
     internal static Effect Answer(Reply reply) => new(EffectKind.Reply, reply);
 
     internal static Effect AnswerRead(ReadReply reply) => new(EffectKind.AnswerRead, reply);
 
-    internal static Effect Order(Request request, ReplicaId askedBy) => new(EffectKind.Order, request, to: askedBy);
+    internal static Effect Order(Request request) => new(EffectKind.Order, request);
 
     internal static Effect InformLeader(LeaderUpdate update) => new(EffectKind.InformLeader, update);
 

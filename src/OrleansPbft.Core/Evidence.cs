@@ -21,17 +21,17 @@ internal enum EvidenceKind : byte
     /// <summary>A replica sent two different VIEW-CHANGEs for one view.</summary>
     EquivocatingViewChange,
 
-    /// <summary>The primary of a view signed a NEW-VIEW that does not follow from its VIEW-CHANGEs (rule VC-5).</summary>
+    /// <summary>The primary of a view signed a NEW-VIEW that does not follow from its VIEW-CHANGEs.</summary>
     WrongNewView,
 
-    /// <summary>A donor sent a chunk that does not match its digest (rule ST-1).</summary>
+    /// <summary>A donor sent a chunk that does not match its digest.</summary>
     WrongChunk,
 
-    /// <summary>A primary proposed a request that its client did not sign. It must verify signatures before it proposes (rule A-3).</summary>
+    /// <summary>A primary proposed a request that its client did not sign. It must verify signatures before it proposes.</summary>
     UnverifiedRequest,
 }
 
-/// <summary>Shows that a replica sent something that no correct replica sends. Evidence is kept and shown, never thrown (rule N-6).</summary>
+/// <summary>Shows that a replica sent something that no correct replica sends. Evidence is kept and shown, never thrown.</summary>
 /// <param name="Kind">What it did.</param>
 /// <param name="Accused">Who did it.</param>
 /// <param name="View">v.</param>

@@ -18,6 +18,9 @@ internal enum InputKind : byte
     /// <summary>A CHECKPOINT arrived.</summary>
     Checkpoint,
 
+    /// <summary>A STABLE-CHECKPOINT arrived, every CHECKPOINT in it authenticated.</summary>
+    StableCheckpoint,
+
     /// <summary>A STATUS arrived.</summary>
     Status,
 
@@ -55,7 +58,7 @@ internal enum InputKind : byte
     Tick,
 
     /// <summary>The journal now keeps the state at n. A crash can no longer lose it, nor what is executed after it.</summary>
-    StateKept,
+    StateSaved,
 
     /// <summary>The host's wall clock was set, or has drifted from the host's steady clock, which steps are told.</summary>
     WallClock,
@@ -67,7 +70,7 @@ internal enum InputKind : byte
     Gone,
 }
 
-/// <summary>One input of a step. The host has authenticated it, so the sender it names is proven (rules ).</summary>
+/// <summary>One input of a step. The host has authenticated it, so the sender it names is proven.</summary>
 internal readonly struct Input
 {
     private readonly Vote _vote;
@@ -90,6 +93,9 @@ internal readonly struct Input
     /// <summary>What happened.</summary>
     public InputKind Kind { get; }
 
+    /// <summary>The replica that sent it; null unless it is a vote or another message between replicas.</summary>
+    public ReplicaId? Sender => Kind == InputKind.Vote ? _vote.Sender : (_subject as IPeerMessage)?.Sender;
+
     /// <summary>Time passed.</summary>
     public static Input Tick => new(InputKind.Tick, null);
 
@@ -99,8 +105,8 @@ internal readonly struct Input
     /// <summary>Who is gone; only of kind <see cref="InputKind.Gone"/>.</summary>
     public ReplicaId Peer => new((int)_number);
 
-    /// <summary>n; only of kind <see cref="InputKind.StateKept"/>.</summary>
-    public SequenceNumber Kept => new(_number);
+    /// <summary>n; only of kind <see cref="InputKind.StateSaved"/>.</summary>
+    public SequenceNumber Saved => new(_number);
 
     /// <summary>What the wall clock shows; only of kind <see cref="InputKind.WallClock"/>.</summary>
     public Instant WallTime => new(_number);
@@ -109,7 +115,7 @@ internal readonly struct Input
     public Request Request => (Request)_subject!;
 
     /// <summary>The replica that passed the request on; null if its client sent it.</summary>
-    public ReplicaId? PassedOnBy => Kind == InputKind.Request && _number > 0 ? new((int)_number - 1) : null;
+    public ReplicaId? ForwardedBy => Kind == InputKind.Request && _number > 0 ? new((int)_number - 1) : null;
 
     /// <summary>The proposal; only of kind <see cref="InputKind.PrePrepare"/>.</summary>
     public PrePrepare PrePrepare => (PrePrepare)_subject!;
@@ -119,6 +125,9 @@ internal readonly struct Input
 
     /// <summary>The checkpoint; only of kind <see cref="InputKind.Checkpoint"/>.</summary>
     public Checkpoint Checkpoint => (Checkpoint)_subject!;
+
+    /// <summary>The certificate; only of kind <see cref="InputKind.StableCheckpoint"/>.</summary>
+    public StableCheckpoint StableCheckpoint => (StableCheckpoint)_subject!;
 
     /// <summary>The status; only of kind <see cref="InputKind.Status"/>.</summary>
     public Status Status => (Status)_subject!;
@@ -154,7 +163,7 @@ internal readonly struct Input
     public ReadReply ReadReply => (ReadReply)_subject!;
 
     /// <summary>The journal now keeps the state at <paramref name="sequence"/>, or a later one.</summary>
-    public static Input StateKept(SequenceNumber sequence) => new(InputKind.StateKept, null, sequence.Value);
+    public static Input StateSaved(SequenceNumber sequence) => new(InputKind.StateSaved, null, sequence.Value);
 
     /// <summary>The wall clock shows <paramref name="time"/> now.</summary>
     public static Input WallClock(Instant time) => new(InputKind.WallClock, null, time.Microseconds);
@@ -164,8 +173,8 @@ internal readonly struct Input
 
     /// <summary>A client's request.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="passedOnBy">The replica that passed it on; null if its client sent it.</param>
-    public static Input Of(Request request, ReplicaId? passedOnBy = null) => new(InputKind.Request, request, 1 + (passedOnBy?.Index ?? -1));
+    /// <param name="forwardedBy">The replica that passed it on; null if its client sent it.</param>
+    public static Input Of(Request request, ReplicaId? forwardedBy = null) => new(InputKind.Request, request, 1 + (forwardedBy?.Index ?? -1));
 
     /// <summary>A proposal.</summary>
     public static Input Of(PrePrepare proposal) => new(InputKind.PrePrepare, proposal);
@@ -175,6 +184,9 @@ internal readonly struct Input
 
     /// <summary>A checkpoint.</summary>
     public static Input Of(Checkpoint checkpoint) => new(InputKind.Checkpoint, checkpoint);
+
+    /// <summary>A certificate.</summary>
+    public static Input Of(StableCheckpoint stable) => new(InputKind.StableCheckpoint, stable);
 
     /// <summary>A status.</summary>
     public static Input Of(Status status) => new(InputKind.Status, status);
@@ -216,7 +228,7 @@ internal readonly struct Input
         InputKind.Tick => "TICK",
         InputKind.Resign => "RESIGN",
         InputKind.Gone => $"GONE {Peer}",
-        InputKind.StateKept => $"STATE-KEPT {Kept}",
+        InputKind.StateSaved => $"STATE-SAVED {Saved}",
         InputKind.WallClock => $"WALL-CLOCK {_number}",
         _ => _subject?.ToString() ?? "",
     };

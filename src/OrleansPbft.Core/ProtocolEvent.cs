@@ -30,9 +30,6 @@ internal enum ProtocolEventKind : byte
     /// <summary>A request was refused because too many are waiting; <see cref="ProtocolEvent.Amount"/> is how many.</summary>
     RefusedBusy,
 
-    /// <summary>A request has waited longer than its time-out; <see cref="ProtocolEvent.Amount"/> is its wait in microseconds.</summary>
-    RequestOverdue,
-
     /// <summary>Missing messages were resent to <see cref="ProtocolEvent.About"/>; <see cref="ProtocolEvent.Amount"/> is how many.</summary>
     Resent,
 
@@ -42,35 +39,32 @@ internal enum ProtocolEventKind : byte
     /// <summary>The state at n was fetched; <see cref="ProtocolEvent.Amount"/> is how many bytes were transferred.</summary>
     TransferCompleted,
 
-    /// <summary>This replica executed n from its log before the state at n was fetched. It stops fetching.</summary>
-    TransferOvertaken,
-
     /// <summary>A donor did not answer in time, sent something wrong, or no longer has the state. Others are asked for its chunks.</summary>
     DonorDropped,
 
-    /// <summary>This replica's state differs from what q replicas certified (rule K-3).</summary>
+    /// <summary>This replica's state differs from what q replicas certified.</summary>
     StateDiverged,
 
     /// <summary>This replica suspects the view; <see cref="ProtocolEvent.Amount"/> is the <see cref="SuspicionCause"/>.</summary>
     Suspected,
 
-    /// <summary>This replica left the view before v; <see cref="ProtocolEvent.Amount"/> is how many view changes there were since the last progress.</summary>
+    /// <summary>This replica left the view before v.</summary>
     ViewChangeStarted,
 
     /// <summary>View v is active here; n is the base checkpoint, <see cref="ProtocolEvent.Amount"/> is how many choices it came with.</summary>
     ViewEntered,
 
-    /// <summary>This replica asked for a chosen batch that it lacks.</summary>
+    /// <summary>This replica asked <see cref="ProtocolEvent.About"/> for a batch that it lacks.</summary>
     BatchFetched,
 
-    /// <summary>This replica is a learner: it began without its journal. It follows the others, and is silent (rule D-5).</summary>
-    LearnerJoined,
+    /// <summary>This replica is a learner: it began without its journal. It follows the others, and is silent.</summary>
+    RecoveryStarted,
 
     /// <summary>The learner knows that it cannot have spoken beyond n. Beyond that it will take part again.</summary>
-    LearnerBounded,
+    RecoveryBounded,
 
     /// <summary>The learner takes part, beyond n; <see cref="ProtocolEvent.Amount"/> is the <see cref="IncarnationStage"/>: Original if it never spoke before.</summary>
-    TookPart,
+    RecoveryCompleted,
 
     /// <summary>This replica's state was wrong at n. <see cref="ProtocolEvent.Detail"/> names entries that differ from the state that it fetched instead.</summary>
     DifferenceFound,
@@ -78,24 +72,25 @@ internal enum ProtocolEventKind : byte
     /// <summary>The replicas have so many different states at n that q equal ones are impossible. More than f are faulty, or the service is not deterministic.</summary>
     StatesDiffer,
 
-    /// <summary>This replica has given up view v and all before it. It goes on working in its view until q have done so (rule VC-14).</summary>
+    /// <summary>This replica has given up view v and all before it. It goes on working in its view until q have done so.
+    /// <see cref="ProtocolEvent.Amount"/> is its own <see cref="SuspicionCause"/>, if it has one.</summary>
     ViewGivenUp,
 
-    /// <summary>The batch at n put off <see cref="ProtocolEvent.Amount"/> requests (rule C-11). <see cref="ProtocolEvent.Detail"/> names a client of them.</summary>
-    PutOff,
+    /// <summary>The batch at n put off <see cref="ProtocolEvent.Amount"/> requests. <see cref="ProtocolEvent.Detail"/> names a client of them.</summary>
+    Deferred,
 }
 
-/// <summary>Why a replica suspects a view (rules VC-1, VC-7, VC-8, VC-10).</summary>
+/// <summary>Why a replica suspects a view.</summary>
 internal enum SuspicionCause : byte
 {
     /// <summary>None.</summary>
     None = 0,
 
-    /// <summary>A request waited longer than its time-out.</summary>
-    RequestOverdue,
+    /// <summary>Nothing was executed for the request time-out, although a request waited.</summary>
+    NoProgress,
 
-    /// <summary>The oldest request waited while others were ordered.</summary>
-    OrderingTooSlow,
+    /// <summary>The primary's term is over. This is the planned rotation, and no fault.</summary>
+    TermEnded,
 
     /// <summary>The primary was caught equivocating.</summary>
     Equivocation,
@@ -168,7 +163,7 @@ internal enum IgnoreReason : byte
     NotWanted,
 
     /// <summary>A proposal with a request that this replica could not verify; evidence was kept.</summary>
-    DoubtfulRequest,
+    UnauthenticatedRequest,
 }
 
 /// <summary>Something that happened, for logs, traces and metrics. Nothing in the protocol depends on one.</summary>

@@ -6,7 +6,7 @@ public sealed record ProtocolOptions
     /// <summary>n and its thresholds.</summary>
     public required ClusterSize Cluster { get; init; }
 
-    /// <summary>How the messages that never serve as evidence are authenticated (rule A-2). The machines of the core do not use this.</summary>
+    /// <summary>How the messages that never serve as evidence are authenticated. The machines of the core do not use this.</summary>
     /// <value><see cref="AuthenticationMode.Signatures"/> by default.</value>
     public AuthenticationMode Authentication { get; init; }
 
@@ -26,19 +26,20 @@ public sealed record ProtocolOptions
     /// <value>1 MiB by default; at least <see cref="RequestBytesMax"/>.</value>
     public int BatchBytesMax { get; init; } = 1 << 20;
 
-    /// <summary>How long the primary waits, at most, for a batch to fill (rule N-7). It waits that long only while the requests of many clients stream in.</summary>
+    /// <summary>How long the primary waits, at most, for a batch to fill. It waits that long only while the requests of many clients stream in.</summary>
     /// <value>25 ms by default; 0 .. 1 s.</value>
     public TimeSpan BatchDelayMax { get; init; } = TimeSpan.FromMilliseconds(25);
 
-    /// <summary>How many proposals may be outstanding (proposed and not yet executed) before the primary waits (rule N-7).</summary>
+    /// <summary>How many proposals may be outstanding (proposed and not yet executed) before the primary waits.</summary>
     /// <value>4 by default; 1 .. L.</value>
     public int Pipeline { get; init; } = 4;
 
-    /// <summary>The most sessions at a time. When it is reached, opening one ends another (rule C-2).</summary>
-    /// <value>1024 by default.</value>
-    public int SessionsMax { get; init; } = 1024;
+    /// <summary>The most sessions at a time. One client may have a quarter of them. A client's session lasts two minutes.</summary>
+    /// <remarks>Beyond that, requests that need a new session wait until an old one expires.</remarks>
+    /// <value>32,768 by default; 1 to 1,000,000.</value>
+    public int SessionsMax { get; init; } = 32_768;
 
-    /// <summary>W: how many requests of one session may be in flight, and how many results are kept (rule C-3).</summary>
+    /// <summary>W: how many requests of one session may be in flight, and how many results are kept.</summary>
     /// <value>64 by default; 1 .. 1024.</value>
     public int SessionWindow { get; init; } = 64;
 
@@ -58,11 +59,11 @@ public sealed record ProtocolOptions
     /// <value>128 KiB by default.</value>
     public int ResultBytesMax { get; init; } = 128 << 10;
 
-    /// <summary>How many requests may wait at one replica before it answers Busy (rule C-6).</summary>
+    /// <summary>How many requests may wait at one replica before it answers Busy.</summary>
     /// <value>4096 by default.</value>
     public int PendingMax { get; init; } = 4096;
 
-    /// <summary>The most bytes of requests that may wait at one replica before it answers Busy (rule C-6).</summary>
+    /// <summary>The most bytes of requests that may wait at one replica before it answers Busy.</summary>
     /// <value>64 MiB by default; at least <see cref="RequestBytesMax"/>.</value>
     public int PendingBytesMax { get; init; } = 64 << 20;
 
@@ -70,43 +71,47 @@ public sealed record ProtocolOptions
     /// <value>50 ms by default.</value>
     public TimeSpan BusyRetryAfter { get; init; } = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>How long a backup waits for a request to be executed before it asks the primary again, and may suspect it (rule C-5).</summary>
+    /// <summary>How long a replica lets a request wait, with nothing at all being executed, before it suspects the primary.</summary>
     /// <value>2 s by default.</value>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long a replica with open work waits for progress before it tells the others where it stands (VC-9).</summary>
+    /// <summary>How long a replica with open work waits for progress before it tells the others where it stands.</summary>
     /// <value>250 ms by default.</value>
     public TimeSpan StatusInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How often an idle replica tells the others where it stands. One that missed the last messages learns of it this way (VC-9).</summary>
+    /// <summary>How often an idle replica tells the others where it stands. One that missed the last messages learns of it this way.</summary>
     /// <value>1 s by default; at least <see cref="StatusInterval"/>.</value>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long a backup hears nothing at all from the primary, while a request waits, before it suspects it (VC-13). A primary speaks three
-    /// times as often. Backups allow more if a primary was lately silent for long and then spoke again.</summary>
+    /// <summary>How long a backup hears nothing at all from the primary, while a request waits, before it suspects it. A primary speaks three
+    /// times as often. Every view without progress doubles it.</summary>
     /// <value>750 ms by default; 30 ms to 1 h.</value>
     public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(750);
 
-    /// <summary>T: once q replicas are in a view, how long a replica waits for its NEW-VIEW and the first progress in it (VC-7). Every view without
+    /// <summary>T: once q replicas are in a view, how long a replica waits for its NEW-VIEW and the first progress in it. Every view without
     /// progress doubles it, up to <see cref="ViewChangeTimeoutMax"/>. Progress resets it.</summary>
     /// <value>2 s by default.</value>
     public TimeSpan ViewChangeTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>The longest T (VC-7). After any outage, the cluster commits again within twice this time once the network works.</summary>
+    /// <summary>The longest T. After any outage, the cluster commits again within twice this time once the network works.</summary>
     /// <value>30 s by default; at least <see cref="ViewChangeTimeout"/>.</value>
     public TimeSpan ViewChangeTimeoutMax { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long a request that a backup has passed on may wait while the primary orders others. A few batches later, the primary is suspected (VC-10).</summary>
-    /// <remarks>Use at least ten times what a message between replicas takes.</remarks>
-    /// <value>1 s by default; at most <see cref="RequestTimeout"/>.</value>
-    public TimeSpan OrderingDelayMax { get; init; } = TimeSpan.FromSeconds(1);
+    /// <summary>How long a primary leads a busy cluster before the next replica takes over (ADR 0042).</summary>
+    /// <remarks>A slow or censoring primary does harm for no longer than this. A pause of this length begins the term
+    /// again, so an idle cluster keeps its primary. Use at least 100 times what a message between replicas takes.</remarks>
+    /// <value>5 s by default; 100 ms to 1 day.</value>
+    public TimeSpan PrimaryTerm { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How far a proposed timestamp may be from a backup's clock, in either direction (rule N-2).</summary>
+    /// <summary>How far a proposed timestamp may be from a backup's clock, in either direction.</summary>
     /// <value>30 s by default.</value>
     public TimeSpan TimestampSkewMax { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>No setting, but part of the protocol (rule C-11). Only the simulator lowers it, so that its small requests reach it.</summary>
+    /// <summary>No setting, but part of the protocol. Only the simulator lowers it, so that its small requests reach it.</summary>
     internal int ClientWorkMax { get; init; } = Work.OfClientInBatch;
+
+    /// <summary>How far ahead of the agreed time a session may expire. It is part of the protocol. Only the simulator lowers it.</summary>
+    internal TimeSpan MaxSessionLifetime { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>Lists every contradiction in these options, as sentences for the person who set them. Empty if there is none.</summary>
     internal IReadOnlyList<string> Problems()
@@ -150,9 +155,7 @@ public sealed record ProtocolOptions
             $"ViewChangeTimeout ({ViewChangeTimeout}) must be above 0, and at most ViewChangeTimeoutMax ({ViewChangeTimeoutMax}).");
         Require(SilenceTimeout >= TimeSpan.FromMilliseconds(30) && SilenceTimeout <= TimeSpan.FromHours(1), $"SilenceTimeout ({SilenceTimeout}) must be 30 ms to 1 h.");
         Require(ViewChangeTimeoutMax <= TimeSpan.FromHours(1), $"ViewChangeTimeoutMax ({ViewChangeTimeoutMax}) must be at most 1 h.");
-        Require(
-            OrderingDelayMax > BatchDelayMax && OrderingDelayMax <= RequestTimeout,
-            $"OrderingDelayMax ({OrderingDelayMax}) must be above BatchDelayMax ({BatchDelayMax}), and at most RequestTimeout ({RequestTimeout}).");
+        Require(PrimaryTerm >= TimeSpan.FromMilliseconds(100) && PrimaryTerm <= TimeSpan.FromDays(1), $"PrimaryTerm ({PrimaryTerm}) must be 100 ms to 1 day.");
         Require(TimestampSkewMax > TimeSpan.Zero, $"TimestampSkewMax ({TimestampSkewMax}) must be above 0.");
         return problems;
 
@@ -163,8 +166,8 @@ public sealed record ProtocolOptions
     }
 }
 
-/// <summary>How replicas authenticate the messages that never serve as evidence (rule A-2). The number is part of the cluster's id.</summary>
-/// <remarks>In both modes, PRE-PREPARE, SUSPECT, VIEW-CHANGE, NEW-VIEW and the requests of clients are signed.</remarks>
+/// <summary>How replicas authenticate the messages that never serve as evidence. The number is part of the cluster's id.</summary>
+/// <remarks>In both modes, PRE-PREPARE, CHECKPOINT, SUSPECT, VIEW-CHANGE, NEW-VIEW and the requests of clients are signed.</remarks>
 public enum AuthenticationMode
 {
     /// <summary>By signatures, like everything else.</summary>

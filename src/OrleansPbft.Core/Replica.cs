@@ -1,25 +1,30 @@
 namespace OrleansPbft.Core;
 
-/// <summary>One replica as a state machine: inputs go in, effects come out. It has no clock, no thread, and no input or output of its own.</summary>
+/// <summary>One replica as a state machine: inputs go in, effects come out. It routes them between its components.</summary>
 /// <remarks>
-/// The protocol is that of Castro and Liskov, "Practical Byzantine Fault Tolerance and Proactive Recovery", TOCS 2002. There is one partial file for
-/// each section: requests and clients (4.1, 4.2), normal case (4.2), checkpoints (4.3), view changes and new views (4.4, 4.5), state transfer,
-/// retransmission, recovery. The same inputs give the same effects, bit for bit. No input from a peer or a client makes a step throw. Not
-/// thread-safe: one host calls one step at a time.
+/// The protocol is that of Castro and Liskov, "Practical Byzantine Fault Tolerance and Proactive Recovery", TOCS 2002.
+/// A replica has no thread, no clock and no I/O of its own, so the same inputs give the same effects. No input from a
+/// peer or a client makes a step throw. Not thread-safe.
 /// </remarks>
-internal sealed partial class Replica
+internal sealed class Replica : IReplicaState
 {
-    private readonly ProtocolOptions _options;
-    private readonly ClusterSize _cluster;
-    private readonly ReplicaId _self;
-    private readonly ReplicatedState _state;
-    private readonly MessageLog _log;
-    private readonly CheckpointLog _checkpoints;
-    private readonly PendingRequests _pending;
-    private SequenceNumber _leadsFrom;
+    private readonly ReplicaContext _context;
+    private readonly Agreement _agreement;
+    private readonly ViewChanger _viewChanger;
+    private readonly Pacemaker _pacemaker;
+    private readonly Checkpointer _checkpointer;
+    private readonly Executor _executor;
+    private readonly ReadHandler _reads;
+    private readonly RequestPool _requests;
+    private readonly LeaderUpdater _leader;
+    private readonly Synchronizer _synchronizer;
+    private readonly BatchFetcher _batchFetcher;
+    private readonly StateTransfer _stateTransfer;
+    private readonly IncarnationTracker _incarnations;
+    private readonly ReplicaComponent[] _components;
 
-    /// <summary>Starts a replica in view 0 with nothing executed.</summary>
-    /// <exception cref="ArgumentException"><paramref name="options"/> contradict themselves, or <paramref name="self"/> is not in the cluster.</exception>
+    /// <summary>Makes a replica in view 0 with nothing executed.</summary>
+    /// <exception cref="ArgumentException">The options contradict each other, or the replica is not in the cluster.</exception>
     public Replica(ReplicaId self, ProtocolOptions options, ReplicatedState state)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -27,164 +32,316 @@ internal sealed partial class Replica
         if (options.Problems() is [var problem, ..]) throw new ArgumentException(problem, nameof(options));
         if (!options.Cluster.Contains(self)) throw new ArgumentException($"{self} is not one of {options.Cluster}.", nameof(self));
 
-        _options = options;
-        _cluster = options.Cluster;
-        _self = self;
-        _state = state;
-        _log = new(_cluster, options.LogWindow);
-        _checkpoints = new(_cluster, options.CheckpointInterval, options.LogWindow);
-        _pending = new(options);
-        _suspicions = new (View, Instant)[_cluster.Replicas];
-        _viewChanges = new ViewChange?[_cluster.Replicas];
-        _viewsWanted = new View[_cluster.Replicas];
-        _batchesServed = new(options, times: 16);
-        _demandsTaken = new(options, DemandsTakenMax);
-        _chunksServed = new(options, times: 2 * AskedMax);
-        _asks = new Ask?[_cluster.Replicas];
-        _asked = new int[_cluster.Replicas];
-        _owes = new int[_cluster.Replicas];
-        _far = new Checkpoint?[_cluster.Replicas * ((2 * options.LogWindow / options.CheckpointInterval) + 1)];
-        _readAdmission = new(options);
-        _answersAgain = new(options);
-        _reports = new(_cluster, self);
-        _incarnationsKnown = new long[_cluster.Replicas];
-        _statusAnswered = new Instant[_cluster.Replicas];
-        Array.Fill(_statusAnswered, new Instant(long.MinValue / 2));
-        _resending = new Resending[_cluster.Replicas];
-        _copies = [.. Enumerable.Range(0, _cluster.Replicas).Select(_ => new CopiesInFlight(options))];
+        _context = new(self, options, this);
+        _agreement = new(_context);
+        _viewChanger = new(_context, _agreement);
+
+        // They are polled in this order. The leader must know that it leads before the pool sends it requests, and the
+        // pacemaker judges the primary only after everything else is up to date.
+        _components =
+        [
+            _executor = new(_context, state),
+            _checkpointer = new(_context),
+            _stateTransfer = new(_context, state),
+            _reads = new(_context, state),
+            _incarnations = new(_context),
+            _leader = new(_context),
+            _requests = new(_context),
+            _pacemaker = new(_context),
+            _synchronizer = new(_context),
+            _batchFetcher = new(_context),
+            _agreement,
+            _viewChanger,
+        ];
     }
 
-    /// <summary>v: the current view, or the one being changed to.</summary>
-    public View View => _view;
+    public View View => _agreement.View;
 
-    /// <summary>The last sequence number executed.</summary>
-    public SequenceNumber LastExecuted => _state.LastExecuted;
+    public bool IsActive => _agreement.IsActive;
+
+    public SequenceNumber LastExecuted => _executor.LastExecuted;
 
     /// <summary>h: the last stable checkpoint.</summary>
-    public SequenceNumber StableCheckpoint => _log.LowWatermark;
+    public SequenceNumber StableCheckpoint => _checkpointer.Stable.Sequence;
+
+    public SequenceNumber HighestPrepared => _agreement.HighestPrepared;
 
     /// <summary>The state at the last stable checkpoint; null if this replica does not have it.</summary>
-    public StateSnapshot? StableState => SnapshotAt(StableCheckpoint) is { } own && own.Digest == _stable.Digest ? own : null;
+    public StateSnapshot? StableState => _checkpointer.NeedsState ? null : _checkpointer.FindSnapshot(StableCheckpoint);
 
-    /// <summary>Requests that wait to be executed.</summary>
-    public int Pending => _pending.Count;
+    /// <summary>How many requests wait to be executed.</summary>
+    public int Pending => _requests.Count;
 
     /// <summary>How many sequence numbers were proposed or voted on, and are not executed yet.</summary>
-    public int InFlight => (int)Math.Max(0, _log.HighestOpen.Value - Math.Max(LastExecuted.Value, StableCheckpoint.Value));
+    public int InFlight => (int)Math.Max(0, _agreement.Log.HighestOpen.Value - SequenceNumber.Max(LastExecuted, StableCheckpoint).Value);
 
-    /// <summary>Open sessions.</summary>
-    public int Sessions => _state.Sessions;
+    public int Sessions => _executor.Sessions;
 
-    private bool IsPrimary => _cluster.PrimaryOf(_view) == _self;
+    public bool IsRecovering => _incarnations.IsRecovering;
 
-    /// <summary>Continues what was recovered, and tells the leader whether it leads. The host calls it once, before the first input.</summary>
+    /// <inheritdoc cref="IncarnationTracker.IsFounder"/>
+    public bool IsFounder { get => _incarnations.IsFounder; set => _incarnations.IsFounder = value; }
+
+    public ReplicaCondition Condition =>
+        _checkpointer.IsDiverged ? ReplicaCondition.Diverged :
+        IsRecovering ? ReplicaCondition.Recovering :
+        !IsActive ? ReplicaCondition.ViewChanging :
+        _checkpointer.NeedsState ? ReplicaCondition.Behind : ReplicaCondition.Normal;
+
+    NewView? IReplicaState.LastNewView => _agreement.LastNewView;
+
+    SequenceNumber IReplicaState.HighestOpen => _agreement.Log.HighestOpen;
+
+    IReadOnlyCollection<MissingBatch> IReplicaState.MissingBatches => _viewChanger.MissingBatches;
+
+    View IReplicaState.WantedView => _pacemaker.WantedView;
+
+    bool IReplicaState.IsViewOver => _pacemaker.IsViewOver;
+
+    CheckpointCertificate IReplicaState.Stable => _checkpointer.Stable;
+
+    bool IReplicaState.IsDiverged => _checkpointer.IsDiverged;
+
+    bool IReplicaState.NeedsState => _checkpointer.NeedsState;
+
+    bool IReplicaState.IsStateDurable => _checkpointer.IsStateDurable;
+
+    bool IReplicaState.HasPendingRequests => Pending > 0;
+
+    bool IReplicaState.IsPastOldVotes => _incarnations.IsPastOldVotes;
+
+    bool IReplicaState.HasOpenWork => Array.Exists(_components, static component => component.HasOpenWork);
+
+    Status IReplicaState.Status => new(View, IsActive, StableCheckpoint, LastExecuted, _context.Self)
+    {
+        ViewsGivenUp = _pacemaker.WantedView.Number - View.Number,
+        HighestPrepared = HighestPrepared,
+        HighestOpen = _agreement.Log.HighestOpen,
+        Incarnation = _incarnations.RecoveringIncarnation,
+    };
+
+    Slot? IReplicaState.FindSlot(SequenceNumber sequence) => _agreement.Log.Find(sequence);
+
+    StateSnapshot? IReplicaState.FindSnapshot(SequenceNumber sequence) => _checkpointer.FindSnapshot(sequence);
+
+    Reply? IReplicaState.FindReply(Request request) => _executor.FindReply(request);
+
+    bool IReplicaState.IsAllowed(ClientId client) => _executor.IsAllowed(client);
+
+    /// <inheritdoc cref="IncarnationTracker.Join"/>
+    public void Join(long incarnation) => _incarnations.Join(incarnation);
+
+    /// <summary>Restores what was durable before a restart, so that no vote is ever cast twice differently. The host calls
+    /// it once, before <see cref="Start"/>.</summary>
+    /// <param name="records">
+    /// The journal, in order. It is read twice. It may lack the records that its newest state covers, and all but the
+    /// last record of each kind that is not about a sequence number.
+    /// </param>
+    /// <exception cref="ArgumentException">The journal is damaged, or was not written by this replica with these options.</exception>
+    public void Recover(IEnumerable<JournalRecord> records)
+    {
+        ArgumentNullException.ThrowIfNull(records);
+
+        // The window comes first, because votes within it were appended before it moved there.
+        var checkpoints = RecoveredCheckpoints.Read(records);
+        var replay = _executor.BeginReplay(checkpoints);
+        _agreement.Log.Truncate(checkpoints.Stable.Sequence);
+        foreach (var record in records)
+        {
+            switch (record.Kind)
+            {
+                case JournalRecordKind.PrePrepared or JournalRecordKind.Prepared or JournalRecordKind.Committed:
+                    replay.Add(record);
+                    _agreement.Recover(record);
+                    break;
+                case JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered: _viewChanger.Recover(record); break;
+                case JournalRecordKind.ViewsGivenUp: _pacemaker.Recover(record); break;
+                case JournalRecordKind.Incarnations: _incarnations.Recover(record); break;
+                case JournalRecordKind.Certificate or JournalRecordKind.StableState or JournalRecordKind.StateFetched or JournalRecordKind.StateDiverged: break;
+                default: throw new ArgumentException($"A journal has no record of kind {record.Kind}.", nameof(records));
+            }
+        }
+
+        _checkpointer.Recover(checkpoints.Stable, replay.Snapshots);
+    }
+
+    /// <summary>Continues with what was recovered. The host calls it once, before the first input.</summary>
     public void Start(Instant now, Outbox outbox)
     {
         ArgumentNullException.ThrowIfNull(outbox);
-        _told = _now = _heardAt = _spokeAt = now;
-        ResumeRecovered(outbox);
-        LeadFrom(LastExecuted);
-        LeadFrom(StableCheckpoint);
-        InformLeader(outbox);
-        StartLearning(outbox);
-        WatchProgress(outbox); // if all replicas start together, nobody else wakes this one
-        AskToBeWoken(outbox);
+        _context.Outbox = outbox;
+        _context.Clock.Start(now);
+        _pacemaker.Start();
+        _synchronizer.Start();
+        _leader.Start();
+        _viewChanger.Start();
+        _agreement.Resume();
+        _incarnations.Start();
+        RunToCompletion();
     }
 
-    /// <summary>Takes one authenticated input, and adds what must be done to <paramref name="outbox"/>, in order.</summary>
-    /// <param name="now">The host's time. If it is earlier than the last one, the last one counts.</param>
+    /// <summary>Handles one authenticated input.</summary>
+    /// <param name="now">The host's steady clock. If it is earlier than in the last step, the last one counts.</param>
     /// <param name="input">What happened.</param>
-    /// <param name="outbox">The host's outbox. Effects are added at its end.</param>
+    /// <param name="outbox">Receives what the host must do, in order.</param>
     public void Step(Instant now, in Input input, Outbox outbox)
     {
         ArgumentNullException.ThrowIfNull(outbox);
-        TellTime(now);
-        CountIdleTime();
-        var workBefore = _state.WorkDone;
-
-        switch (input.Kind)
-        {
-            case InputKind.Request: OnRequest(input.Request, input.PassedOnBy, outbox); break;
-            case InputKind.PrePrepare: OnPrePrepare(input.PrePrepare, outbox); break;
-            case InputKind.Vote: OnVote(input.Vote, outbox); break;
-            case InputKind.Checkpoint: OnCheckpoint(input.Checkpoint, outbox); break;
-            case InputKind.Status: OnStatus(input.Status, outbox); break;
-            case InputKind.Suspect: OnSuspect(input.Suspect, outbox); break;
-            case InputKind.ViewChange: OnViewChange(input.ViewChange, outbox); break;
-            case InputKind.NewView: OnNewView(input.NewView, outbox); break;
-            case InputKind.FetchBatch: OnFetchBatch(input.FetchBatch, outbox); break;
-            case InputKind.Batch: OnFetchedBatch(input.Batch, outbox); break;
-            case InputKind.FetchChunks: OnFetchChunks(input.FetchChunks, outbox); break;
-            case InputKind.Chunks: OnChunks(input.Chunks, outbox); break;
-            case InputKind.Read: OnRead(input.Read, outbox); break;
-            case InputKind.Tick: _wakeAt = Instant.Never; break; // what is due is found below, after every input
-            case InputKind.StateKept: OnStateKept(input.Kept, outbox); break;
-            case InputKind.Resign: Resign(outbox); break;
-            case InputKind.Gone: OnGone(input.Peer); break;
-            case InputKind.WallClock: _wallAhead = input.WallTime.Microseconds - _told.Microseconds; break;
-            default: Ignore(IgnoreReason.WrongRole, default, outbox); break;
-        }
-
-        AnswerWaitingReads(outbox);
-        ReturnWhenBeyond(outbox);
-        OnTimePassed(outbox);
-        if (_forgotten is not null) InformLeader(outbox);
-
-        // After much work, the time until the next step is our own, and says nothing about the primary (C-11). A tick makes that step come at once.
-        var workedHard = _state.WorkDone - workBefore >= Work.Noticeable;
-        _idles = IsPrimaryIdle && !workedHard;
-        if (workedHard) WakeBy(_now, outbox);
-        else AskToBeWoken(outbox);
+        _context.Outbox = outbox;
+        _pacemaker.OnWokenLate(_context.Clock.Advance(now));
+        if (input.Sender is { } sender && !IsValidSender(sender, input.Kind)) _context.Ignore(IgnoreReason.UnknownReplica, sender);
+        else Route(input);
+        RunToCompletion();
     }
 
-    /// <summary>Says where this replica stands. Computes the digest of its state, at a cost that depends on what changed since the last time.</summary>
+    /// <summary>Says where this replica stands. Its cost depends on how much of the state changed since the last time.</summary>
     public ReplicaSnapshot Snapshot() => new(
-        _self,
+        _context.Self,
         Condition,
-        _view,
-        _cluster.PrimaryOf(_view),
+        View,
+        _context.Options.Cluster.PrimaryOf(View),
         LastExecuted,
         StableCheckpoint,
-        _state.ComputeDigest(),
+        _executor.ComputeDigest(),
         Pending,
         InFlight,
-        _state.Sessions,
-        _evidence,
-        IsLearner ? _silentUpTo : null);
+        Sessions,
+        _context.Accusations,
+        IsRecovering ? _incarnations.SilentUpTo : null);
 
-    /// <summary>How it is doing.</summary>
-    public ReplicaCondition Condition =>
-        _diverged ? ReplicaCondition.Diverged :
-        IsLearner ? ReplicaCondition.Learner :
-        !_isActive ? ReplicaCondition.ViewChanging :
-        IsTransferring ? ReplicaCondition.Behind : ReplicaCondition.Normal;
+    /// <summary>Only messages of the three phases may come from this replica itself: its leader's proposals do.</summary>
+    private bool IsValidSender(ReplicaId sender, InputKind kind) =>
+        _context.Options.Cluster.Contains(sender) && (sender != _context.Self || kind is InputKind.PrePrepare or InputKind.Vote);
 
-    private static void Ignore(IgnoreReason reason, ReplicaId sender, Outbox outbox) =>
-        outbox.Add(Effect.Report(ProtocolEventKind.Ignored, default, default, about: sender, amount: (long)reason));
-
-    private void Accuse(Evidence evidence, Outbox outbox)
+    private void Route(in Input input)
     {
-        _evidence++;
-        outbox.Add(Effect.Accuse(evidence));
+        switch (input.Kind)
+        {
+            case InputKind.Request: _requests.OnRequest(input.Request, input.ForwardedBy); break;
+            case InputKind.Read: _reads.OnRead(input.Read); break;
+            case InputKind.PrePrepare:
+                _pacemaker.OnHeard(input.PrePrepare.Sender, input.PrePrepare.View);
+                _agreement.OnPrePrepare(input.PrePrepare);
+                break;
+            case InputKind.Vote:
+                _pacemaker.OnHeard(input.Vote.Sender, input.Vote.View);
+                _agreement.OnVote(input.Vote);
+                break;
+            case InputKind.Checkpoint: _checkpointer.OnCheckpoint(input.Checkpoint); break;
+            case InputKind.StableCheckpoint: _checkpointer.OnCertificate(input.StableCheckpoint.Certificate); break;
+            case InputKind.Suspect: _pacemaker.OnSuspect(input.Suspect); break;
+            case InputKind.ViewChange:
+                _pacemaker.OnHeard(input.ViewChange.Sender, input.ViewChange.View);
+                _viewChanger.OnViewChange(input.ViewChange);
+                break;
+            case InputKind.NewView: _viewChanger.OnNewView(input.NewView); break;
+            case InputKind.Status:
+                _pacemaker.OnHeard(input.Status.Sender, input.Status.WantedView);
+                _incarnations.OnStatus(input.Status);
+                _batchFetcher.OnStatus(input.Status);
+                _synchronizer.OnStatus(input.Status);
+                break;
+            case InputKind.FetchBatch: _batchFetcher.OnFetchBatch(input.FetchBatch); break;
+            case InputKind.Batch:
+                if (!_viewChanger.TryTakeBatch(input.Batch)) _agreement.OnFetchedBatch(input.Batch);
+                break;
+            case InputKind.FetchChunks: _stateTransfer.OnFetchChunks(input.FetchChunks); break;
+            case InputKind.Chunks: _stateTransfer.OnChunks(input.Chunks); break;
+            case InputKind.StateSaved: _checkpointer.OnStateSaved(input.Saved); break;
+            case InputKind.Resign: _pacemaker.Resign(); break;
+            case InputKind.Gone: _pacemaker.OnGone(input.Peer); break;
+            case InputKind.WallClock: _context.Clock.SetWallTime(input.WallTime); break;
+            case InputKind.Tick: _context.Clock.OnWoken(); break;
+            default: _context.Ignore(IgnoreReason.WrongRole, default); break;
+        }
     }
 
-    private void InformLeader(Outbox outbox)
+    private void Route(ReplicaEvent raised)
     {
-        var leads = IsPrimary && _isActive && !_abdicated && !IsLearner;
-        var next = leads ? _leadsFrom : SequenceNumber.Zero;
-        outbox.Add(Effect.InformLeader(new(_view, leads, next, LastExecuted, StableCheckpoint) { Forgotten = _forgotten, PutOff = _putOff?.ToHashSet() }));
-        _forgotten = null;
+        switch (raised)
+        {
+            case ReplicaEvent.BatchExecuted executed:
+                _requests.OnExecuted(executed);
+                _leader.OnExecuted(executed);
+                _pacemaker.OnExecuted(executed);
+                _synchronizer.OnExecuted();
+                break;
+            case ReplicaEvent.CheckpointReached reached: _checkpointer.OnCheckpointReached(reached.Snapshot); break;
+            case ReplicaEvent.CheckpointStable:
+                _agreement.OnCheckpointStable();
+                _viewChanger.OnCheckpointStable();
+                _pacemaker.OnCheckpointStable();
+                break;
+            case ReplicaEvent.RequestEvicted evicted: _leader.OnEvicted(evicted.Id); break;
+
+            case ReplicaEvent.PrimaryEquivocated: _pacemaker.OnEquivocation(); break;
+            case ReplicaEvent.ViewEnded ended: _viewChanger.StartViewChange(ended.Next); break;
+            case ReplicaEvent.ViewChangeStarted:
+                _pacemaker.OnViewChangeStarted();
+                _synchronizer.OnViewChangeStarted();
+                break;
+            case ReplicaEvent.ViewChangeQuorumReached: _pacemaker.OnViewChangeQuorum(); break;
+            case ReplicaEvent.StartingCheckpointChosen chosen: _checkpointer.MakeStable(chosen.Certificate); break;
+            case ReplicaEvent.ViewEntered:
+                _pacemaker.OnViewEntered();
+                _leader.OnViewEntered();
+                _requests.OnPrimaryChanged();
+                _batchFetcher.OnViewEntered();
+                break;
+
+            case ReplicaEvent.StateDiverged:
+                _agreement.OnStateDiverged();
+                _leader.OnStateDiverged();
+                _stateTransfer.OnStateDiverged();
+                break;
+            case ReplicaEvent.StateUnavailable: _checkpointer.SkipToLatest(); break;
+            case ReplicaEvent.StateRestored restored:
+                _checkpointer.OnStateRestored(restored.Snapshot);
+                _agreement.Resume();
+                _viewChanger.Resume();
+                break;
+            case ReplicaEvent.StateSaved: _requests.RemoveSettled(); break;
+
+            case ReplicaEvent.RetransmissionRequested { Status: var status }:
+                var before = _context.Outbox.Count;
+                _incarnations.Answer(status);
+                _viewChanger.Retransmit(status);
+                _checkpointer.Retransmit(status);
+                _synchronizer.Retransmit(status, sentBefore: _context.Outbox.Count - before);
+                break;
+            case ReplicaEvent.Stalled:
+                _checkpointer.OnStalled();
+                _stateTransfer.OnStalled();
+                _agreement.OnStalled();
+                _viewChanger.OnStalled();
+                _batchFetcher.OnStalled();
+                _leader.OnStalled();
+                break;
+
+            case ReplicaEvent.ViewForfeited: _pacemaker.GiveUpView(); break;
+            case ReplicaEvent.RecoveryCompleted:
+                _pacemaker.OnRecoveryCompleted();
+                _leader.Start();
+                _viewChanger.Resume();
+                _agreement.Resume();
+                _requests.OnPrimaryChanged();
+                break;
+        }
     }
 
-    private void Answer(Reply reply, Outbox outbox)
+    /// <summary>Routes events and polls the components until nothing more happens. Then asks for the next tick.</summary>
+    private void RunToCompletion()
     {
-        if (AnswersForState) outbox.Add(Effect.Answer(reply));
-    }
+        var events = _context.Events;
+        do
+        {
+            while (events.TryDequeue(out var raised)) Route(raised);
+            for (var i = 0; i < _components.Length && events.Count == 0; i++) _components[i].Poll();
+        }
+        while (events.Count > 0);
 
-    /// <summary>Checks what must be true in every schedule. If it is not, this replica is no longer correct, and its host stops it
-    /// (docs/protocol.md, promises).</summary>
-    internal static void Require(bool holds, string invariant)
-    {
-        if (!holds) throw new System.Diagnostics.UnreachableException($"A promise would be broken: {invariant}");
+        var due = Instant.Never;
+        foreach (var component in _components) due = Instant.Min(due, component.NextDue);
+        _context.Clock.WakeBy(due, _context.Outbox);
     }
 }

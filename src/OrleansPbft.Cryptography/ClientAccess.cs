@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>The clients that may send something to this replica (rule C-1). The replicated list decides what is executed. This one keeps others out at the door, and
+/// <summary>The clients that may send something to this replica. The replicated list decides what is executed. This one keeps others out at the door, and
 /// may be behind it for a moment.</summary>
 internal sealed class ClientAccess
 {
@@ -36,7 +36,7 @@ internal sealed class ClientAccess
     }
 }
 
-/// <summary>Which clients a cluster serves (rule C-1).</summary>
+/// <summary>Which clients a cluster serves.</summary>
 internal enum AccessMode
 {
     /// <summary>Every client that has a key.</summary>

@@ -5,7 +5,7 @@ namespace OrleansPbft.Cryptography;
 
 /// <summary>The TLS certificate that a client shows to replicas, made with its own key. It tells
 /// them whose replies to send over the connection.</summary>
-/// <remarks>It does not authorise requests: each of them has its own signature .</remarks>
+/// <remarks>It does not authorise requests: each of them has its own signature.</remarks>
 internal static class ClientCertificate
 {
     /// <summary>Makes a certificate, including its private key.</summary>

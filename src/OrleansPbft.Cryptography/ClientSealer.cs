@@ -5,7 +5,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Seals the requests and reads of one client (rules, C-1). Each is signed. In mode <see cref="AuthenticationMode.Macs"/> it
+/// <summary>Seals the requests and reads of one client. Each is signed. In mode <see cref="AuthenticationMode.Macs"/> it
 /// also has a MAC for each replica. Thread-safe.</summary>
 internal sealed class ClientSealer
 {
@@ -37,19 +37,14 @@ internal sealed class ClientSealer
     /// <summary>How many bytes the MACs take in each envelope.</summary>
     public int AuthenticatorBytes => _sessions is null ? 0 : EnvelopeEncoding.AuthenticatorBytes(_limits.Replicas);
 
-    /// <summary>Seals a request that opens a session (rule C-2).</summary>
-    /// <param name="nonce">1 or more. The client must not use it for another session.</param>
-    /// <exception cref="ArgumentException"><paramref name="nonce"/> is below 1.</exception>
-    public Request SealOpenSession(long nonce) => Seal(SessionId.None, nonce, []);
-
-    /// <summary>Seals a request of one or more operations (rule N-1).</summary>
+    /// <summary>Seals a request of one or more operations.</summary>
     /// <param name="session">1 or more.</param>
     /// <param name="number">The request's number in the session, 1 or more.</param>
     /// <param name="operations">The bundle, 1 to <see cref="WireLimits.OperationsMax"/> operations. They are copied.</param>
     /// <exception cref="ArgumentException">A number is out of range, there are no or too many operations, or they are too long together.</exception>
     public Request SealRequest(SessionId session, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
-        if (session.Value is < 1 or > WireLimits.NumberMax) throw new ArgumentException($"{session} is not a session.", nameof(session));
+        if (session.Value < 1) throw new ArgumentException($"{session} is not a session.", nameof(session));
         if (operations.IsEmpty || operations.Length > _limits.OperationsMax)
         {
             throw new ArgumentException($"A request has 1 to {_limits.OperationsMax} operations, not {operations.Length}.", nameof(operations));
@@ -72,7 +67,7 @@ internal sealed class ClientSealer
         return new(request.Id, request.Operations, envelope);
     }
 
-    /// <summary>Seals a read of one or more operations (rule C-7).</summary>
+    /// <summary>Seals a read of one or more operations.</summary>
     /// <param name="number">1 or more. The client must not use it for another read.</param>
     /// <param name="operations">The bundle, 1 to <see cref="WireLimits.OperationsMax"/> operations. They are copied.</param>
     /// <exception cref="ArgumentException">The number is below 1, there are no or too many operations, or they are too long together.</exception>
@@ -103,7 +98,7 @@ internal sealed class ClientSealer
 
     private Request Seal(SessionId session, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
-        if (!MessageEncoding.IsRequestNumber(session == SessionId.None, number))
+        if (number is < 1 or > WireLimits.NumberMax)
         {
             throw new ArgumentException($"{number} is not the number of a request.", nameof(number));
         }

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Turns received bytes into inputs with a proven sender, or says why not (rules ). Thread-safe. Never throws.</summary>
+/// <summary>Turns received bytes into inputs with a proven sender, or says why not. Thread-safe. Never throws.</summary>
 /// <remarks>
 /// Cheap checks come first: lengths, cluster and sender, then the signature or the MAC, then the contents. The results refer to the received bytes,
 /// which must not change afterwards.
@@ -27,7 +27,7 @@ internal sealed class EnvelopeOpener(
     private enum Proof : byte
     {
         /// <summary>The signature. A request that comes by itself needs it, because the primary could not propose
-        /// the request with only a MAC (A-3, LESSONS B47).</summary>
+        /// the request with only a MAC.</summary>
         Signature = 0,
 
         /// <summary>This replica's MAC, or else the signature. For reads, and for requests that a primary proposes.</summary>
@@ -130,7 +130,7 @@ internal sealed class EnvelopeOpener(
         {
             MessageKind.PrePrepare => TryOpenProposal(frame, out input),
             MessageKind.Batch => TryOpenFetchedBatch(frame, out input),
-            MessageKind.NewView => TryOpenNewView(frame, out input),
+            var kind when ProofEncoding.Handles(kind) => ProofEncoding.TryRead(frame, Limits, IsSignedByReplica, out input),
             _ => MessageEncoding.TryRead(frame, Limits, out input),
         };
     }
@@ -257,8 +257,8 @@ internal sealed class EnvelopeOpener(
         input = default;
         var reason = MessageEncoding.TryReadProposal(frame, out var view, out var sequence, out var digest);
         if (reason != RejectReason.None) return reason;
-        reason = TryOpenBatch(frame, digest, Proof.MacOrSignature, out var batch, out var isDoubtful);
-        if (reason == RejectReason.None) input = Input.Of(new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope) { IsDoubtful = isDoubtful });
+        reason = TryOpenBatch(frame, digest, Proof.MacOrSignature, out var batch, out var isUnauthenticated);
+        if (reason == RejectReason.None) input = Input.Of(new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope) { IsUnauthenticated = isUnauthenticated });
         return reason;
     }
 
@@ -276,10 +276,10 @@ internal sealed class EnvelopeOpener(
     }
 
     /// <summary>Opens a batch, whoever its clients are. The replicated list may have changed since this replica last executed, so it decides at the execution.</summary>
-    private RejectReason TryOpenBatch(in EnvelopeFrame frame, in Digest digest, Proof proof, out Batch? batch, out bool isDoubtful)
+    private RejectReason TryOpenBatch(in EnvelopeFrame frame, in Digest digest, Proof proof, out Batch? batch, out bool isUnauthenticated)
     {
         batch = null;
-        isDoubtful = false;
+        isUnauthenticated = false;
         if (BatchEncoding.DigestOf(frame.Payload.Span) != digest) return RejectReason.DigestMismatch;
         var reason = BatchEncoding.TryRead(frame.Payload, Limits, out var timestamp, out var envelopes);
         if (reason != RejectReason.None) return reason;
@@ -291,8 +291,8 @@ internal sealed class EnvelopeOpener(
             reason = TryOpenRequest(nested, ClientAccess.Open, proof, out var request);
             if (reason == RejectReason.BadSignature && _allowsMacs)
             {
-                // Its MACs may still convince other replicas. So the batch is kept, without a vote, in case q of them commit it (N-4).
-                isDoubtful = true;
+                // Its MACs may still convince other replicas. So the batch is kept, without a vote, in case q of them commit it.
+                isUnauthenticated = true;
                 reason = TryOpenRequest(nested, ClientAccess.Open, Proof.None, out request);
             }
 
@@ -304,26 +304,5 @@ internal sealed class EnvelopeOpener(
         return RejectReason.None;
     }
 
-    /// <summary>Opens every VIEW-CHANGE in it as strictly as if it had come alone (LESSONS B5, B25).</summary>
-    private RejectReason TryOpenNewView(in EnvelopeFrame frame, out Input input)
-    {
-        input = default;
-        var reason = MessageEncoding.TryReadNewView(frame, Limits, out var view, out var decision, out var envelopes);
-        if (reason != RejectReason.None) return reason;
-
-        var viewChanges = new ViewChange[envelopes.Length];
-        for (var i = 0; i < viewChanges.Length; i++)
-        {
-            if (EnvelopeFrame.TryRead(envelopes[i], Limits, out var nested) != RejectReason.None
-                || nested.Kind != MessageKind.ViewChange
-                || VerifyReplica(nested) != RejectReason.None
-                || MessageEncoding.TryRead(nested, Limits, out var one) != RejectReason.None
-                || one.ViewChange.View != view
-                || (i > 0 && viewChanges[i - 1].Sender.Index >= one.ViewChange.Sender.Index)) return RejectReason.BadViewChangeInNewView;
-            viewChanges[i] = one.ViewChange;
-        }
-
-        input = Input.Of(new NewView(view, ImmutableCollectionsMarshal.AsImmutableArray(viewChanges), decision!, frame.Replica, frame.Envelope));
-        return RejectReason.None;
-    }
+    private bool IsSignedByReplica(in EnvelopeFrame nested) => nested.SealType == SealType.Signature && VerifyReplica(nested) == RejectReason.None;
 }

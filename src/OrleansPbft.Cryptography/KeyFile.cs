@@ -3,7 +3,7 @@ using System.Text;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Private keys as PEM files that only their owner can read (rule A-5).</summary>
+/// <summary>Private keys as PEM files that only their owner can read.</summary>
 /// <remarks>On Windows a file has the rights of its directory, and this class does not check them.</remarks>
 public static class KeyFile
 {

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>A P-256 key pair, the identity of a replica or a client (rules A-2, C-1). Thread-safe.
-/// The secret is never logged or shown (rule A-5).</summary>
+/// <summary>A P-256 key pair, the identity of a replica or a client. Thread-safe.
+/// The secret is never logged or shown.</summary>
 public sealed class KeyPair : IDisposable
 {
     /// <summary>The length of a secret in bytes.</summary>

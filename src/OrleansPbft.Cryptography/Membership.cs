@@ -20,7 +20,7 @@ internal sealed class Membership
         Id = IdOf(replicas.AsSpan(), parameters);
     }
 
-    /// <summary>The cluster's id. It is part of every signature (rule A-1).</summary>
+    /// <summary>The cluster's id. It is part of every signature.</summary>
     public ClusterId Id { get; }
 
     /// <summary>n and its thresholds.</summary>

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Seals everything that a correct replica sends, in the cluster's mode of authentication (rule A-2). One caller at a time.</summary>
+/// <summary>Seals everything that a correct replica sends, in the cluster's mode of authentication. One caller at a time.</summary>
 /// <remarks>
 /// In mode Signatures, an envelope is sealed once for all its receivers, and leaves at once. In mode Macs, messages that never serve as evidence wait
 /// until <see cref="Flush()"/>. Then those for one receiver leave in one envelope, under one MAC. Each receiver gets all messages in the order in

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>The two keys that two parties derive from their announced session keys: one for each direction (rule A-2).</summary>
+/// <summary>The two keys that two parties derive from their announced session keys: one for each direction.</summary>
 internal sealed class PairKeys
 {
     private const int KeyBytes = 32;

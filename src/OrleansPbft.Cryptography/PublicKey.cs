@@ -5,8 +5,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>A P-256 public key: its coordinates X ‖ Y, big-endian, 64 bytes. Compared by value
-/// (LESSONS B2). It need not be a point of the curve.</summary>
+/// <summary>A P-256 public key: its coordinates X ‖ Y, big-endian, 64 bytes. Compared by value. It need not be a point of the curve.</summary>
 public readonly struct PublicKey : IEquatable<PublicKey>
 {
     /// <summary>Length in bytes.</summary>
@@ -32,7 +31,7 @@ public readonly struct PublicKey : IEquatable<PublicKey>
         0x00, 0x00, 0x00, 0x00, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF,
     ];
 
-    /// <summary>The id of the client with this key (rule C-1).</summary>
+    /// <summary>The id of the client with this key.</summary>
     public ClientId ClientId
     {
         get

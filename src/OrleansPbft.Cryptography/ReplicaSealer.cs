@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Seals the messages of one replica (rules ). Thread-safe.</summary>
+/// <summary>Seals the messages of one replica. Thread-safe.</summary>
 /// <param name="cluster">The cluster the messages are for.</param>
 /// <param name="replica">The replica that sends them.</param>
 /// <param name="keyPair">The replica's keys. The sealer does not dispose them.</param>
@@ -29,13 +29,13 @@ internal sealed class ReplicaSealer(ClusterId cluster, ReplicaId replica, KeyPai
         return envelope;
     }
 
-    /// <summary>Seals a message to peers. Its payload follows the seal. In a NEW-VIEW, the replica's own VIEW-CHANGE is sealed first.</summary>
+    /// <summary>Seals a message to peers. Its payload follows the seal. The replica's own messages within it are sealed first.</summary>
     /// <exception cref="ArgumentException">It is from another replica.</exception>
     public byte[] Seal(IPeerMessage message)
     {
         ArgumentNullException.ThrowIfNull(message);
         RequireOwn(message.Sender);
-        if (message is NewView newView) message = newView.WithSealed(Sealed);
+        message = message.SignNested(Seal);
         var payload = message.Payload;
         var bodyBytes = message.BodyBytes;
         var envelope = new byte[EnvelopeEncoding.SignedBytes(message.Kind) + bodyBytes + (EnvelopeFrame.HasPayload(message.Kind) ? sizeof(uint) + payload.Length : 0)];
@@ -150,9 +150,6 @@ internal sealed class ReplicaSealer(ClusterId cluster, ReplicaId replica, KeyPai
             writer.WriteBytes(signature);
         }
     }
-
-    private ViewChange Sealed(ViewChange own) =>
-        new(own.View, own.StableCheckpoint, own.Checkpoints, own.Prepared, own.PrePrepared, own.Sender, Seal(own));
 
     internal void RequireOwn(ReplicaId sender)
     {

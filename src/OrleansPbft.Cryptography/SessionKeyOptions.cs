@@ -1,6 +1,6 @@
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Options for session keys (rule A-2). Each side may have its own.</summary>
+/// <summary>Options for session keys. Each side may have its own.</summary>
 internal sealed record SessionKeyOptions
 {
     /// <summary>How long a session key is used before a new one replaces it.</summary>

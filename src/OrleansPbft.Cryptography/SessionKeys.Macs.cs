@@ -135,7 +135,7 @@ internal sealed partial class SessionKeys
         return RejectReason.None;
     }
 
-    /// <summary>True if a client's MAC for this replica is good. If not, the signature decides (rule A-3).</summary>
+    /// <summary>True if a client's MAC for this replica is good. If not, the signature decides.</summary>
     internal bool VerifyAuthenticator(in EnvelopeFrame frame, ClientId client)
     {
         var mac = frame.Macs.Span.Slice((int)_self.Id * EnvelopeEncoding.MacBytes, EnvelopeEncoding.MacBytes);

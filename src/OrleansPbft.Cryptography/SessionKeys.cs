@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>The session keys of one replica or client, which make and check MACs (rules, ADR 0013). Thread-safe.</summary>
+/// <summary>The session keys of one replica or client, which make and check MACs (ADR 0013). Thread-safe.</summary>
 /// <remarks>
 /// <para>Each side has a Diffie-Hellman key that lasts as long as a session, and announces it in a signed SESSION-KEY. From two announced keys, both
 /// sides derive one MAC key for each direction. A key is replaced after its lifetime, and the one before is still accepted for a while. Secrets are

@@ -25,7 +25,7 @@ internal sealed class SessionMacKey : IDisposable
     private static ReadOnlySpan<byte> Tag => "OrleansPbft/1 mac\0"u8;
 
     /// <summary>Computes the MAC of an envelope's signed part, which names cluster, kind and sender. The MAC has a tag of its own (rule A-1,
-    /// docs/wire-format.md).</summary>
+    /// docs/reference/wire-format.md).</summary>
     /// <param name="receiver">The receiver.</param>
     /// <param name="senderEpoch">Which session key of the sender is used.</param>
     /// <param name="receiverEpoch">Which session key of the receiver is used.</param>

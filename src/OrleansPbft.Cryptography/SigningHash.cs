@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Computes the hashes behind signatures. Each kind has a tag of its own (rule A-1, docs/wire-format.md).</summary>
+/// <summary>Computes the hashes behind signatures. Each kind has a tag of its own (docs/reference/wire-format.md).</summary>
 internal static class SigningHash
 {
     private const int StackBytesMax = 1024;

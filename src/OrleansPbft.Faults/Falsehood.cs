@@ -47,6 +47,6 @@ internal static class Falsehood
     public static Reply With(this Reply reply, ReadOnlyMemory<byte> results)
     {
         ArgumentNullException.ThrowIfNull(reply);
-        return new(reply.View, reply.Request, reply.Session, reply.Sequence, reply.Status, results, reply.Sender) { RequestDigest = reply.RequestDigest };
+        return new(reply.View, reply.Request, reply.Sequence, reply.Status, results, reply.Sender) { RequestDigest = reply.RequestDigest };
     }
 }

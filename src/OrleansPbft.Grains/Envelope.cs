@@ -13,7 +13,7 @@ internal readonly struct Envelope
     public const int FromClients = -1;
 
     /// <summary>Wraps sealed bytes.</summary>
-    /// <param name="bytes">A whole envelope, as docs/wire-format.md describes it.</param>
+    /// <param name="bytes">A whole envelope, as docs/reference/wire-format.md describes it.</param>
     /// <param name="origin">The id of the replica that delivered it, or <see cref="FromClients"/>.</param>
     /// <param name="traceParent">The W3C trace context that it belongs to; null for none.</param>
     /// <param name="opened">What the bytes say, if this process has opened them for the receiving replica; else null.</param>
@@ -25,11 +25,11 @@ internal readonly struct Envelope
         Opened = opened;
     }
 
-    /// <summary>A whole envelope, as docs/wire-format.md describes it.</summary>
+    /// <summary>A whole envelope, as docs/reference/wire-format.md describes it.</summary>
     [Id(0)]
     public ReadOnlyMemory<byte> Bytes { get; init; }
 
-    /// <summary>Who delivered it, as the transport knows it: a replica's id, or <see cref="FromClients"/>. Each origin has a queue limit of its own (rule N-8).
+    /// <summary>Who delivered it, as the transport knows it: a replica's id, or <see cref="FromClients"/>. Each origin has a queue limit of its own.
     /// Who <em>sealed</em> the envelope is in the bytes.</summary>
     [Id(1)]
     public int Origin { get; init; }

@@ -20,7 +20,7 @@ internal interface IClientGrain : IGrainWithStringKey
     [Alias("Submit")]
     Task<BundleOutcome> Submit(string? service, ImmutableArray<ReadOnlyMemory<byte>> operations, string? traceParent);
 
-    /// <summary>Answers read-only operations from one state of the service. They are ordered only if a read without ordering is not possible (rule C-7).</summary>
+    /// <summary>Answers read-only operations from one state of the service. They are ordered only if a read without ordering is not possible.</summary>
     /// <param name="service">The name of one of the cluster's services; null for the first.</param>
     /// <param name="operations">1 to B read-only operations, together at most RequestBytesMax long. Do not change them afterwards.</param>
     /// <param name="traceParent">The W3C trace context of the caller's span; null for none.</param>

@@ -10,7 +10,7 @@ namespace OrleansPbft.Grains;
 internal interface IReplicaGrain : IGrainWithIntegerKey
 {
     /// <summary>Delivers an envelope of a peer or a client. Never waits, never fails.</summary>
-    /// <param name="envelope">The replica opens it. If it does not prove its sender, it is dropped and counted under the reason (rule A-4).</param>
+    /// <param name="envelope">The replica opens it. If it does not prove its sender, it is dropped and counted under the reason.</param>
     [OneWay]
     [Alias("Deliver")]
     Task Deliver(Envelope envelope);

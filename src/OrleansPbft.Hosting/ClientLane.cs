@@ -3,8 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Hosting;
 
-/// <summary>The waiting envelopes of all clients. Clients take turns, and none may have more waiting than there is room left (rule
-/// C-6). Not thread-safe.</summary>
+/// <summary>The waiting envelopes of all clients. Clients take turns, and none may have more waiting than there is room left. Not thread-safe.</summary>
 /// <remarks>The key in an envelope says which client it is from. The key is not verified here, and need not be: a client port has done that, or the
 /// envelope comes from a client grain of this process.</remarks>
 internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bounds)

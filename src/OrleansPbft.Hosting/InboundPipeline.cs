@@ -6,11 +6,10 @@ namespace OrleansPbft.Hosting;
 
 /// <summary>Turns received bytes into authenticated inputs, outside the grain's turns. What one origin sent stays in order.</summary>
 /// <remarks>
-/// Every origin has its own lane, bounded in messages and bytes, and the lanes take turns. So a sender that floods pushes out nobody but itself (rule
-/// N-8). A peer's lane is opened no faster than a correct peer can have something to say, and clients share theirs evenly. The primary is the
+/// Every origin has its own lane, bounded in messages and bytes, and the lanes take turns. So a sender that floods pushes out nobody but itself. A peer's lane is opened no faster than a correct peer can have something to say, and clients share theirs evenly. The primary is the
 /// exception: its proposals are signed, and cost more to open than everything that the others say of them.
 /// The opened inputs that wait for the machine are bounded too. When there is no more room for them, nothing more is opened, the lanes fill, and what does
-/// not fit is dropped and counted. Lost messages are sent again (VC-9), so nothing here makes a sender wait.
+/// not fit is dropped and counted. Lost messages are sent again, so nothing here makes a sender wait.
 /// </remarks>
 internal sealed class InboundPipeline : IThreadPoolWorkItem
 {

@@ -24,5 +24,5 @@ internal readonly record struct Arrival(Input Input, LeaderUpdate? Update, strin
 {
     /// <summary>True if it came in an envelope. A fault may only drop such messages. If it dropped what the host says, the machine would still wait
     /// for that after the fault.</summary>
-    public bool IsMessage => Input.Kind is not (InputKind.None or InputKind.Tick or InputKind.StateKept or InputKind.WallClock or InputKind.Resign or InputKind.Gone);
+    public bool IsMessage => Input.Kind is not (InputKind.None or InputKind.Tick or InputKind.StateSaved or InputKind.WallClock or InputKind.Resign or InputKind.Gone);
 }

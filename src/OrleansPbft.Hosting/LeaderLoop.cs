@@ -19,7 +19,7 @@ internal sealed class LeaderLoop(Leader machine, LoopContext context)
     // An update may say to drop a request. If it came first, that request would stay, and be ordered in vain.
     protected override bool KeepsOrderWithHost => true;
 
-    protected override int LaneOf(in IncomingEnvelope envelope) => envelope.Origin;
+    protected override int LaneOf(in IncomingEnvelope envelope) => 0;
 
     protected override void Step(Instant now, in Arrival arrival, Outbox outbox)
     {
@@ -38,7 +38,7 @@ internal sealed class LeaderLoop(Leader machine, LoopContext context)
                 machine.Step(now, LeaderInput.WallClock(arrival.Input.WallTime), outbox);
                 break;
             case InputKind.Request:
-                machine.Step(now, LeaderInput.Of(arrival.Input.Request, new(arrival.Origin)), outbox);
+                machine.Step(now, LeaderInput.Of(arrival.Input.Request), outbox);
                 break;
             default:
                 _observer.OnRejected(arrival.Origin, RejectReason.WrongSender); // authentic, but nothing that a leader can order
@@ -46,12 +46,6 @@ internal sealed class LeaderLoop(Leader machine, LoopContext context)
         }
     }
 
-    // The replica hands over every request that waits there, and some of them twice. The demands of each backup have their own lane.
-    private static LaneBounds[] BoundLanes(LoopContext context)
-    {
-        var lanes = new LaneBounds[context.Options.Cluster.Replicas];
-        Array.Fill(lanes, new(2 * Round.PlacesMax, 2L * context.Opener.Limits.EnvelopeBytesMax));
-        lanes[context.Replica.Index] = new(2 * context.Options.PendingMax, 2L * context.Options.PendingBytesMax);
-        return lanes;
-    }
+    // The replica hands over every request that waits there, and some of them twice.
+    private static LaneBounds[] BoundLanes(LoopContext context) => [new(2 * context.Options.PendingMax, 2L * context.Options.PendingBytesMax)];
 }

@@ -37,6 +37,6 @@ internal sealed record LoopContext
     /// <summary>Called when there is something to do. A silo needs no call, because it waits for the inputs.</summary>
     public Action OnPosted { get; init; } = static () => { };
 
-    /// <summary>How many inputs are stepped before their effects are performed. One flush then serves them all (D-1).</summary>
+    /// <summary>How many inputs are stepped before their effects are performed. One flush then serves them all.</summary>
     public int InputsPerDrain { get; init; } = 64;
 }

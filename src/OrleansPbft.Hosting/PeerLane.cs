@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Hosting;
 
-/// <summary>The waiting envelopes of one peer, and how many may be opened now: some each second, and as many as from a correct peer (rule N-8, ADR 0019).</summary>
+/// <summary>The waiting envelopes of one peer, and how many may be opened now: some each second, and as many as from a correct peer (ADR 0019).</summary>
 /// <remarks>Correct peers have about equally much to say to one replica. A peer that says far more costs no more than that: its lane fills up, and it
 /// is slowed down or loses messages. The cost of opening is counted in units. An envelope with a MAC costs one.
 /// Requests that the peer passes on wait in a lane of their own, which has <paramref name="main"/>. Clients decide how many these are, so the peer's votes

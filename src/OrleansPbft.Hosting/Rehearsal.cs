@@ -44,10 +44,10 @@ internal sealed class Rehearsal : ILoopObserver
         foreach (var id in _options.Cluster.All) _members.Add(new(this, new(membership.Id, id, keys[id.Index]), opener, clock));
 
         var client = new ClientSealer(membership.Id, clientKey, opener.Limits);
-        Ask(client.SealOpenSession(SessionNonce.Draw(clock.WallNow, 1)));
-        Ask(client.SealRequest(new(1), 1, [new byte[1]]));
+        var session = new SessionIdSource(_options.MaxSessionLifetime).Next(clock.WallNow, random: 1);
+        Ask(client.SealRequest(session, 1, [new byte[1]]));
         _members[0].Loop.Resign();
-        Ask(client.SealRequest(new(1), 2, [new byte[1]]));
+        Ask(client.SealRequest(session, 2, [new byte[1]]));
         return [.. _members.Select(static member => member.Machine.Snapshot())];
     }
 
@@ -106,7 +106,7 @@ internal sealed class Rehearsal : ILoopObserver
         {
         }
 
-        public void Order(Request request, ReplicaId askedBy, string? traceParent) => _leader.Deliver(new(request.Envelope, askedBy.Index, Opened: request));
+        public void Order(Request request, string? traceParent) => _leader.Deliver(new(request.Envelope, Loop.Id.Index, Opened: request));
 
         public void Inform(LeaderUpdate update) => _leader.Update(update);
 

@@ -23,16 +23,16 @@ internal sealed class ReplicaLoop : MachineLoop
         _cluster = context.Options.Cluster;
         _sessions = sessions;
         _leader = leader;
-        context.Journal.OnStateKept = kept => Post(Input.StateKept(kept));
+        context.Journal.OnStateSaved = kept => Post(Input.StateSaved(kept));
     }
 
     /// <summary>Returns true when there is room for more from a peer.</summary>
     public bool HasRoom(ReplicaId from) => Inbound.HasRoom(from.Index);
 
-    /// <summary>Has the replica hand its view over, if it is the primary (VC-11).</summary>
+    /// <summary>Has the replica hand its view over, if it is the primary.</summary>
     public void Resign() => Post(Input.Resign);
 
-    /// <summary>Tells the replica that the process of a peer is gone (VC-12).</summary>
+    /// <summary>Tells the replica that the process of a peer is gone.</summary>
     public void OnGone(ReplicaId peer) => Post(Input.Gone(peer));
 
     /// <summary>Drops everything that waits from a peer.</summary>
@@ -64,7 +64,7 @@ internal sealed class ReplicaLoop : MachineLoop
 
     protected override void Lead(in Effect effect, string? traceParent)
     {
-        if (effect.Kind == EffectKind.Order) _leader.Order(effect.Request!, effect.AskedBy, traceParent); // every Order has a request
+        if (effect.Kind == EffectKind.Order) _leader.Order(effect.Request!, traceParent); // every Order has a request
         else _leader.Inform(effect.LeaderUpdate);
     }
 
@@ -72,14 +72,14 @@ internal sealed class ReplicaLoop : MachineLoop
 
     private static LaneBounds[] BoundLanes(ReplicaId self, ProtocolOptions options, WireLimits limits)
     {
-        // A peer's votes and proposals of two windows, and several of the largest envelopes. Then some rounds of demands, which a delay may bring together.
+        // A peer's votes and proposals of two windows, and several of the largest envelopes. Then some bursts of forwarded requests, which a delay may bring together.
         var replicas = options.Cluster.Replicas;
         var peer = new LaneBounds((8 * options.LogWindow) + options.PendingMax, (8L * limits.EnvelopeBytesMax) + options.PendingBytesMax, LaneOrigin.Peer);
         var lanes = new LaneBounds[(2 * replicas) + 1];
         for (var i = 0; i < replicas; i++)
         {
             lanes[i] = i == self.Index ? peer with { Origin = LaneOrigin.Own } : peer;
-            lanes[replicas + i] = i == self.Index ? default : new(8 * Round.PlacesMax, 8L * limits.EnvelopeBytesMax, LaneOrigin.Peer, Main: i);
+            lanes[replicas + i] = i == self.Index ? default : new(8 * RequestPool.ForwardBurst, 8L * limits.EnvelopeBytesMax, LaneOrigin.Peer, Main: i);
         }
 
         lanes[^1] = new(2 * options.PendingMax, options.PendingBytesMax, LaneOrigin.Clients);

@@ -2,13 +2,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal;
 
-/// <summary>Makes the votes of one replica durable before they are sent (rule D-1). The replica and its leader share it, and may
+/// <summary>Makes the votes of one replica durable before they are sent. The replica and its leader share it, and may
 /// call it at the same time.</summary>
 internal interface IReplicaJournal
 {
     /// <summary>Called with n of each state that the journal has begun to keep. A crash can no longer lose that state, nor what is executed after it.</summary>
     /// <value>Does nothing by default. It may be called on any thread, also within <see cref="Append"/>, and must not wait.</value>
-    Action<SequenceNumber> OnStateKept { get; set; }
+    Action<SequenceNumber> OnStateSaved { get; set; }
 
     /// <summary>Adds a record after those appended before. It is durable once a flush has ended that began later.</summary>
     /// <param name="record">What to keep.</param>

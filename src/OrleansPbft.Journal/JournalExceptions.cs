@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal;
 
-/// <summary>A journal cannot do what was asked of it. The replica may send nothing that relies on what the journal did not confirm (rule D-1).</summary>
+/// <summary>A journal cannot do what was asked of it. The replica may send nothing that relies on what the journal did not confirm.</summary>
 public abstract class JournalException : Exception
 {
     private protected JournalException(string message, Exception? innerException = null)
@@ -17,7 +17,7 @@ public abstract class JournalException : Exception
 internal sealed class JournalAccessException(string directory, Exception cause) : JournalException(
     $"The journal's directory {directory} cannot be used: {cause.Message.TrimEnd('.')}. Let the silo's user write there, or set JournalDirectory to another directory.", cause);
 
-/// <summary>Something that was durable is missing or damaged. The replica must not start from this journal (rule D-2).</summary>
+/// <summary>Something that was durable is missing or damaged. The replica must not start from this journal.</summary>
 /// <param name="file">The file, with its path.</param>
 /// <param name="offset">The offset in the file, in bytes.</param>
 /// <param name="problem">What is wrong there, as the end of a sentence.</param>
@@ -45,7 +45,7 @@ internal sealed class JournalFailedException(string directory, Exception innerEx
     innerException);
 
 /// <summary>The journal was opened again, so this earlier opening can append nothing more. Nobody may hear what its holder still
-/// wants to say (rule D-4).</summary>
+/// wants to say.</summary>
 /// <param name="epoch">The epoch of the opening that is over.</param>
 /// <param name="newest">The newest epoch.</param>
 internal sealed class JournalFencedException(long epoch, long newest) : JournalException(
@@ -55,7 +55,7 @@ internal sealed class JournalFencedException(long epoch, long newest) : JournalE
     public long Epoch { get; } = epoch;
 }
 
-/// <summary>Another process has the journal. A journal has only one owner (rule D-4).</summary>
+/// <summary>Another process has the journal. A journal has only one owner.</summary>
 /// <param name="directory">The journal's directory.</param>
 /// <param name="holder">Who has it, in words.</param>
 internal sealed class JournalInUseException(string directory, string holder) : JournalException(
@@ -66,7 +66,7 @@ internal sealed class JournalInUseException(string directory, string holder) : J
     public string Holder { get; } = holder;
 }
 
-/// <summary>A replica that may have voted has lost its journal, so it could contradict its own votes (rule D-5).</summary>
+/// <summary>A replica that may have voted has lost its journal, so it could contradict its own votes.</summary>
 /// <param name="message">Which replica, and what to do.</param>
 internal sealed class JournalLostException(string message) : JournalException(message);
 
@@ -96,6 +96,6 @@ internal sealed class JournalOutOfSpaceException : JournalException
 }
 
 /// <summary>A replica that has a journal was started without it. A later start from that journal would contradict what the replica
-/// says meanwhile (rule D-3).</summary>
+/// says meanwhile.</summary>
 /// <param name="message">Which replica, and what to do.</param>
 internal sealed class JournalPassedOverException(string message) : JournalException(message);

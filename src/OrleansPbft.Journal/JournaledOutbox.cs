@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal;
 
-/// <summary>The outbox of one machine, in front of its journal: nothing leaves before the records that it relies on are durable (rule D-1).</summary>
+/// <summary>The outbox of one machine, in front of its journal: nothing leaves before the records that it relies on are durable.</summary>
 /// <remarks>A silo and a simulation both perform a machine's effects through this, in three steps: <see cref="Append"/>, <see cref="FlushAsync"/> if
 /// that returned true, and <see cref="Perform"/>. One caller at a time.</remarks>
 /// <param name="journal">Keeps the machine's records.</param>

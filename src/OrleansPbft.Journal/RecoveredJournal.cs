@@ -21,14 +21,14 @@ internal sealed class RecoveredJournal
     public IEnumerable<JournalRecord> Records { get; }
 
     /// <summary>True if the journal contains nothing of this replica: it never ran here, or its journal was lost. It may have voted in an incarnation that it
-    /// knows nothing of, so it joins as a learner: <see cref="Replica.Join"/> (rule D-5).</summary>
+    /// knows nothing of, so it joins as a learner: <see cref="Replica.Join"/>.</summary>
     public bool IsNew { get; }
 
     /// <summary>What a crash had left unfinished, and was cut off. Null if there was nothing.</summary>
     public TornTail? Torn { get; }
 }
 
-/// <summary>What a crash left unfinished at the end of a journal. It was cut off, and nothing of it had been confirmed (rule D-2).</summary>
+/// <summary>What a crash left unfinished at the end of a journal. It was cut off, and nothing of it had been confirmed.</summary>
 /// <param name="File">The file, with its path.</param>
 /// <param name="Offset">The offset of the cut in the file, in bytes.</param>
 /// <param name="Record">The number of the first record that was cut off.</param>

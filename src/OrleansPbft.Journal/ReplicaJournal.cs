@@ -7,7 +7,7 @@ using OrleansPbft.Journal.Writing;
 
 namespace OrleansPbft.Journal;
 
-/// <summary>The journal of one replica in a storage: <c>Durability = Sync</c> (rules D-1, D-2). <see cref="JournalDirectory.Open"/>
+/// <summary>The journal of one replica in a storage: <c>Durability = Sync</c>. <see cref="JournalDirectory.Open"/>
 /// opens it. Thread-safe.</summary>
 /// <remarks>
 /// An append only copies into memory. A flush writes everything that was appended before it, with one write and one flush of the disk, and serves
@@ -80,7 +80,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     }
 
     /// <inheritdoc/>
-    public Action<SequenceNumber> OnStateKept { get; set; } = static _ => { };
+    public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
     /// <inheritdoc/>
     public void Append(in JournalRecord record)
@@ -145,7 +145,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         await Task.Run(() => End(JournalState.Closed, cause: null)).ConfigureAwait(false);
     }
 
-    /// <summary>Ends this opening, because <paramref name="newest"/> begins. What is not durable by now never will be (rule D-4).</summary>
+    /// <summary>Ends this opening, because <paramref name="newest"/> begins. What is not durable by now never will be.</summary>
     internal void Fence(long newest)
     {
         _snapshots.StopAsync().GetAwaiter().GetResult(); // opening is synchronous, and must not begin before the last write of the opening that it ends
@@ -158,7 +158,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         lock (_gate)
         {
             if (IsOver) return;
-            snapshot.Write(_collecting.Add(RecordKinds.Snapshot, snapshot.EncodedBytes, snapshot.Sequence.Value));
+            snapshot.Write(_collecting.Add(RecordKinds.Snapshot, SnapshotReference.Bytes, snapshot.Sequence.Value));
             _collecting.Seal();
         }
     }

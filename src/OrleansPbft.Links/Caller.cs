@@ -64,7 +64,7 @@ internal sealed class Caller
 
     /// <summary>True if this connection may bring messages of a client, and hear the replies. Over TLS, it must have proven the client's key.</summary>
     /// <remarks>A faulty replica has the signed requests of all clients. It could repeat them here, listen to the replies, and have old sessions opened
-    /// again: replicas accept less of what a peer passes on (C-2).</remarks>
+    /// again: replicas accept less of what a peer passes on.</remarks>
     internal bool MaySpeakFor(ClientId client) => !IsOverTls || Client == client;
 
     private static Caller Identify(HttpRequest request, ConnectionIdentity connection, OperatorAccess access)

@@ -45,7 +45,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         _log = log;
         _rejects = new(Math.Max(1, _options.RejectsPerSecondMax), time);
         _offenders = new(Math.Max(1, _options.OffencesPerSecondMax), time);
-        _pace = new(_options.RefusalsPerSecondMax, _options.SessionsPerSecondMax, ClientsMax, time);
+        _pace = new(_options.RefusalsPerSecondMax, ClientsMax, time);
         var limits = gateway.Opener.Limits;
         Require(nameof(_options.MessageBytesMax), _options.MessageBytesMax, limits.RequestBytesMax, nameof(ProtocolOptions.RequestBytesMax));
         Require(nameof(_options.ReplyBytesMax), _options.ReplyBytesMax, limits.ReplyBytesMax, nameof(ProtocolOptions.ResultBytesMax));

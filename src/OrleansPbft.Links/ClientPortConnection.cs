@@ -261,8 +261,7 @@ internal sealed class ClientPortConnection(
 
             var claimed = ClientId.Of(frame.ClientKey.Span);
             if (!caller.MaySpeakFor(claimed)) return RejectReason.WrongSender;
-            var opensSession = MessageEncoding.SaysToOpenSession(frame);
-            if (pace.IsHeldBack(claimed, opensSession))
+            if (pace.IsHeldBack(claimed))
             {
                 metrics.OnHeldBack();
                 HoldBack();
@@ -275,7 +274,6 @@ internal sealed class ClientPortConnection(
             if (reason == RejectReason.ClientNotAllowed) SayNotListed(claimed);
             if (reason != RejectReason.None) return reason;
             if (pace.IsRepeated(frame.Signature.Span)) pace.Charge(client); // not before the signature is proven: anybody can name this client
-            if (opensSession) pace.ChargeOpening(client);
             _lastEnvelope = copy;
             _lastTo = ReplicaSet.Empty;
             _lastRequest = ReplyHeader.AnswerTo(frame, client);

@@ -23,7 +23,7 @@ internal static class ClientPortExtensions
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton<ClientPort>();
 
-        // Services stop in reverse order. So the port stays open while a primary hands over, and its clients need not reconnect at the same time (VC-11).
+        // Services stop in reverse order. So the port stays open while a primary hands over, and its clients need not reconnect at the same time.
         services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(static provider => provider.GetRequiredService<ClientPort>()));
         return services;
     }

@@ -53,11 +53,6 @@ internal sealed class ClientPortOptions
     /// <value>200 by default; 1 or more.</value>
     public int RefusalsPerSecondMax { get; set; } = 200;
 
-    /// <summary>How many sessions per second one client may open, over all its connections. Requests that would open more are ignored. One
-    /// session serves any number of requests.</summary>
-    /// <value>200 by default; 1 or more.</value>
-    public int SessionsPerSecondMax { get; set; } = 200;
-
     /// <summary>How many connections of one address may be closed per second for misconduct. Beyond that, the address waits before its next
     /// connection is served, for at most 10 s.</summary>
     /// <value>10 by default; 1 or more.</value>
@@ -74,7 +69,6 @@ internal sealed class ClientPortOptions
         Require(RejectsMax >= 0, $"ClientPort:RejectsMax ({RejectsMax}) must be 0 or more.");
         Require(RejectsPerSecondMax >= 1, $"ClientPort:RejectsPerSecondMax ({RejectsPerSecondMax}) must be 1 or more.");
         Require(RefusalsPerSecondMax >= 1, $"ClientPort:RefusalsPerSecondMax ({RefusalsPerSecondMax}) must be 1 or more.");
-        Require(SessionsPerSecondMax >= 1, $"ClientPort:SessionsPerSecondMax ({SessionsPerSecondMax}) must be 1 or more.");
         Require(OffencesPerSecondMax >= 1, $"ClientPort:OffencesPerSecondMax ({OffencesPerSecondMax}) must be 1 or more.");
         RequireTime(FirstRequestTimeout, nameof(FirstRequestTimeout));
         RequireTime(IdleTimeout, nameof(IdleTimeout));

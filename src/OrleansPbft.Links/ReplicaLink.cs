@@ -11,7 +11,7 @@ internal sealed class ReplicaLink
 {
     private const string Direction = "to-peer";
 
-    // When a link that worked is lost, the waits begin this much shorter. A refusal then tells soon that the peer is gone (VC-12).
+    // When a link that worked is lost, the waits begin this much shorter. A refusal then tells soon that the peer is gone.
     private const int FirstDialsSooner = 16;
 
     private readonly LinkIdentity _self;

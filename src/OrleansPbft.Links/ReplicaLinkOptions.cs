@@ -10,7 +10,7 @@ internal sealed class ReplicaLinkOptions
     public string Listen { get; set; } = "";
 
     /// <summary>How many bytes may wait for one peer. Beyond that, the oldest envelopes are dropped and counted. The protocol repeats every message
-    /// while it matters (VC-9).</summary>
+    /// while it matters.</summary>
     /// <value>16 MiB by default; at least the largest envelope, at most 1 GiB.</value>
     public int QueueBytesMax { get; set; } = 16 << 20;
 

@@ -33,6 +33,7 @@ internal sealed class ReplicaObserver : ILoopObserver
     private readonly MaintenanceSpans _maintenance;
     private readonly List<(long After, long Last, long Began, long Ended)> _executions = []; // in the current turn of the loop: which slots were executed, and when
     private SequenceNumber _executedBefore; // the last executed number before the current step
+    private View? _rotatesTo;
     private (Instant Began, Instant Ended)? _recovered;
 
     /// <summary>Prepares to observe a replica that has not started yet.</summary>
@@ -153,19 +154,36 @@ internal sealed class ReplicaObserver : ILoopObserver
             case ProtocolEventKind.Resent:
                 _metrics.OnResent(_id.Index, what.About.Index, what.Amount);
                 break;
-            case ProtocolEventKind.RequestOverdue:
-                _metrics.OnOverdue(_id.Index);
-                break;
-            case ProtocolEventKind.PutOff:
-                _metrics.OnPutOff(_id.Index, what.Amount);
+            case ProtocolEventKind.Deferred:
+                _metrics.OnDeferred(_id.Index, what.Amount);
                 break;
             default:
                 _maintenance.OnEvent(what, now);
                 break;
         }
 
+        if (TryReportRotation(what, now)) return;
         _log.Write(_id, what);
         _events?.Add((EventKind)what.Kind, now, what.View.Number, what.Sequence.Value, what.About.Index, what.Amount, what.Detail);
+    }
+
+    /// <summary>Reports the planned rotation of the primary as one quiet event. Returns false for everything else.</summary>
+    private bool TryReportRotation(in ProtocolEvent what, Instant now)
+    {
+        switch (what.Kind)
+        {
+            case ProtocolEventKind.Suspected:
+                return what.Amount == (long)SuspicionCause.TermEnded;
+            case ProtocolEventKind.ViewGivenUp when what.Amount == (long)SuspicionCause.TermEnded:
+                _rotatesTo = what.View.Next;
+                return true;
+            case ProtocolEventKind.ViewEntered when what.View == _rotatesTo:
+                _log.Rotated(_id, what.View, what.About);
+                _events?.Add(EventKind.Rotated, now, what.View.Number, what.Sequence.Value, what.About.Index);
+                return true;
+            default:
+                return what.Kind == ProtocolEventKind.ViewChangeStarted && what.View == _rotatesTo;
+        }
     }
 
     private void OnAccused(Evidence evidence, Instant now)

@@ -11,7 +11,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <para>One call from outside is one transaction. If it fails, it has changed nothing, also in the grains that it called. Each call makes the object anew, so
 /// fields are no state.</para>
 /// <para>Every replica runs the code by itself, so it may use only its state, its arguments and what this class offers. It must not wait for anything but other
-/// replicated grains. An analyzer checks this (docs/determinism.md).</para>
+/// replicated grains. An analyzer checks this (docs/guides/determinism.md).</para>
 /// </remarks>
 [StatelessWorker]
 [Reentrant]

@@ -5,7 +5,7 @@ namespace OrleansPbft.Services;
 
 /// <summary>Encodes the operations of a <see cref="KeyValueStore"/>.</summary>
 /// <remarks>
-/// The format is opcode (u8) ‖ key or prefix (u16 length ‖ bytes) ‖ the opcode's fields, little-endian (docs/wire-format.md). Encoding checks only
+/// The format is opcode (u8) ‖ key or prefix (u16 length ‖ bytes) ‖ the opcode's fields, little-endian (docs/reference/wire-format.md). Encoding checks only
 /// what the format cannot hold. The store refuses invalid operations, in the same way on every replica.
 /// </remarks>
 public static class KeyValueOperation

@@ -49,7 +49,7 @@ public sealed class KeyValueStore : IStateMachine
         }
         catch
         {
-            _store.Rollback(); // for an invalid operation, or a result that does not fit (S-3)
+            _store.Rollback(); // for an invalid operation, or a result that does not fit
             throw;
         }
 

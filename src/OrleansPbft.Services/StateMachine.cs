@@ -6,14 +6,14 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Base class for a service that is written as records and one method (rule S-2). Commands come in, results go out, and the state is in a
+/// <summary>Base class for a service that is written as records and one method. Commands come in, results go out, and the state is in a
 /// <see cref="ServiceState"/>.</summary>
 /// <remarks>
 /// <para>Commands and results travel as strict JSON: no unknown members, no comments, at most 32 levels deep. For several kinds of commands, make
 /// <typeparamref name="TCommand"/> an abstract record with <see cref="JsonDerivedTypeAttribute"/>s.</para>
 /// <para>Keep all state in the <see cref="ServiceState"/> that <see cref="Apply(TCommand, ServiceState, in OperationContext)"/> gets. Then the Merkle
 /// root, state transfer and rollback work without further code. Fields of your own class are not replicated, so they must not influence a result.
-/// Neither may the clock, randomness, culture or the environment: use the context (S-1). An analyzer checks this (docs/determinism.md).</para>
+/// Neither may the clock, randomness, culture or the environment: use the context. An analyzer checks this (docs/guides/determinism.md).</para>
 /// </remarks>
 /// <typeparam name="TCommand">The commands that clients send.</typeparam>
 /// <typeparam name="TResult">The results that they get.</typeparam>
@@ -108,7 +108,7 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     /// <inheritdoc/>
     public void Rehash() => _store.Rehash();
 
-    /// <summary>Applies one command. If this throws, its changes are taken back, and every replica returns the same error (S-3).</summary>
+    /// <summary>Applies one command. If this throws, its changes are taken back, and every replica returns the same error.</summary>
     /// <exception cref="OperationRejectedException">Throw this to refuse a command with a reason for the client.</exception>
     protected abstract TResult Apply(TCommand command, ServiceState state, in OperationContext context);
 
@@ -126,7 +126,7 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
         }
         catch (Exception problem) when (problem is JsonException or NotSupportedException)
         {
-            // The exception's own message may differ between runtimes, but all replicas must return the same (S-3).
+            // The exception's own message may differ between runtimes, but all replicas must return the same.
             throw new OperationRejectedException(
                 "The command is not valid JSON for this service. Names begin with a small letter, none may be missing or unknown, and $type comes first.");
         }

@@ -96,7 +96,7 @@ internal static class SiloHost
           --config FOLDER    the folder of the organisation, which the console's 'keys init' makes
           --replica N        checks that the folder has the key of this replica
 
-        Settings are in appsettings.json, and docs/operations.md explains each. The appsettings.json in the --config folder overrides
+        Settings are in appsettings.json, and docs/reference/options.md explains each. The appsettings.json in the --config folder overrides
         that file, the environment (Pbft__Replicas=7) overrides both, and the command line overrides everything:
 
           --Pbft:Replicas=7                     n: 4 to {ClusterSize.ReplicasMax}, or 1 for development

@@ -52,7 +52,7 @@ internal sealed class CheckedObserver : Observer
         _replies = new(report);
         _linearizability = new(report);
         _doubleVotes = new(report);
-        _accounts = new(report, plan.Options.LogWindow);
+        _accounts = new(report);
         _learners = new(report);
         _company = new(plan.Options.Cluster, IsHonest);
         Shadows = new(plan.Options, cluster, hasIncarnations: plan.DiskLoss is { IsRot: false }, _accounts, report);
@@ -104,7 +104,7 @@ internal sealed class CheckedObserver : Observer
                 _accusations.Accused(replica.Id, effect.Evidence);
                 break;
             case EffectKind.Broadcast when !effect.IsVote && effect.Message is Checkpoint own && replica.Service.IsRotten:
-                _rotten.Add(own with { At = default });
+                _rotten.Add(own);
                 break;
             case EffectKind.Broadcast when !effect.IsVote && effect.Message is Checkpoint own && IsHonest(replica.Id):
                 _digests.Digested(replica.Id, own.Sequence, own.Digest);
@@ -131,7 +131,7 @@ internal sealed class CheckedObserver : Observer
     {
         if (message.Kind == InputKind.NewView) _accounts.Shown(message.NewView);
         if (from >= _plan.Options.Cluster.Replicas || !IsHonest(new(from))) return;
-        if (message.Kind == InputKind.Checkpoint && _rotten.Contains(message.Checkpoint with { At = default })) return; // it did not know better
+        if (message.Kind == InputKind.Checkpoint && _rotten.Contains(message.Checkpoint)) return; // it did not know better
         _doubleVotes.Sent(new(from), message);
         _accounts.Sent(new(from), message);
         if (message.Kind == InputKind.Checkpoint) Shadows.Vouched(new(from), message.Checkpoint.Sequence, $"{message.Checkpoint}");
@@ -167,7 +167,7 @@ internal sealed class CheckedObserver : Observer
     {
         _bounds.Check(replica);
         _accounts.Stepped(replica.Id, input);
-        if (input.Kind == InputKind.StateKept && input.Kept < replica.Machine.LastExecuted) _report.Count(Occurrence.StatesKeptLate);
+        if (input.Kind == InputKind.StateSaved && input.Saved < replica.Machine.LastExecuted) _report.Count(Occurrence.StatesKeptLate);
         if (input.Kind == InputKind.Vote && !_prePrepared[replica.Id].Contains(input.Vote.Sequence) && input.Vote.Sequence > replica.Machine.LastExecuted)
         {
             _report.Count(Occurrence.VotesBeforeProposal);
@@ -184,7 +184,7 @@ internal sealed class CheckedObserver : Observer
 
     public override void OnReplied(SimulatedReplica replica, Reply reply)
     {
-        if (reply.Status is ReplyStatus.Executed or ReplyStatus.SessionOpened) Shadows.Vouched(replica.Id, reply.Sequence, $"the answer to {reply.Request} at {reply.Sequence}");
+        if (reply.Status == ReplyStatus.Executed) Shadows.Vouched(replica.Id, reply.Sequence, $"the answer to {reply.Request} at {reply.Sequence}");
         if (reply.Status == ReplyStatus.Executed && !_answered.Add((replica.Id, reply.Request))) _report.Count(Occurrence.AnsweredFromCache);
     }
 
@@ -193,14 +193,13 @@ internal sealed class CheckedObserver : Observer
         _validity.Submitted(request);
         _agreedTime.Submitted(request.Id, _time.Now);
         _realTime.Submitted(request.Id);
-        if (!request.OpensSession) _calls.Add(request.Id, AddCall(request));
+        _calls.Add(request.Id, AddCall(request));
     }
 
     public override void OnMadeUp(Request request)
     {
         _validity.Submitted(request);
         _agreedTime.Submitted(request.Id, _time.Now);
-        if (request.OpensSession) return;
 
         // Several requests may have the same number, and any of them may have taken effect.
         // Nobody waits for them, so each is a call without an answer.
@@ -213,16 +212,15 @@ internal sealed class CheckedObserver : Observer
         _replies.Accepted(request, accepted);
         switch (accepted.Reply.Status)
         {
-            case ReplyStatus.SessionOpened:
-                _report.Count(Occurrence.SessionsOpened);
-                _realTime.Accepted(request.Id, accepted.Reply.Sequence);
-                break;
             case ReplyStatus.Executed:
                 _report.Count(Occurrence.ResultsAccepted);
                 _realTime.Accepted(request.Id, accepted.Reply.Sequence);
                 Complete(_calls[request.Id], accepted.Reply.Results);
                 break;
-            case ReplyStatus.SessionUnknown:
+            case ReplyStatus.SessionExpired:
+                _report.Count(Occurrence.SessionsExpired);
+                break;
+            default:
                 _report.Count(Occurrence.SessionsLost);
                 break;
         }
@@ -285,7 +283,6 @@ internal sealed class CheckedObserver : Observer
             case ProtocolEventKind.Executed when IsHonest(replica.Id): OnExecuted(replica, what); break;
             case ProtocolEventKind.CheckpointStable when IsHonest(replica.Id): _report.Count(Occurrence.CheckpointsStable); break;
             case ProtocolEventKind.RefusedBusy: _report.Count(Occurrence.RefusedBusy); break;
-            case ProtocolEventKind.RequestOverdue: _report.Count(Occurrence.RequestsOverdue); break;
             case ProtocolEventKind.Resent: _report.Count(Occurrence.Resent); break;
             case ProtocolEventKind.TransferCompleted when IsHonest(replica.Id):
                 _report.Count(Occurrence.TransfersCompleted);
@@ -308,8 +305,8 @@ internal sealed class CheckedObserver : Observer
                 _report.Count(Occurrence.ViewsEntered);
                 if (what.Amount > 0) _report.Count(Occurrence.ChoicesCarriedOver);
                 break;
-            case ProtocolEventKind.LearnerJoined when IsHonest(replica.Id): _learners.Joined(replica.Id); break;
-            case ProtocolEventKind.TookPart when IsHonest(replica.Id): _learners.TookPart(replica.Id, (IncarnationStage)what.Amount, what.View, what.Sequence); break;
+            case ProtocolEventKind.RecoveryStarted when IsHonest(replica.Id): _learners.Joined(replica.Id); break;
+            case ProtocolEventKind.RecoveryCompleted when IsHonest(replica.Id): _learners.RecoveryCompleted(replica.Id, (IncarnationStage)what.Amount, what.View, what.Sequence); break;
             case ProtocolEventKind.BatchFetched: _report.Count(Occurrence.BatchesFetched); break;
             case ProtocolEventKind.Ignored: OnIgnored(replica, (IgnoreReason)what.Amount); break;
             case ProtocolEventKind.StateDiverged:
@@ -325,8 +322,8 @@ internal sealed class CheckedObserver : Observer
         if (cause == SuspicionCause.MayHaveLeft) return; // takes more lost disks than a run has
         _report.Count(cause switch
         {
-            SuspicionCause.RequestOverdue => Occurrence.SuspectedForRequest,
-            SuspicionCause.OrderingTooSlow => Occurrence.SuspectedForSlowOrder,
+            SuspicionCause.NoProgress => Occurrence.SuspectedForRequest,
+            SuspicionCause.TermEnded => Occurrence.SuspectedForTerm,
             SuspicionCause.Equivocation => Occurrence.SuspectedForEquivocation,
             SuspicionCause.PrimaryResigned => Occurrence.SuspectedForResignation,
             SuspicionCause.PrimaryGone => Occurrence.SuspectedForRefusal,
@@ -341,7 +338,7 @@ internal sealed class CheckedObserver : Observer
         {
             case IgnoreReason.Duplicate: _report.Count(Occurrence.DuplicatesIgnored); break;
             case IgnoreReason.WrongNewView: _report.Count(Occurrence.NewViewsRefused); break;
-            case IgnoreReason.DoubtfulRequest: _doubted.Add(replica.Id); break;
+            case IgnoreReason.UnauthenticatedRequest: _doubted.Add(replica.Id); break;
             case IgnoreReason.BelowWindow: _report.Count(Occurrence.BelowWindowIgnored); break;
             case IgnoreReason.TimestampOutOfBounds when _plan.Faults.GetValueOrDefault(replica.Id) == FaultKind.ClockFarOff:
                 _report.Count(Occurrence.ActedClockFarOff);

@@ -2,8 +2,8 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation;
 
-/// <summary>Sets one replica back. Either it loses its disk and its memory, and starts again as a learner (rule D-5). Or
-/// its state becomes corrupt, until it notices and repairs it (K-3). Until it takes part again, it counts as one of the f
+/// <summary>Sets one replica back. Either it loses its disk and its memory, and starts again as a learner. Or
+/// its state becomes corrupt, until it notices and repairs it. Until it takes part again, it counts as one of the f
 /// faulty replicas. After that it must be correct.</summary>
 /// <param name="At">When it happens.</param>
 /// <param name="For">How long the replica is down.</param>

@@ -20,7 +20,7 @@ internal enum FaultKind
     /// <summary>Its clock is minutes off, so it rejects the timestamp of every proposal.</summary>
     ClockFarOff,
 
-    /// <summary>Its state becomes corrupt. It must notice at the next checkpoint, report it and stop sending (rule K-3).</summary>
+    /// <summary>Its state becomes corrupt. It must notice at the next checkpoint, report it and stop sending.</summary>
     CorruptState,
 
     /// <summary>It votes for digests that nobody proposed.</summary>
@@ -69,8 +69,7 @@ internal enum FaultKind
     /// orchestrator that starts it twice causes this.</summary>
     Twins,
 
-    /// <summary>It goes down, and one bit of its journal flips before it starts again. It must refuse to start, and say where the damage is (rule
-    /// D-2). Only with journals.</summary>
+    /// <summary>It goes down, and one bit of its journal flips before it starts again. It must refuse to start, and say where the damage is. Only with journals.</summary>
     DamagedDisk,
 
     /// <summary>As the primary, it damages the signatures of the requests that it proposes. Their MACs
@@ -82,7 +81,7 @@ internal enum FaultKind
     Deceive,
 
     /// <summary>As the primary, it orders old requests again that open sessions.</summary>
-    ReplayOpenings,
+    ReplayRequests,
 
     /// <summary>As the primary, it dates batches in the past or the future. Later it claims that they prepared.</summary>
     InventTimestamps,

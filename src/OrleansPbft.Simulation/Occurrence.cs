@@ -24,7 +24,7 @@ internal enum Occurrence
     /// <summary>A client accepted a result after f + 1 equal replies.</summary>
     ResultsAccepted,
 
-    /// <summary>A client accepted a read that was not ordered (rule C-7).</summary>
+    /// <summary>A client accepted a read that was not ordered.</summary>
     ReadsAccepted,
 
     ReadsAskedAgain,
@@ -44,9 +44,10 @@ internal enum Occurrence
     /// <summary>Among the calls on a set of keys was one without a known answer.</summary>
     OpenCallsConsidered,
 
-    SessionsOpened,
+    /// <summary>A client was told that its session had expired, and sent the request again in a new one.</summary>
+    SessionsExpired,
 
-    /// <summary>A client was told that its session no longer exists.</summary>
+    /// <summary>A client was refused, and cannot know the outcome: its clock is wrong, or its session was removed.</summary>
     SessionsLost,
 
     ClientRetransmissions,
@@ -60,13 +61,10 @@ internal enum Occurrence
     RefusedBusy,
 
     /// <summary>A request was ordered but not executed, because its client had caused enough work in that batch.</summary>
-    RequestsPutOff,
+    RequestsDeferred,
 
     /// <summary>A backup passed a request on to the primary.</summary>
     RequestsRelayed,
-
-    /// <summary>A request's timer expired.</summary>
-    RequestsOverdue,
 
     /// <summary>A replica without progress sent a STATUS.</summary>
     StatusesSent,
@@ -82,7 +80,7 @@ internal enum Occurrence
     /// <summary>A vote arrived before its proposal, and was kept.</summary>
     VotesBeforeProposal,
 
-    /// <summary>A replica executed a batch without having prepared it (rule N-4).</summary>
+    /// <summary>A replica executed a batch without having prepared it.</summary>
     ExecutedUnprepared,
 
     /// <summary>The primary had requests, but could not propose them because the window was full.</summary>
@@ -91,8 +89,8 @@ internal enum Occurrence
     /// <summary>A replica suspected a view because a request waited too long.</summary>
     SuspectedForRequest,
 
-    /// <summary>A replica suspected a view because its primary ordered other requests while the oldest one waited.</summary>
-    SuspectedForSlowOrder,
+    /// <summary>A replica suspected a view because its primary's term was over.</summary>
+    SuspectedForTerm,
 
     /// <summary>A replica suspected a view because its primary equivocated.</summary>
     SuspectedForEquivocation,
@@ -321,8 +319,8 @@ internal enum Occurrence
     /// <summary>It sent a learner a false STATUS.</summary>
     FalseStatusesToLearners,
 
-    /// <summary>A faulty primary ordered an old request again that opens a session.</summary>
-    OpeningsReplayed,
+    /// <summary>A faulty primary ordered an old request again.</summary>
+    RequestsReplayed,
 
     /// <summary>A faulty primary proposed requests that it had damaged.</summary>
     ActedSpoilRequests,
@@ -398,6 +396,6 @@ internal enum Occurrence
     /// <summary>A replica received several messages under one MAC.</summary>
     PacksOpened,
 
-    /// <summary>A faulty client's MACs were good for some replicas and bad for others (LESSONS B47).</summary>
+    /// <summary>A faulty client's MACs were good for some replicas and bad for others.</summary>
     ClientSpoiledMacs,
 }

@@ -19,7 +19,7 @@ internal static class PlanDrawing
     private const int ResultHeaderBytes = 13;
 
     private static readonly FaultKind[] FaultsOfPrimaries =
-        [FaultKind.OrderTwice, FaultKind.ReplayOpenings, FaultKind.SpoilRequests, FaultKind.InventTimestamps];
+        [FaultKind.OrderTwice, FaultKind.ReplayRequests, FaultKind.SpoilRequests, FaultKind.InventTimestamps];
 
     private static readonly TimeSpan LongPhase = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan LivenessPhase = TimeSpan.FromSeconds(90);
@@ -39,7 +39,7 @@ internal static class PlanDrawing
             Options = plan.Options with
             {
                 RequestTimeout = usual.RequestTimeout,
-                OrderingDelayMax = usual.OrderingDelayMax,
+                PrimaryTerm = TimeSpan.FromDays(1),
                 StatusInterval = usual.StatusInterval,
                 HeartbeatInterval = usual.HeartbeatInterval,
                 SilenceTimeout = usual.SilenceTimeout,
@@ -173,11 +173,12 @@ internal static class PlanDrawing
             BatchDelayMax = batchDelay,
             Pipeline = Math.Min(random.Pick(1, 2, 4, 8), window),
             SessionWindow = random.Pick(1, 2, 4, 16),
-            SessionsMax = clients > 1 && random.Chance(100) ? clients - 1 : 64,
+            SessionsMax = random.Chance(100) ? Math.Max(8, 4 * clients) : 256,
+            MaxSessionLifetime = TimeSpan.FromSeconds(random.Pick(20, 60, 600)),
             PendingMax = random.Chance(200) ? random.Between(2, 8) : 4096,
             BusyRetryAfter = random.Between(TimeSpan.FromMilliseconds(5), TimeSpan.FromMilliseconds(50)),
             RequestTimeout = requestTimeout,
-            OrderingDelayMax = requestTimeout / random.Pick(1, 2),
+            PrimaryTerm = requestTimeout * random.Pick(1, 2.5),
             StatusInterval = statusInterval,
             HeartbeatInterval = 4 * statusInterval,
             ViewChangeTimeout = random.Between(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1)),

@@ -46,7 +46,7 @@ internal sealed record SimulationPlan
     /// <summary>True if requests are spread over the safety phase. Otherwise each comes as soon as the ones before are answered.</summary>
     public bool SpreadsRequests { get; internal init; }
 
-    /// <summary>How many of a thousand requests only read. They are ordered only if they must be (rule C-7).</summary>
+    /// <summary>How many of a thousand requests only read. They are ordered only if they must be.</summary>
     public int ReadsPerMille { get; internal init; }
 
     /// <summary>The most requests that a client has in flight.</summary>

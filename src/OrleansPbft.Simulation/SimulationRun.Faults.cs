@@ -125,7 +125,7 @@ internal sealed partial class SimulationRun
     /// because it could still forget the rest.</summary>
     private bool HasReturned => _plan.DiskLoss is not { } loss ||
         (_isSetBack && _cluster.Replicas[loss.Replica.Index]
-                is { IsCrashed: false, IsFlushing: false, Disk.IsWriting: false, Machine.IsLearner: false, Service.IsRotten: false } replica
+                is { IsCrashed: false, IsFlushing: false, Disk.IsWriting: false, Machine.IsRecovering: false, Service.IsRotten: false } replica
             && replica.Machine.Condition != ReplicaCondition.Diverged);
 
     /// <summary>A learner needs traffic to take part again. So clients send requests until it does, and some more after that.</summary>
@@ -137,7 +137,7 @@ internal sealed partial class SimulationRun
         for (var more = _plan.RequestsAfterHealing; more > 0 && _plan.DiskLoss is not null && OwesLiveness && _time.Now < patience;)
         {
             if (HasReturned) more--;
-            foreach (var client in _clients.Take(_plan.Options.SessionsMax)) client.Submit(_workload.Draw(_plan.OperationsPerRequestMax));
+            foreach (var client in _clients) client.Submit(_workload.Draw(_plan.OperationsPerRequestMax));
             while (!IsDone && _time.Now < patience) RunUntil(_time.Now.Plus(Afterwards), orUntilDone: true);
             if (++rounds > RoundsAtFullSpeed && !HasReturned) RunUntil(_time.Now.Plus(Breather), orUntilDone: false);
         }

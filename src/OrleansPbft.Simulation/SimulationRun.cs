@@ -71,7 +71,7 @@ internal sealed partial class SimulationRun : IDisposable
             HasIncarnations = plan.DiskLoss is { IsRot: false },
         };
         _disks = new(plan, _cluster, line => _trace?.Note(line));
-        _clients = [.. Enumerable.Range(0, plan.Clients).Select(i => new SimulatedClient(_cluster, i, plan.ClientOptions, plan.InFlightMax))];
+        _clients = [.. Enumerable.Range(0, plan.Clients).Select(i => new SimulatedClient(_cluster, i, plan.ClientOptions, plan.InFlightMax, ClockErrorOf(i)))];
         _workload = new(_random.Fork(), plan.ValueBytesMax);
         _faultyClients = [.. Enumerable.Range(plan.Clients, plan.FaultyClients).Select(i => new FaultyClient(
             _cluster, i, _clients, new(_random.Fork(), plan.ValueBytesMax), _random.Fork()))];
@@ -136,7 +136,6 @@ internal sealed partial class SimulationRun : IDisposable
         _cluster.Start();
         PlanFaults();
         PlanShadows(new(_plan.Seed ^ 0x5AAD_0125));
-        foreach (var client in _clients) client.Open();
         foreach (var client in _faultyClients) client.Start();
         foreach (var client in _clients) SubmitAll(client);
         RunUntil(VirtualTime.Start.Plus(_plan.SafetyPhase), orUntilDone: false);
@@ -145,9 +144,7 @@ internal sealed partial class SimulationRun : IDisposable
         _disks.End();
         foreach (var replica in Correct) Restart(replica);
 
-        // If there are more clients than sessions, they evict each other for ever. So only as many go on as there is room for.
-        foreach (var client in _clients.Skip(_plan.Options.SessionsMax)) client.Retire();
-        foreach (var client in _clients.Take(_plan.Options.SessionsMax))
+        foreach (var client in _clients)
         {
             for (var i = 0; i < _plan.RequestsAfterHealing; i++) client.Submit(_workload.Draw(_plan.OperationsPerRequestMax));
         }
@@ -186,6 +183,9 @@ internal sealed partial class SimulationRun : IDisposable
             }
         }
     }
+
+    /// <summary>Some clients' clocks are wrong, until the cluster tells them so.</summary>
+    private static TimeSpan ClockErrorOf(int client) => TimeSpan.FromHours((client % 4) switch { 1 => -1, 3 => 1, _ => 0 });
 
     private void RunUntil(Instant until, bool orUntilDone)
     {

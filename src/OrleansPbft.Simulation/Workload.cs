@@ -34,7 +34,7 @@ internal sealed class Workload(Prng random, int valueBytesMax)
         _ => [0xFF, .. Encoding.UTF8.GetBytes(operation.Key)],
     };
 
-    /// <summary>Decodes an operation. This is a second reader for docs/wire-format.md, independent of the store's.</summary>
+    /// <summary>Decodes an operation. This is a second reader for docs/reference/wire-format.md, independent of the store's.</summary>
     public static WorkloadOperation Describe(ReadOnlySpan<byte> operation)
     {
         var nonsense = new WorkloadOperation(WorkloadOperationKind.Nonsense);

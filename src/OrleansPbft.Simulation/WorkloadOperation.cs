@@ -16,7 +16,7 @@ internal sealed record WorkloadOperation(WorkloadOperationKind Kind, string Key 
     };
 }
 
-/// <summary>The kinds of operations in the workload. The numbers are those of docs/wire-format.md.</summary>
+/// <summary>The kinds of operations in the workload. The numbers are those of docs/reference/wire-format.md.</summary>
 internal enum WorkloadOperationKind
 {
     /// <summary>Something that no service understands.</summary>

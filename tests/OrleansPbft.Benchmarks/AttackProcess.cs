@@ -54,7 +54,7 @@ internal sealed class AttackProcess : IAsyncDisposable
     public static async Task<int> RunAsync(ClusterTarget target, string name)
     {
         var cluster = await target.DescribeAsync(CancellationToken.None);
-        var attack = await FindAsync(target, cluster, name);
+        var attack = Find(target, cluster, name);
         Console.WriteLine(Ready);
         if (await Console.In.ReadLineAsync() is null) return 0;
         using var stop = new CancellationTokenSource();
@@ -65,13 +65,13 @@ internal sealed class AttackProcess : IAsyncDisposable
         return 0;
     }
 
-    private static async Task<Func<CancellationToken, Task>> FindAsync(ClusterTarget target, ClusterInfo cluster, string name)
+    private static Func<CancellationToken, Task> Find(ClusterTarget target, ClusterInfo cluster, string name)
     {
         var key = target.Folder is null ? KeyPair.Create() : target.CreateKeys(); // used until the process ends
         if (target.Folder is not { } folder)
         {
             var port = new UriBuilder(new Uri(target.Endpoint!, LinkFrame.ClientPath)) { Scheme = "ws", Query = $"cluster={cluster.Id}" }.Uri;
-            return await FindAsync(name, new(cluster, port, certificate: null), key);
+            return Find(name, new(cluster, port, certificate: null), key);
         }
 
         var file = ClusterFile.Load(Path.Combine(folder, ConfigFolder.Cluster));
@@ -79,7 +79,7 @@ internal sealed class AttackProcess : IAsyncDisposable
         var now = DateTimeOffset.UtcNow;
         if (!name.StartsWith("peer-", StringComparison.Ordinal))
         {
-            return await FindAsync(name, new(cluster, address, ClientCertificate.Create(key, now.AddDays(-1), now.AddDays(1))), key);
+            return Find(name, new(cluster, address, ClientCertificate.Create(key, now.AddDays(-1), now.AddDays(1))), key);
         }
 
         var self = new ReplicaId(file.Addresses.Length - 1);
@@ -88,12 +88,12 @@ internal sealed class AttackProcess : IAsyncDisposable
         return new Attacker(cluster, address, certificate).Peer(name["peer-".Length..], peer, self, file.Addresses);
     }
 
-    private static async Task<Func<CancellationToken, Task>> FindAsync(string name, Attacker attacker, KeyPair key) => name switch
+    private static Func<CancellationToken, Task> Find(string name, Attacker attacker, KeyPair key) => name switch
     {
         "garbage" => attacker.Garbage(),
         "signatures" => attacker.Signatures(key),
-        "requests" => await attacker.RequestsAsync(key),
-        "verifications" => await attacker.VerificationsAsync(key),
+        "requests" => attacker.Requests(key),
+        "verifications" => attacker.Verifications(key),
         "sessions" => attacker.Sessions(key),
         "connections" => attacker.Connections(),
         "messages" => attacker.Messages(),

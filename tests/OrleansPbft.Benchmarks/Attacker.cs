@@ -17,6 +17,8 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
     private const int Prepared = 20_000;
     private const int PerMessage = 64;
 
+    private static readonly byte[] Put = KeyValueOperation.Put("flood", new byte[16]);
+
     private readonly WireLimits _limits = new(cluster.Options);
 
     /// <summary>Random bytes.</summary>
@@ -31,9 +33,10 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
     public Func<CancellationToken, Task> Signatures(KeyPair key)
     {
         var sealer = new ClientSealer(cluster.Id, key, _limits);
+        var session = NewSession();
         var envelopes = Enumerable.Range(1, 512).Select(i =>
         {
-            var envelope = sealer.SealOpenSession(i).Envelope.ToArray();
+            var envelope = sealer.SealRequest(session, i, [Put]).Envelope.ToArray();
             envelope[^1] ^= 1;
             return (ReadOnlyMemory<byte>)envelope;
         });
@@ -42,30 +45,28 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
     }
 
     /// <summary>Different valid requests at full speed, and then all of them again.</summary>
-    public async Task<Func<CancellationToken, Task>> RequestsAsync(KeyPair key)
+    public Func<CancellationToken, Task> Requests(KeyPair key)
     {
         var sealer = new ClientSealer(cluster.Id, key, _limits);
-        var session = await OpenSessionAsync(sealer);
-        var put = KeyValueOperation.Put("flood", new byte[16]);
-        var messages = Pack(Enumerable.Range(1, Prepared).Select(i => sealer.SealRequest(session, i, [put]).Envelope), to: 0);
+        var session = NewSession();
+        var messages = Pack(Enumerable.Range(1, Prepared).Select(i => sealer.SealRequest(session, i, [Put]).Envelope), to: 0);
         return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, messages, stop);
     }
 
-    /// <summary>Valid requests of a session that has ended, over many connections. There are so many that each has to be verified.</summary>
-    public async Task<Func<CancellationToken, Task>> VerificationsAsync(KeyPair key)
+    /// <summary>Valid requests that are beyond their session's window, over many connections. There are so many that each has to be verified.</summary>
+    public Func<CancellationToken, Task> Verifications(KeyPair key)
     {
         var sealer = new ClientSealer(cluster.Id, key, _limits);
-        var session = await OpenSessionAsync(sealer);
-        var put = KeyValueOperation.Put("flood", new byte[16]);
-        var messages = Pack(Enumerable.Range(1, 10 * Prepared).Select(i => sealer.SealRequest(session, Prepared + i, [put]).Envelope), to: 0); // the first ends the session
+        var session = NewSession();
+        var messages = Pack(Enumerable.Range(1, 10 * Prepared).Select(i => sealer.SealRequest(session, Prepared + i, [Put]).Envelope), to: 0);
         return stop => Task.WhenAll(messages.Chunk(4).Select(own => AgainAsync(clientPort, LinkFrame.Subprotocol, own, stop)));
     }
 
-    /// <summary>Opens one session after another.</summary>
+    /// <summary>Valid requests, each of which begins a new session.</summary>
     public Func<CancellationToken, Task> Sessions(KeyPair key)
     {
         var sealer = new ClientSealer(cluster.Id, key, _limits);
-        var messages = Pack(Enumerable.Range(1, Prepared).Select(i => sealer.SealOpenSession(i).Envelope), to: 0);
+        var messages = Pack(Enumerable.Range(1, Prepared).Select(i => sealer.SealRequest(NewSession(), 1, [Put]).Envelope), to: 0);
         return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, messages, stop);
     }
 
@@ -131,6 +132,10 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
             return AgainAsync(link, "orleans-pbft.replica.v2", messages, stop);
         }));
     }
+
+    /// <summary>A session that lasts almost as long as replicas allow, so that it outlives the attack.</summary>
+    private static SessionId NewSession() =>
+        SessionId.Create(new(DateTimeOffset.UtcNow.AddMinutes(9).ToUnixTimeMilliseconds() * 1000), Random.Shared.Next());
 
     private static byte[][] Pack(IEnumerable<ReadOnlyMemory<byte>> envelopes, int to) => [.. envelopes.Chunk(PerMessage).Select(chunk =>
     {
@@ -215,27 +220,5 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
         using var invoker = new HttpMessageInvoker(handler);
         await socket.ConnectAsync(address, invoker, stop);
         return socket;
-    }
-
-    private async Task<SessionId> OpenSessionAsync(ClientSealer sealer)
-    {
-        var opener = new EnvelopeOpener(cluster.Membership, cluster.Options, new SignatureVerifier(new()));
-        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(10));
-        using var socket = await ConnectAsync(clientPort, LinkFrame.Subprotocol, patience.Token);
-        var opening = sealer.SealOpenSession(Random.Shared.NextInt64(1, long.MaxValue)).Envelope;
-        await socket.SendAsync(Pack([opening], to: 0)[0], WebSocketMessageType.Binary, endOfMessage: true, patience.Token);
-        var buffer = new byte[1 << 20];
-        while (true)
-        {
-            var received = await socket.ReceiveAsync(buffer.AsMemory(), patience.Token);
-            if (First(buffer.AsMemory(0, received.Count)) is { Status: ReplyStatus.SessionOpened } opened) return opened.Session;
-        }
-
-        Reply? First(ReadOnlyMemory<byte> message)
-        {
-            var frames = new WireReader(message);
-            return LinkFrame.TryRead(ref frames, _limits.Replicas, _limits.EnvelopeBytesMax, out _, out var envelope) == RejectReason.None
-                && opener.TryOpen(envelope.ToArray(), out var input) == RejectReason.None && input.Kind == InputKind.Reply ? input.Reply : null;
-        }
     }
 }

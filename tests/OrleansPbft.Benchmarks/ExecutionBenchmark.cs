@@ -12,6 +12,8 @@ internal sealed class ExecutionBenchmark
     private const int Sessions = 64;
     private const int Intervals = 15;
 
+    private static readonly SessionId Session = SessionId.Create(new Instant(0).Plus(TimeSpan.FromMinutes(9)), random: 1);
+
     private readonly ProtocolOptions _options = new() { Cluster = new(4) };
     private readonly Outbox _outbox = new();
     private readonly Random _random = new(1);
@@ -27,7 +29,6 @@ internal sealed class ExecutionBenchmark
     {
         _value = new byte[valueBytes];
         _state = new(_options, default, new KeyValueStore());
-        Execute(Batch(Enumerable.Range(0, Sessions).Select(static i => new Request(new(Client(i), SessionId.None, 1), [], default))));
         for (var key = 0; key < Keys;)
         {
             var operations = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>>();
@@ -107,7 +108,7 @@ internal sealed class ExecutionBenchmark
     private Request Next(ImmutableArray<ReadOnlyMemory<byte>> operations)
     {
         var session = _turn++ % Sessions;
-        return new(new(Client(session), new(session + 1), ++_numbers[session]), operations, default);
+        return new(new(Client(session), Session, ++_numbers[session]), operations, default);
     }
 
     private ReadOnlyMemory<byte> PutAny() => Put(_random.Next(Keys));

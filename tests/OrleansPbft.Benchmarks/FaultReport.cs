@@ -62,7 +62,7 @@ internal sealed class FaultReport(Uri endpoint, int clients)
             for (var round = 0; round < 3; round++)
             {
                 var free = await CountAsync();
-                var backup = (int)((await ViewAsync() + 1) % cluster.Replicas);
+                var backup = (int)((await ViewAsync() + cluster.Replicas - 1) % cluster.Replicas); // its turn as the primary comes last
                 await FaultAnswer.SetAsync(endpoint, backup, mode);
                 var faulty = await CountAsync();
                 await FaultAnswer.SetAsync(endpoint, backup, null);
@@ -100,7 +100,7 @@ internal sealed class FaultReport(Uri endpoint, int clients)
             await FaultAnswer.SetAsync(endpoint, primary, null);
             times.Add(took);
             Console.WriteLine($"  primary {primary} silent in view {view}: next commit after {took:F2} s, in view {await ViewAsync()}");
-            await Task.Delay(Window);
+            await Task.Delay(Window / 2); // the next failure falls into the middle of a term, not on a planned rotation
         }
 
         Console.WriteLine($"from the primary's failure to the next commit: {Median(times):F2} s (median of {times.Count}; {times.Min():F2} to {times.Max():F2} s)");

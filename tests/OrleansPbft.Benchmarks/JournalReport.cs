@@ -13,6 +13,7 @@ internal static class JournalReport
 
     private static readonly byte[] ClientKey = [.. Enumerable.Range(1, EnvelopeEncoding.KeyBytes).Select(static i => (byte)i)];
     private static readonly ClusterId Cluster = new(42);
+    private static readonly SessionId Session = SessionId.Create(new Instant(0).Plus(TimeSpan.FromMinutes(9)), random: 1);
 
     public static async Task PrintAsync(string parent)
     {
@@ -87,15 +88,18 @@ internal static class JournalReport
         using (var directory = JournalDirectory.Acquire(path, Cluster, new(0)))
         {
             await using var journal = directory.Open().Journal;
-            var n = 1L;
-            AppendCommitted(journal, n, [Request(session: 0, number: 7)]);
-            for (; journal.Statistics.BytesAppended < RecoveryBytes; n++)
+            var state = new ReplicatedState(options, Cluster, new KeyValueStore()); // only for the digest that the certificate must have
+            var n = 0L;
+            while (journal.Statistics.BytesAppended < RecoveryBytes || n % options.CheckpointInterval != 0)
             {
+                n++;
                 ReadOnlyMemory<byte>[] puts = [.. Enumerable.Range(0, 64).Select(i => (ReadOnlyMemory<byte>)KeyValueOperation.Put($"key {(n * 64) + i}", new byte[100]))];
-                AppendCommitted(journal, n + 1, [Request(1, n, puts)]);
+                state.Execute(new(n), AppendCommitted(journal, n, [Request(n, puts)]), View.Initial, new(0), new());
             }
 
-            journal.Append(new(JournalRecordKind.StableCheckpoint, View.Initial, new(n / 128 * 128), default, null));
+            var stable = new CheckpointId(new(n), state.ComputeDigest());
+            var certificate = new CheckpointCertificate(stable, [.. Enumerable.Range(0, options.Cluster.Quorum).Select(i => new Checkpoint(stable.Sequence, stable.Digest, new(i)))]);
+            journal.Append(new(JournalRecordKind.Certificate, View.Initial, stable.Sequence, stable.Digest, new StableCheckpoint(certificate, new(0))));
             await journal.FlushAsync(CancellationToken.None);
         }
 
@@ -116,30 +120,31 @@ internal static class JournalReport
         await recovered.Journal.DisposeAsync();
     }
 
-    private static void AppendCommitted(ReplicaJournal journal, long n, Request[] requests)
+    private static Batch AppendCommitted(ReplicaJournal journal, long n, Request[] requests)
     {
         var batch = BatchEncoding.Encode(new(n), [.. requests]);
         journal.Append(new(JournalRecordKind.PrePrepared, View.Initial, new(n), batch.Digest, new PrePrepare(View.Initial, new(n), batch, new(0))));
         journal.Append(new(JournalRecordKind.Prepared, View.Initial, new(n), batch.Digest, null));
         journal.Append(new(JournalRecordKind.Committed, View.Initial, new(n), batch.Digest, null));
+        return batch;
     }
 
     private static JournalRecord Proposal(long n, int bytes)
     {
-        var batch = BatchEncoding.Encode(new(n), [Request(1, n, new byte[bytes])]);
+        var batch = BatchEncoding.Encode(new(n), [Request(n, new byte[bytes])]);
         return new(JournalRecordKind.PrePrepared, View.Initial, new(n), batch.Digest, new PrePrepare(View.Initial, new(n), batch, new(0)));
     }
 
     /// <summary>A request as it is sent, but without a valid signature.</summary>
-    private static Request Request(long session, long number, params ReadOnlyMemory<byte>[] operations)
+    private static Request Request(long number, params ReadOnlyMemory<byte>[] operations)
     {
         var bodyBytes = MessageEncoding.RequestBodyBytesMin + operations.Sum(static one => MessageEncoding.OperationHeaderBytes + one.Length);
         var envelope = new byte[EnvelopeEncoding.SignedBytes(MessageKind.Request) + bodyBytes];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, Cluster, ClientKey, bodyBytes);
-        MessageEncoding.WriteRequest(ref writer, new(session), number, operations);
+        MessageEncoding.WriteRequest(ref writer, Session, number, operations);
         writer.WriteByte((byte)SealType.Signature);
-        return new(new(ClientId.Of(ClientKey), new(session), number), [.. operations], envelope);
+        return new(new(ClientId.Of(ClientKey), Session, number), [.. operations], envelope);
     }
 
     /// <summary>How many writes of this size a growing file accepts in a second, one after another, each with its own flush.</summary>

@@ -29,6 +29,7 @@ internal sealed class SealedCluster : IDisposable
     private readonly Node[] _nodes;
     private readonly KeyPair _clientKey = KeyPair.Create();
     private readonly ClientSealer _client;
+    private readonly SessionId _session;
     private Instant _now = new(1_700_000_000_000_000);
     private Counts _counts = new();
 
@@ -55,19 +56,19 @@ internal sealed class SealedCluster : IDisposable
             _clientSessions.Attach(new ClientSink(this));
         }
 
+        _session = SessionId.Create(_now.Plus(TimeSpan.FromMinutes(9)), random: 1);
         _clientOpener = new(membership, Options, new(new()), sessions: _clientSessions);
         _client = new(membership.Id, _clientKey, new(Options), sessions: _clientSessions);
         foreach (var node in _nodes) node.Sessions?.Announce();
         _clientSessions?.Announce();
         Drain();
-        Run(_client.SealOpenSession(1));
         foreach (var node in _nodes) Perform(node, node.Start);
         Drain();
     }
 
     public ProtocolOptions Options { get; }
 
-    public Request Sign(long number, ReadOnlyMemory<byte> operation) => _client.SealRequest(new(1), number, [operation]);
+    public Request Sign(long number, ReadOnlyMemory<byte> operation) => _client.SealRequest(_session, number, [operation]);
 
     /// <summary>Gives all requests to the primary at once, and runs until nothing is in flight.</summary>
     public Counts Run(params Request[] requests)
@@ -129,7 +130,7 @@ internal sealed class SealedCluster : IDisposable
             switch (effect.Kind)
             {
                 case EffectKind.Broadcast: node.Outgoing.Send(DestinationsOf(node, effect), effect); break;
-                case EffectKind.Order: Lead(node, LeaderInput.Of(effect.Request!, effect.AskedBy)); break;
+                case EffectKind.Order: Lead(node, LeaderInput.Of(effect.Request!)); break;
                 case EffectKind.InformLeader: Lead(node, LeaderInput.Of(effect.LeaderUpdate)); break;
                 case EffectKind.Reply: _replies.Add(effect.ReplyMessage); break;
             }

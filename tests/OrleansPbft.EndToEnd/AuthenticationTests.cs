@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A federation of real processes in either authentication mode. The processes exchange session keys, and lose them whenever they are killed (rule A-2).</summary>
+/// <summary>A federation of real processes in either authentication mode. The processes exchange session keys, and lose them whenever they are killed.</summary>
 [Trait("Category", "Nightly")]
 public sealed class AuthenticationTests
 {

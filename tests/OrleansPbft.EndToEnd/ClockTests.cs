@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Clocks that are an hour off (N-2, S-1). A primary with such a clock does not move agreed time, and is replaced. Agreed time never goes back and never stops.</summary>
+/// <summary>Clocks that are an hour off. A primary with such a clock does not move agreed time, and is replaced. Agreed time never goes back and never stops.</summary>
 [Trait("Category", "Nightly")]
 public sealed partial class ClockTests
 {
@@ -16,7 +16,7 @@ public sealed partial class ClockTests
     public async Task A_primary_whose_clock_is_an_hour_off_is_replaced_and_agreed_time_stays_right(string offset)
     {
         var began = DateTimeOffset.UtcNow;
-        await using var federation = await Federation.CreateAsync(settings: Federation.Quick);
+        await using var federation = await Federation.CreateAsync(settings: [.. Federation.Quick, SiloProcess.NoRotation]);
         await federation.StartAllAsync(without: 0);
         await federation.StartAsync(0, OffBy(offset));
 

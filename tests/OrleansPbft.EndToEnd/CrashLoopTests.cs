@@ -1,6 +1,6 @@
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Silos are killed under load, single ones and all at once (D-1, D-3). Nothing acknowledged is lost or executed twice, and all reach one state.</summary>
+/// <summary>Silos are killed under load, single ones and all at once. Nothing acknowledged is lost or executed twice, and all reach one state.</summary>
 [Trait("Category", "Nightly")]
 public sealed class CrashLoopTests
 {

@@ -6,7 +6,7 @@ using PublicKey = OrleansPbft.Cryptography.PublicKey;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Processes with wrong keys or expired certificates are refused. Both sides log why, and the others continue .</summary>
+/// <summary>Processes with wrong keys or expired certificates are refused. Both sides log why, and the others continue.</summary>
 [Trait("Category", "Long")]
 public sealed class CredentialTests
 {

@@ -4,7 +4,7 @@ using OrleansPbft.Journal;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>What a silo does with a damaged journal (D-2) and with one that belongs to another (D-4). The console says the same.</summary>
+/// <summary>What a silo does with a damaged journal and with one that belongs to another. The console says the same.</summary>
 [Trait("Category", "Long")]
 public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : IClassFixture<DamagedJournalTests.Journals>
 {
@@ -116,7 +116,7 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
         Assert.Contains("JournalDirectory", line, StringComparison.Ordinal);
     }
 
-    /// <summary>When it later starts with the journal again, it could contradict what it said without it (D-3).</summary>
+    /// <summary>When it later starts with the journal again, it could contradict what it said without it.</summary>
     [Fact]
     public async Task A_silo_without_durability_does_not_start_with_an_existing_journal()
     {

@@ -3,7 +3,7 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A silo that keeps its state is killed. When it starts again, everything it acknowledged is there (D-1, D-3). Another silo can not use its journals (D-4).</summary>
+/// <summary>A silo that keeps its state is killed. When it starts again, everything it acknowledged is there. Another silo can not use its journals.</summary>
 [Trait("Category", "Long")]
 public sealed class DurabilityTests : IDisposable
 {

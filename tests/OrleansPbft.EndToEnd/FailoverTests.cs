@@ -1,13 +1,13 @@
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A primary that is absent is replaced without waiting for a request's time-out (VC-11 to VC-13).</summary>
+/// <summary>A primary that is absent is replaced without waiting for a request's time-out.</summary>
 /// <remarks>Nothing is timed. The time-outs that would replace it anyway are an hour long, and so the load goes on only if the rule under test works.</remarks>
 [Trait("Category", "Nightly")]
 public sealed class FailoverTests
 {
     private const string Never = "01:00:00";
 
-    private static readonly string[] Patient = [$"--Pbft:RequestTimeout={Never}", $"--Pbft:OrderingDelayMax={Never}"];
+    private static readonly string[] Patient = [$"--Pbft:RequestTimeout={Never}", $"--Pbft:PrimaryTerm={Never}"];
 
     [Theory]
     [InlineData(false, ProgramProcess.Terminate, "PrimaryResigned")]

@@ -20,7 +20,7 @@ public sealed class FaultyPrimaryTests(FaultyPrimaryTests.QuickSilo fixture) : I
     [InlineData("wrong", false)]
     [InlineData("lie", false)]
     [InlineData("equivocate", true)]
-    [InlineData("slow", false)] // replaced only if other requests are ordered meanwhile; here all four clients may be waiting
+    [InlineData("slow", false)] // replaced at the end of its term, if the test lasts that long
     [InlineData("censor:all of this test's clients", true)]
     [InlineData("replay", false)]
     [InlineData("corrupt", false)]
@@ -80,7 +80,7 @@ public sealed class FaultyPrimaryTests(FaultyPrimaryTests.QuickSilo fixture) : I
         public async ValueTask InitializeAsync() => Silo = await SiloProcess.StartAsync(
             "--Pbft:FaultInjection:Enabled=true",
             "--Pbft:RequestTimeout=00:00:00.800",
-            "--Pbft:OrderingDelayMax=00:00:00.600",
+            "--Pbft:PrimaryTerm=00:00:02",
             "--Pbft:ViewChangeTimeout=00:00:00.800",
             "--Pbft:CheckpointInterval=8",
             "--Pbft:LogWindow=16");

@@ -85,7 +85,7 @@ public sealed class FederationTests
         Assert.Equal((0, true), Brief(await federation.AskAsync("get", "greeting"), "greeting = hello"));
     }
 
-    /// <summary>C-1: the list of clients is replicated, so a change needs no restart.</summary>
+    /// <summary>The list of clients is replicated, so a change needs no restart.</summary>
     [Fact]
     public async Task A_client_is_allowed_and_removed_everywhere_at_once()
     {

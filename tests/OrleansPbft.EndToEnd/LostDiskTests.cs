@@ -1,6 +1,6 @@
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A silo whose disk was wiped (D-5) has forgotten what it said. It learns in silence until it can contradict nothing, and the others continue.</summary>
+/// <summary>A silo whose disk was wiped has forgotten what it said. It learns in silence until it can contradict nothing, and the others continue.</summary>
 [Trait("Category", "Long")]
 public sealed class LostDiskTests
 {
@@ -15,8 +15,8 @@ public sealed class LostDiskTests
         await federation.LoseDiskAsync(2);
         await load.GoesOnAsync();
         await federation.StartAsync(2);
-        await federation[2].SaidAsync("joins as a learner");
-        await federation.KillAsync(2); // it must remember that it is a learner
+        await federation[2].SaidAsync("has no journal of earlier votes");
+        await federation.KillAsync(2); // it must remember that it is recovering
         await federation.StartAsync(2);
         await federation[2].SaidAsync("takes part again beyond");
         await federation.CaughtUpAsync(2);
@@ -61,7 +61,7 @@ public sealed class LostDiskTests
 
         await federation[3].SaidAsync("found neither its journal nor a founding mark");
         Assert.NotEqual(0, (await Federation.RunAsync("put", "deed", "theirs", "--config", federation.PathOf("client"), "--timeout", "3")).ExitCode);
-        Assert.Equal(["Learner", "Learner", "Learner"], (await federation.StatusAsync()).Replicas.Skip(1).Select(static replica => replica.State));
+        Assert.Equal(["Recovering", "Recovering", "Recovering"], (await federation.StatusAsync()).Replicas.Skip(1).Select(static replica => replica.State));
 
         await federation.KillAllAsync();
         await federation.StartAllAsync();

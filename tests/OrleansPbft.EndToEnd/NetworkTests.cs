@@ -121,7 +121,7 @@ public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClas
 
         public async ValueTask InitializeAsync()
         {
-            Federation = await Federation.CreateAsync(keys: Federation.SmallWindow, settings: Federation.Quick, isProxied: true);
+            Federation = await Federation.CreateAsync(keys: Federation.SmallWindow, settings: [.. Federation.Quick, SiloProcess.NoRotation], isProxied: true);
             await Federation.StartAllAsync();
         }
 

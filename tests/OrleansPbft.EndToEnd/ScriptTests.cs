@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary><c>eng/federation</c> and <c>eng/cluster</c>, with the commands of docs/operations.md. Only the ports and the folder differ.</summary>
+/// <summary><c>eng/federation</c> and <c>eng/cluster</c>, with the commands of docs/guides/running.md. Only the ports and the folder differ.</summary>
 [Trait("Category", "Nightly")]
 public sealed class ScriptTests : IAsyncDisposable
 {
@@ -75,7 +75,7 @@ public sealed class ScriptTests : IAsyncDisposable
     /// <summary>Runs the first block of commands below a heading, and returns what each of them said.</summary>
     private async Task<List<string>> FollowAsync(string heading, string folder)
     {
-        var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "operations.md"), Cancelled);
+        var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "guides", "running.md"), Cancelled);
         var outputs = new List<string>();
         foreach (var line in page[page.IndexOf(heading, StringComparison.Ordinal)..].Split("```sh\n")[1].Split("```")[0].Trim().Split('\n'))
         {

@@ -7,7 +7,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Clients survive a restart of the whole cluster: all replicas are killed during their calls, and every call succeeds once (C-2, C-3, D-3).</summary>
+/// <summary>Clients survive a restart of the whole cluster: all replicas are killed during their calls, and every call succeeds once.</summary>
 [Trait("Category", "Long")]
 public sealed class SurvivalTests : IDisposable
 {

@@ -12,11 +12,11 @@ public sealed class TelemetryTests
     private static readonly string[] AllReplicas = ["0", "1", "2", "3"];
 
     // Prevents view changes, even on a slow machine.
-    private static readonly string[] Patient = ["--Pbft:RequestTimeout=00:00:30", "--Pbft:ViewChangeTimeout=00:00:30", "--Pbft:OrderingDelayMax=00:00:30"];
+    private static readonly string[] Patient = ["--Pbft:RequestTimeout=00:00:30", "--Pbft:ViewChangeTimeout=00:00:30", "--Pbft:PrimaryTerm=01:00:00"];
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    /// <summary>One request is one trace across four processes and the client, with the spans and parents that docs/telemetry.md describes.</summary>
+    /// <summary>One request is one trace across four processes and the client, with the spans and parents that docs/reference/telemetry.md describes.</summary>
     [Fact]
     public async Task One_request_to_a_federation_is_one_trace_across_all_processes()
     {
@@ -32,25 +32,21 @@ public sealed class TelemetryTests
         {
             trace = all.FirstOrDefault(static span => span.Name == "client")?.Trace ?? "";
             spans = [.. all.Where(span => span.Trace == trace)];
-            return spans.Count(static span => span.Name == "reply") == 8
+            return spans.Count(static span => span.Name == "reply") == 4
                 ? null
                 : $"all replies of the trace; there are:\n{string.Join('\n', spans.AsEnumerable())}\n{federation.Logs()}";
         });
 
         var client = Assert.Single(spans, static span => span.Parent.Length == 0);
         Assert.Equal("client", client.Name);
-        var opening = Assert.Single(spans, static span => span.Name == "open-session");
-        Assert.Equal(client.Id, opening.Parent);
-        foreach (var parent in new[] { client, opening })
-        {
-            // On a slow machine the client sends again, to all, and a backup may forward the request first.
-            string[] parents = [parent.Id, .. spans.Where(span => span.Name == "forward" && span.Parent == parent.Id).Select(static span => span.Id)];
-            var order = Assert.Single(spans, span => span.Name == "order" && parents.Contains(span.Parent));
-            Assert.Equal("0", order.Replica);
-            Assert.Equal(parent.Attributes["pbft.sequence"], order.Attributes["pbft.sequence"]);
-            foreach (var phase in new[] { "pre-prepare", "commit", "execute", "reply" }) Assert.Equal(AllReplicas, PhaseOf(order, phase));
-            Assert.InRange(PhaseOf(order, "prepare").Length, 3, 4); // a replica that q COMMITs reach first need not be prepared any more
-        }
+
+        // On a slow machine the client sends again, to all, and a backup may forward the request first.
+        string[] parents = [client.Id, .. spans.Where(span => span.Name == "forward" && span.Parent == client.Id).Select(static span => span.Id)];
+        var order = Assert.Single(spans, span => span.Name == "order" && parents.Contains(span.Parent));
+        Assert.Equal("0", order.Replica);
+        Assert.Equal(client.Attributes["pbft.sequence"], order.Attributes["pbft.sequence"]);
+        foreach (var phase in new[] { "pre-prepare", "commit", "execute", "reply" }) Assert.Equal(AllReplicas, PhaseOf(order, phase));
+        Assert.InRange(PhaseOf(order, "prepare").Length, 3, 4); // a replica that q COMMITs reach first need not be prepared any more
 
         AssertResources(spans);
         foreach (var span in spans) Assert.True(span.Nanoseconds.Ended >= span.Nanoseconds.Began, $"{span} ended before it began");
@@ -95,13 +91,13 @@ public sealed class TelemetryTests
         Assert.NotEqual(request[0].Trace, changes[0].Trace);
         Assert.All(changes, static span => Assert.Equal("", span.Parent));
         Assert.Contains(changes, change => change.Links.Contains(request[0].Trace));
-        Assert.Contains(changes, static change => change.Attributes["pbft.cause"] is "PrimarySilent" or "RequestOverdue"); // silence comes first, unless a replica is held up
+        Assert.Contains(changes, static change => change.Attributes["pbft.cause"] is "PrimarySilent" or "NoProgress"); // silence comes first, unless a replica is held up
         Assert.Contains(request, static span => span.Name == "forward" && span.Attributes["pbft.peer"] == "0");
         Assert.All(request.Where(static span => span.Name == "order"), static span => Assert.NotEqual("0", span.Replica));
         var byId = request.ToDictionary(static span => span.Id);
         foreach (var order in request.Where(static span => span.Name == "order"))
         {
-            Assert.Contains(byId[order.Parent].Name, new[] { "client", "open-session", "forward" });
+            Assert.Contains(byId[order.Parent].Name, new[] { "client", "forward" });
         }
     }
 
@@ -122,7 +118,7 @@ public sealed class TelemetryTests
         await receiver.UntilAsync(all =>
         {
             spans = [.. all.Where(static span => span.Trace == Trace)];
-            var isWhole = spans.Count(static span => span.Name == "reply") == 8 && spans.Any(static span => span.Parent == "b7ad6b7169203331"); // the span that ends last
+            var isWhole = spans.Count(static span => span.Name == "reply") == 4 && spans.Any(static span => span.Parent == "b7ad6b7169203331"); // the span that ends last
             return isWhole ? null : $"all replies of the trace, and its client; there are:\n{string.Join('\n', all.AsEnumerable())}";
         });
 

@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace OrleansPbft.Tests;
 
-/// <summary>The members of each verb's JSON: those that docs/console.md lists, and those that a document really has.</summary>
+/// <summary>The members of each verb's JSON: those that docs/reference/console.md lists, and those that a document really has.</summary>
 /// <remarks>A row: | `put`, `cas` | `key`, `items[].{key,version?}`, `errors.*` |. A question mark: may be missing. A star: names that are not known in advance.</remarks>
 internal static partial class JsonFields
 {
@@ -57,7 +57,7 @@ internal static partial class JsonFields
     {
         var documented = new Dictionary<string, string[]>(StringComparer.Ordinal);
         var isInTable = false;
-        foreach (var line in File.ReadLines(Path.Combine(Repository.Root, "docs", "console.md")))
+        foreach (var line in File.ReadLines(Path.Combine(Repository.Root, "docs", "reference", "console.md")))
         {
             if (line.StartsWith("| verb | members |", StringComparison.Ordinal)) isInTable = true;
             else if (!line.StartsWith('|')) isInTable = false;

@@ -48,11 +48,10 @@ internal sealed class SealedReplicas : IDisposable
 
     /// <summary>A sealed reply of replica <paramref name="i"/>, signed with its own key or with that of <paramref name="key"/>.</summary>
     public byte[] Seal(
-        int i, RequestId request, ReplyStatus status, byte[]? results = null, long sequence = 7, long view = 0, long session = 1, int? key = null,
+        int i, RequestId request, ReplyStatus status, byte[]? results = null, long sequence = 7, long view = 0, int? key = null,
         Digest? executed = null)
     {
-        var reply = new Reply(
-            new(view), request, request.Session == SessionId.None ? new(session) : request.Session, new(sequence), status, results, new(i))
+        var reply = new Reply(new(view), request, new(sequence), status, results, new(i))
         {
             RequestDigest = executed ?? DigestOf(request),
         };
@@ -71,7 +70,7 @@ internal sealed class SealedReplicas : IDisposable
         var replies = new Reply[requests.Length];
         for (var k = 0; k < replies.Length; k++)
         {
-            replies[k] = new(new(0), requests[k], requests[k].Session, new(7), ReplyStatus.Executed, Results("r"), new(i)) { RequestDigest = DigestOf(requests[k]) };
+            replies[k] = new(new(0), requests[k], new(7), ReplyStatus.Executed, Results("r"), new(i)) { RequestDigest = DigestOf(requests[k]) };
         }
 
         return _sealers[i].SealReplies(replies);

@@ -57,7 +57,7 @@ internal interface IEnvelopeReceiver
         // By default requests are sent again when their time has come.
     }
 
-    /// <summary>The cluster does not serve this client, because it is not on the list (rule C-1).</summary>
+    /// <summary>The cluster does not serve this client, because it is not on the list.</summary>
     void OnNotListed();
 
     /// <summary>The transport will not connect again. <see cref="IClusterTransport.Problem"/> says why.</summary>

@@ -113,7 +113,7 @@ public sealed record ReplicaStatusDocument
     /// <summary>Open sessions.</summary>
     public int Sessions { get; init; }
 
-    /// <summary>How many requests were refused because too many were waiting (rule C-6).</summary>
+    /// <summary>How many requests were refused because too many were waiting.</summary>
     public long RefusedBusy { get; init; }
 
     /// <summary>How many envelopes were dropped before the protocol saw them, by reason.</summary>
@@ -134,7 +134,7 @@ public sealed record ReplicaStatusDocument
     /// <summary>What it does wrong on purpose, such as <c>lie</c>; null if nothing.</summary>
     public string? Fault { get; init; }
 
-    /// <summary>If the state is Learner: the sequence number after which it takes part again (rule D-5). Null until it knows, and in all other states.</summary>
+    /// <summary>If the state is Learner: the sequence number after which it takes part again. Null until it knows, and in all other states.</summary>
     public long? SilentUpTo { get; init; }
 }
 

@@ -13,8 +13,8 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     private readonly Func<MessageKind, RequestId, bool> _isWanted;
     private readonly Lock _gate = new();
     private readonly IDisposable _attachment;
-    private readonly ConcurrentDictionary<SessionId, PbftClient> _bySession = new(); // the client that opened each session
-    private volatile PbftClient[] _clients = []; // replaced under _gate, never changed
+    private readonly ConcurrentDictionary<SessionId, IReplyHandler> _bySession = new(); // the client that opened each session
+    private volatile IReplyHandler[] _handlers = []; // replaced under _gate, never changed
     private ulong _lost;
 
     /// <summary>Makes a mailbox and begins to receive.</summary>
@@ -43,29 +43,29 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     public WireLimits Limits => _opener.Limits;
 
     /// <inheritdoc/>
-    public bool IsWaiting => Array.Exists(_clients, static client => client.IsWaiting);
+    public bool IsWaiting => Array.Exists(_handlers, static handler => handler.IsWaiting);
 
     /// <summary>How many sessions are open.</summary>
     public int OpenSessions => _bySession.Count;
 
-    /// <summary>Adds a client, which then gets the replies that it waits for.</summary>
-    public void Add(PbftClient client)
+    /// <summary>Adds a handler, which then gets the replies that it waits for.</summary>
+    public void Add(IReplyHandler handler)
     {
-        lock (_gate) _clients = [.. _clients, client];
+        lock (_gate) _handlers = [.. _handlers, handler];
     }
 
-    /// <summary>Removes a client and its sessions.</summary>
-    public void Remove(PbftClient client)
+    /// <summary>Removes a handler and its sessions.</summary>
+    public void Remove(IReplyHandler handler)
     {
-        lock (_gate) _clients = Array.FindAll(_clients, other => other != client);
+        lock (_gate) _handlers = Array.FindAll(_handlers, other => other != handler);
         foreach (var (session, owner) in _bySession)
         {
-            if (owner == client) _bySession.TryRemove(session, out _);
+            if (owner == handler) _bySession.TryRemove(session, out _);
         }
     }
 
     /// <summary>Sends the replies of a new session only to the client that opened it.</summary>
-    public void Open(SessionId session, PbftClient client) => _bySession[session] = client;
+    public void Open(SessionId session, IReplyHandler handler) => _bySession[session] = handler;
 
     /// <summary>Forgets a session.</summary>
     public void Close(SessionId session) => _bySession.TryRemove(session, out _);
@@ -85,7 +85,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
         {
             ClientMetrics.OnRejected(reason);
             if (kind != MessageKind.Reply) return;
-            foreach (var client in _clients) client.OnRejected(request, reason);
+            foreach (var handler in _handlers) handler.OnRejected(request, reason);
             return;
         }
 
@@ -93,11 +93,11 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
         {
             if (input.Kind == InputKind.Reply && OwnerOf(input.Reply.Request) is { } owner)
             {
-                owner.OnOpened(input);
+                owner.OnReply(input);
                 continue;
             }
 
-            foreach (var client in _clients) client.OnOpened(input);
+            foreach (var handler in _handlers) handler.OnReply(input);
         }
     }
 
@@ -106,10 +106,10 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     {
         Interlocked.And(ref _lost, ~replicas.Bits);
         Sessions?.Announce(replicas); // first, because requests can have MACs only after the replicas have answered this
-        foreach (var client in _clients)
+        foreach (var handler in _handlers)
         {
-            client.OnConnected(replicas);
-            client.OnLost();
+            handler.OnConnected(replicas);
+            handler.OnLost();
         }
     }
 
@@ -117,25 +117,25 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     public void OnLost(ReplicaSet replicas)
     {
         Interlocked.Or(ref _lost, replicas.Bits);
-        foreach (var client in _clients) client.OnLost();
+        foreach (var handler in _handlers) handler.OnLost();
     }
 
     /// <inheritdoc/>
     public void OnNotListed()
     {
-        foreach (var client in _clients) client.OnNotListed();
+        foreach (var handler in _handlers) handler.OnNotListed();
     }
 
     /// <inheritdoc/>
     public void OnClosed()
     {
-        foreach (var client in _clients) client.OnClosed();
+        foreach (var handler in _handlers) handler.OnClosed();
     }
 
     /// <inheritdoc/>
     public void OnFailed(Exception failure)
     {
-        foreach (var client in _clients) client.OnFailed(failure);
+        foreach (var handler in _handlers) handler.OnFailed(failure);
     }
 
     /// <inheritdoc/>
@@ -148,14 +148,13 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     private bool IsWanted(MessageKind kind, RequestId request)
     {
         if (kind == MessageKind.Reply && OwnerOf(request) is { } owner) return owner.Wants(kind, request);
-        foreach (var client in _clients)
+        foreach (var handler in _handlers)
         {
-            if (client.Wants(kind, request)) return true;
+            if (handler.Wants(kind, request)) return true;
         }
 
         return false;
     }
 
-    // A request that opens a session has no session yet, so it has no owner here.
-    private PbftClient? OwnerOf(RequestId request) => request.Session != SessionId.None && _bySession.TryGetValue(request.Session, out var owner) ? owner : null;
+    private IReplyHandler? OwnerOf(RequestId request) => _bySession.GetValueOrDefault(request.Session);
 }

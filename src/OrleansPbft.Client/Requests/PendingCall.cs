@@ -3,11 +3,11 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>One call of a caller, until it has its answer. The lock of its client guards its fields.</summary>
-internal sealed class PendingCall(PbftClient client, ReadOnlyMemory<byte>[] operations, Instant submitted, TimeSpan timeout, Activity? activity)
+/// <summary>One call of a caller, until it has its answer. The lock of its dispatcher guards its fields.</summary>
+internal sealed class PendingCall(RequestDispatcher dispatcher, ReadOnlyMemory<byte>[] operations, Instant submitted, TimeSpan timeout, Activity? activity)
     : TaskCompletionSource<BundleOutcome>(TaskCreationOptions.RunContinuationsAsynchronously)
 {
-    public PbftClient Client => client;
+    public RequestDispatcher Dispatcher => dispatcher;
 
     public ReadOnlyMemory<byte>[] Operations => operations;
 
@@ -38,18 +38,27 @@ internal sealed class PendingCall(PbftClient client, ReadOnlyMemory<byte>[] oper
     public bool WasSent => Request?.WasSent == true;
 
     public CancellationTokenRegistration Cancellation { get; set; }
+
+    /// <summary>Ends the call with its results, unless it has ended already.</summary>
+    public void Accept(BundleOutcome outcome, Instant now)
+    {
+        if (Task.IsCompleted) return;
+        Cancellation.Unregister();
+        CallSpans.OnAccepted(this, outcome, now);
+        TrySetResult(outcome);
+    }
 }
 
-/// <summary>One request that has a number and no answer yet: a bundle, or calls of one operation each. The lock of its client guards its fields.</summary>
+/// <summary>One request that has a number and no answer yet: a bundle, or calls of one operation each. The lock of its dispatcher guards its fields.</summary>
 /// <remarks>It is also the work item that seals the request. Signing takes longer than everything else here, so it has its own turn on the thread pool.</remarks>
-internal sealed class OpenRequest(SessionInUse session, long number, ReplicaSet to, PendingCall[] calls) : IThreadPoolWorkItem
+internal sealed class OpenRequest(SessionInUse session, long number, PendingCall[] calls) : IThreadPoolWorkItem
 {
     public SessionInUse Session => session;
 
     public long Number => number;
 
     /// <summary>The replicas that its session last chose for it.</summary>
-    public ReplicaSet To { get; set; } = to;
+    public ReplicaSet To { get; set; }
 
     /// <summary>Its calls, in the order of its operations. Some may have ended.</summary>
     public PendingCall[] Calls { get; private set; } = calls;
@@ -83,21 +92,19 @@ internal sealed class OpenRequest(SessionInUse session, long number, ReplicaSet 
         Operations = Calls is [var only] ? only.Operations : Array.ConvertAll(Calls, static call => call.Operations[0]);
     }
 
-    void IThreadPoolWorkItem.Execute() => Calls[0].Client.SealAndSend(this);
+    void IThreadPoolWorkItem.Execute() => Calls[0].Dispatcher.SealAndSend(this);
 }
 
-/// <summary>One read under way, guarded by the lock of its client. The task's result is null if the operations must be ordered instead.</summary>
-internal sealed class PendingRead(PbftClient client, Read read, QuorumRead machine, int operations)
+/// <summary>One read under way, guarded by the lock of its dispatcher. The task's result is null if the operations must be ordered instead.</summary>
+internal sealed class PendingRead(ReadDispatcher dispatcher, Read read, QuorumRead machine)
     : TaskCompletionSource<BundleOutcome?>(TaskCreationOptions.RunContinuationsAsynchronously)
 {
-    public PbftClient Client => client;
+    public ReadDispatcher Dispatcher => dispatcher;
 
     /// <summary>The signed read. It does not change when it is sent again.</summary>
     public Read Read => read;
 
     public QuorumRead Machine => machine;
-
-    public int Operations => operations;
 
     public CancellationTokenRegistration Cancellation { get; set; }
 }

@@ -87,7 +87,8 @@ internal static class ReplyHeader
         if (EnvelopeFrame.TryRead(envelope, limits, out var frame) != RejectReason.None || frame.Kind is not (MessageKind.Reply or MessageKind.ReadReply)) return false;
         var reader = new WireReader(frame.Body);
         if (!TryReadRequest(ref reader, frame.Kind, out refused)
-            || !reader.TryReadInt64(out _) || !reader.TryReadInt64(out _) // two numbers that do not matter here
+            || !reader.TryReadInt64(out _) // the sequence number
+            || (frame.Kind == MessageKind.ReadReply && !reader.TryReadInt64(out _)) // the highest prepared one
             || !reader.TryReadByte(out var status)) return false;
         return frame.Kind == MessageKind.Reply
             ? (ReplyStatus)status is ReplyStatus.Busy or ReplyStatus.AboveWindow or ReplyStatus.BelowWindow

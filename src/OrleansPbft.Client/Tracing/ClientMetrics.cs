@@ -17,7 +17,7 @@ internal static class ClientMetrics
         "pbft.client.envelopes.rejected", "{envelope}", "Replies that did not prove their sender.");
 
     private static readonly Counter<long> Reads = Meter.CreateCounter<long>(
-        "pbft.client.reads", "{read}", "Reads that were accepted, asked again, or ordered instead (rule C-7), by outcome.");
+        "pbft.client.reads", "{read}", "Reads that were accepted, asked again, or ordered instead, by outcome.");
 
     private static readonly Counter<long> Retransmissions = Meter.CreateCounter<long>(
         "pbft.client.retransmissions", "{request}", "Requests sent again because no answer had come.");

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The names in traces and metrics (docs/telemetry.md).</summary>
+/// <summary>The names in traces and metrics (docs/reference/telemetry.md).</summary>
 internal static class PbftTelemetry
 {
     /// <summary>The name of the meter, and of the source of clients' spans. Replicas have sources of their own (<see cref="SourceOf"/>).</summary>

@@ -1,10 +1,9 @@
 namespace OrleansPbft.Client;
 
-/// <summary>The names of all spans. docs/telemetry.md explains them.</summary>
+/// <summary>The names of all spans. docs/reference/telemetry.md explains them.</summary>
 internal static class SpanNames
 {
     public const string Client = "client";
-    public const string OpenSession = "open-session";
     public const string Read = "read";
     public const string Forward = "forward";
     public const string Order = "order";

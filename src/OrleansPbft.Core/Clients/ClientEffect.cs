@@ -16,7 +16,7 @@ internal enum ClientEffectKind : byte
     WakeAt,
 }
 
-/// <summary>An answer that f + 1 distinct replicas gave. It is final at once (rule C-4).</summary>
+/// <summary>An answer that f + 1 distinct replicas gave. It is final at once.</summary>
 /// <param name="Reply">One of the equal replies.</param>
 /// <param name="Agreed">Who gave it.</param>
 internal sealed record AcceptedReply(Reply Reply, ReplicaSet Agreed);

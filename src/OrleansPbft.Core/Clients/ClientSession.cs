@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>One session of a client as a state machine. It numbers requests, sends them again, and accepts an answer that f + 1 replicas
-/// give (rules C-3, C-4).</summary>
+/// give.</summary>
 /// <remarks>This is the third state machine of the core. The client library, the client grain and the simulation share it. It neither signs nor
 /// sends: its host keeps the signed bytes of each request in flight. Deterministic, synchronous, not thread-safe.</remarks>
 internal sealed class ClientSession
@@ -17,34 +17,25 @@ internal sealed class ClientSession
     private ReplicaSet _lost; // replicas that the host cannot reach
     private Instant _wakeAt = Instant.Never;
 
-    /// <summary>Starts a session that is not open yet.</summary>
+    /// <summary>Starts a session. The cluster learns of it with its first request.</summary>
     /// <param name="client">Whose it is.</param>
     /// <param name="options">How it behaves.</param>
-    /// <param name="nonce">The number of the request that opens it: 1 or more, and never used before by this client.</param>
-    public ClientSession(ClientId client, ClientSessionOptions options, long nonce)
+    /// <param name="id">An id that this client has never used.</param>
+    /// <param name="previous">The client's last session, which knows the primary and how long answers take.</param>
+    public ClientSession(ClientId client, ClientSessionOptions options, SessionId id, ClientSession? previous = null)
     {
-        ArgumentNullException.ThrowIfNull(options);
-        ArgumentOutOfRangeException.ThrowIfLessThan(nonce, 1);
-        _client = client;
-        _options = options;
-        _viewsSeen = new long[options.Cluster.Replicas];
-        _typical = (options.RetransmitAfter - ShortestWait) / 2; // so the first request waits for RetransmitAfter
-        Nonce = nonce;
+        (_client, _options, Id) = (client, options, id);
+        _viewsSeen = previous?._viewsSeen.ToArray() ?? new long[options.Cluster.Replicas];
+        _typical = previous?._typical ?? (options.RetransmitAfter - ShortestWait) / 2; // so the very first request waits for RetransmitAfter
+        BelieveViews();
     }
 
-    /// <summary>The number of the request that opens this session.</summary>
-    public long Nonce { get; }
+    public SessionId Id { get; }
 
-    /// <summary>The session's number; <see cref="SessionId.None"/> until it is open.</summary>
-    public SessionId Id { get; private set; } = SessionId.None;
-
-    /// <summary>True once the cluster said that this session is gone: open a new one.</summary>
+    /// <summary>True once the cluster has refused this session. New requests need another one.</summary>
     public bool IsLost { get; private set; }
 
-    /// <summary>If the cluster refused to open this session: the agreed time, from which the next nonce is to be drawn.</summary>
-    public Instant? AgreedTime { get; private set; }
-
-    /// <summary>The newest view that f + 1 replicas are in or beyond (C-4).</summary>
+    /// <summary>The newest view that f + 1 replicas are in or beyond.</summary>
     public View View { get; private set; } = View.Initial;
 
     /// <summary>Requests without an answer.</summary>
@@ -53,15 +44,12 @@ internal sealed class ClientSession
     /// <summary>True when one more request fits into the window. This is the replicas' window, which moves only with what they execute.</summary>
     /// <remarks>A request that was given up may never be executed. If its place were free at once, the requests of a long outage would end beyond the
     /// window, and the session with them.</remarks>
-    public bool CanBegin => Id != SessionId.None && !IsLost && _last + 1 - _oldest < _options.Window && HasNumbers;
+    public bool CanBegin => !IsLost && _last + 1 - _oldest < _options.Window && HasNumbers;
 
     /// <summary>True when every number of the window was given up, so that nothing moves it any more: open a new session.</summary>
-    public bool IsUsedUp => Id != SessionId.None && _inFlight.Count == 0 && !HasNumbers;
+    public bool IsUsedUp => _inFlight.Count == 0 && !HasNumbers;
 
     private bool HasNumbers => _last + 1 - _highest <= _options.Window;
-
-    /// <summary>Asks the cluster to open the session.</summary>
-    public void Open(Instant now, ICollection<ClientEffect> effects) => Start(Nonce, now, effects);
 
     /// <summary>The number that the next <see cref="Begin"/> takes. The host first signs the request with it.</summary>
     public long NextNumber => _last + 1;
@@ -70,7 +58,7 @@ internal sealed class ClientSession
     /// <exception cref="InvalidOperationException"><see cref="CanBegin"/> is false.</exception>
     public long Begin(Instant now, ICollection<ClientEffect> effects)
     {
-        if (!CanBegin) throw new InvalidOperationException("The session is not open, or its window is full.");
+        if (!CanBegin) throw new InvalidOperationException("The session is lost, or its window is full.");
         Start(++_last, now, effects);
         return _last;
     }
@@ -87,9 +75,9 @@ internal sealed class ClientSession
     /// <summary>Returns true when the primary, or f + 1 replicas, last answered that they are too busy to admit the request.</summary>
     public bool IsRefusedBusy(long number) =>
         _inFlight.TryGetValue(number, out var request)
-        && (request.Busy.Contains(Primary) || request.Busy.Count >= _options.Cluster.WeakQuorum);
+        && (request.Busy.Contains(PrimaryOf(request)) || request.Busy.Count >= _options.Cluster.WeakQuorum);
 
-    /// <summary>Finds the first operation whose results prove that the service is not deterministic: more replicas differ from the rest than may be faulty (S-1).</summary>
+    /// <summary>Finds the first operation whose results prove that the service is not deterministic: more replicas differ from the rest than may be faulty.</summary>
     /// <param name="number">The request.</param>
     /// <param name="isFinal">True if f + 1 equal replies cannot come any more.</param>
     /// <returns>The operation's place in the request, from 0; null if there is none.</returns>
@@ -114,20 +102,24 @@ internal sealed class ClientSession
         var cluster = _options.Cluster;
         if (reply.Request.Client != _client || !cluster.Contains(reply.Sender)) return;
 
-        // Believe a view when f + 1 replicas are in it or beyond: one of them is correct (LESSONS B52).
+        // Believe a view when f + 1 replicas are in it or beyond: one of them is correct.
         if (reply.View.Number > _viewsSeen[reply.Sender.Index])
         {
             _viewsSeen[reply.Sender.Index] = reply.View.Number;
             BelieveViews();
         }
 
-        var isOpening = reply.Request.Session == SessionId.None;
-        if (isOpening ? reply.Request.Number != Nonce : reply.Request.Session != Id) return;
-        if (isOpening == (Id != SessionId.None) || !_inFlight.TryGetValue(reply.Request.Number, out var request)) return; // late or not ours
+        if (reply.Request.Session != Id || !_inFlight.TryGetValue(reply.Request.Number, out var request)) return; // late or not ours
 
         if (reply.Status == ReplyStatus.Busy)
         {
             OnBusy(now, reply, request, effects);
+            return;
+        }
+
+        if (reply.Status == ReplyStatus.NotPrimary)
+        {
+            OnNotPrimary(now, reply, request, effects);
             return;
         }
 
@@ -156,12 +148,11 @@ internal sealed class ClientSession
         }
     }
 
-    /// <summary>Notes which replicas the host cannot reach. While the primary is one of them, requests go to all replicas at once (C-8).</summary>
+    /// <summary>Notes which replicas the host cannot reach. While the primary is one of them, requests go to all replicas at once.</summary>
     public void OnLost(Instant now, ReplicaSet lost, ICollection<ClientEffect> effects)
     {
         _lost = lost;
-        if (!lost.Contains(Primary)) return;
-        foreach (var (number, request) in _inFlight.Where(static entry => !entry.Value.WentToAll).OrderBy(static entry => entry.Key))
+        foreach (var (number, request) in _inFlight.Where(entry => !entry.Value.WentToAll && lost.Contains(PrimaryOf(entry.Value))).OrderBy(static entry => entry.Key))
         {
             Retransmit(number, request, now, effects);
             WakeBy(request.Due, effects);
@@ -170,10 +161,12 @@ internal sealed class ClientSession
 
     private ReplicaId Primary => _options.Cluster.PrimaryOf(View);
 
+    private ReplicaId PrimaryOf(RequestInFlight request) => _options.Cluster.PrimaryOf(request.View > View ? request.View : View);
+
     private void Start(long number, Instant now, ICollection<ClientEffect> effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
-        var request = new RequestInFlight(_options.Cluster.Replicas, _options.RetransmitAfter, now) { Due = now.Plus(FirstWait), WentToAll = _lost.Contains(Primary) };
+        var request = new RequestInFlight(_options.Cluster.Replicas, _options.RetransmitAfter, now) { View = View, Due = now.Plus(FirstWait), WentToAll = _lost.Contains(Primary) };
         _inFlight.Add(number, request);
         effects.Add(new(ClientEffectKind.Send, number, request.WentToAll ? _options.Cluster.All : ReplicaSet.Empty.With(Primary), null, default));
         WakeBy(request.Due, effects);
@@ -216,17 +209,28 @@ internal sealed class ClientSession
 
     private void AskPrimaryAgain(long number, RequestInFlight request, ICollection<ClientEffect> effects)
     {
-        effects.Add(new(ClientEffectKind.Send, number, ReplicaSet.Empty.With(Primary), null, default));
+        effects.Add(new(ClientEffectKind.Send, number, ReplicaSet.Empty.With(PrimaryOf(request)), null, default));
         request.AskAgainAt = Instant.Never;
     }
 
-    /// <summary>The primary has no room. It alone is asked again, when it said, and all replicas a little later than otherwise (C-6).</summary>
+    /// <summary>Sends a request to the new primary, when the replica that was asked says that it no longer leads.</summary>
+    /// <remarks>One replica's word is enough. A Byzantine one gains nothing, because the request goes to all replicas on time.</remarks>
+    private void OnNotPrimary(Instant now, Reply reply, RequestInFlight request, ICollection<ClientEffect> effects)
+    {
+        if (request.WentToAll || reply.View <= request.View || reply.Sender != _options.Cluster.PrimaryOf(request.View)) return;
+        request.View = reply.View > View ? reply.View : View;
+        if (_lost.Contains(PrimaryOf(request))) request.Due = now;
+        else request.AskAgainAt = now;
+        WakeBy(now, effects);
+    }
+
+    /// <summary>The primary has no room. It alone is asked again, when it said, and all replicas a little later than otherwise.</summary>
     /// <remarks>Replicas that never hear of a refused request have less to do, and no reason to blame a busy primary. A primary that only pretends to
     /// be busy gains no more than <see cref="BusyPatience"/>.</remarks>
     private void OnBusy(Instant now, Reply reply, RequestInFlight request, ICollection<ClientEffect> effects)
     {
         request.Busy = request.Busy.With(reply.Sender);
-        if (reply.Sender != Primary || request.AskAgainAt != Instant.Never) return;
+        if (reply.Sender != PrimaryOf(request) || request.AskAgainAt != Instant.Never) return;
 
         var hint = RetryHint.Decode(reply.Results.Span, otherwise: _options.RetransmitAfter);
         request.AskAgainAt = now.Plus(hint > request.BusyWait ? hint : request.BusyWait); // otherwise the primary could make this client flood it
@@ -239,26 +243,21 @@ internal sealed class ClientSession
     private void Complete(Instant now, long number, AcceptedReply accepted, ICollection<ClientEffect> effects)
     {
         _inFlight.Remove(number);
-        switch (accepted.Reply.Status)
+        if (Reply.IsExecution(accepted.Reply.Status))
         {
-            case ReplyStatus.SessionOpened:
-                Id = accepted.Reply.Session;
-                break;
-            case ReplyStatus.SessionUnknown or ReplyStatus.BelowWindow or ReplyStatus.AboveWindow:
-                IsLost = true;
-                if (Id == SessionId.None) AgreedTime = SessionNonce.DecodeTime(accepted.Reply.Results.Span);
-                break;
-            case ReplyStatus.Executed or ReplyStatus.ResultDropped:
-                _highest = Math.Max(_highest, number);
-                CatchUp(number, now, effects);
-                break;
+            _highest = Math.Max(_highest, number);
+            CatchUp(number, now, effects);
+        }
+        else
+        {
+            IsLost = true;
         }
 
         Slide();
         effects.Add(new(ClientEffectKind.Complete, number, accepted.Agreed, accepted, default));
     }
 
-    /// <summary>The cluster works again, so earlier requests need not sit out a wait that doubled. Later calls may be waiting for them (C-10).</summary>
+    /// <summary>The cluster works again, so earlier requests need not sit out a wait that doubled. Later calls may be waiting for them.</summary>
     private void CatchUp(long answered, Instant now, ICollection<ClientEffect> effects)
     {
         for (var number = _oldest; number < answered; number++)
@@ -292,12 +291,15 @@ internal sealed class ClientSession
     }
 
     private static bool AreEqual(Reply left, Reply right) =>
-        left.Session == right.Session && left.Sequence == right.Sequence && left.Status == right.Status && left.RequestDigest == right.RequestDigest &&
+        left.Sequence == right.Sequence && left.Status == right.Status && left.RequestDigest == right.RequestDigest &&
         left.Results.Span.SequenceEqual(right.Results.Span);
 
     private sealed class RequestInFlight(int replicas, TimeSpan wait, Instant began)
     {
         public Instant Began { get; } = began;
+
+        /// <summary>The view whose primary it was sent to.</summary>
+        public View View { get; set; }
 
         public Reply?[] Replies { get; } = new Reply?[replicas];
 
@@ -312,7 +314,7 @@ internal sealed class ClientSession
 
         public bool WentToAll { get; set; }
 
-        /// <summary>When the busy primary is asked again.</summary>
+        /// <summary>When the primary is asked again, after a hint.</summary>
         public Instant AskAgainAt { get; set; } = Instant.Never;
 
         public Instant NextDue => AskAgainAt < Due ? AskAgainAt : Due;

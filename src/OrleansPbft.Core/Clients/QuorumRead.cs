@@ -16,14 +16,14 @@ internal enum ReadStep
     Order,
 }
 
-/// <summary>The answer to a read: f + 1 distinct replicas gave it, none of them from a state that was too old (rule C-7).</summary>
+/// <summary>The answer to a read: f + 1 distinct replicas gave it, none of them from a state that was too old.</summary>
 /// <param name="Results">The results in their canonical encoding.</param>
 /// <param name="View">The newest view that f + 1 of the answering replicas named or passed; a hint.</param>
 /// <param name="Sequence">The results include everything that was executed up to here.</param>
 /// <param name="Agreed">Who gave them.</param>
 internal sealed record AcceptedRead(ReadOnlyMemory<byte> Results, View View, SequenceNumber Sequence, ReplicaSet Agreed);
 
-/// <summary>One read of a client as a state machine. It decides when the answers of q replicas are enough, and what to do if they are not (rule C-7).</summary>
+/// <summary>One read of a client as a state machine. It decides when the answers of q replicas are enough, and what to do if they are not.</summary>
 /// <remarks>
 /// <para>This is the fourth state machine of the core. Like the others, it neither sends nor signs, and is told the time. One object is one read.</para>
 /// <para><b>The rule.</b> Each answer says two things: the results come from the state after e, and p was the highest sequence number that the

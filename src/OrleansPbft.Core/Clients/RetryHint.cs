@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>How long a client should wait, as a busy replica says in its refusal: microseconds in 8 bytes, little-endian (rule C-6).</summary>
+/// <summary>How long a client should wait, as a busy replica says in its refusal: microseconds in 8 bytes, little-endian.</summary>
 internal static class RetryHint
 {
     /// <summary>Encodes a hint.</summary>

@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The canonical encoding of a batch, which its digest covers (docs/wire-format.md).</summary>
+/// <summary>The canonical encoding of a batch, which its digest covers (docs/reference/wire-format.md).</summary>
 /// <remarks>timestamp (i64, 0 or more) ‖ count (u32) ‖ count × (length (u32) ‖ the request's signed envelope), little-endian.</remarks>
 internal static class BatchEncoding
 {
@@ -16,7 +16,7 @@ internal static class BatchEncoding
 
     private static ReadOnlySpan<byte> Domain => "OrleansPbft/1 batch\0"u8;
 
-    /// <summary>The null batch: it has no requests, and executing it does nothing (rule N-5).</summary>
+    /// <summary>The null batch: it has no requests, and executing it does nothing.</summary>
     public static Batch Null { get; } = Encode(new Instant(0), []);
 
     /// <summary>Encodes and digests a batch.</summary>

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The canonical bodies of FETCH-CHUNKS and CHUNKS (docs/wire-format.md).</summary>
+/// <summary>The canonical bodies of FETCH-CHUNKS and CHUNKS (docs/reference/wire-format.md).</summary>
 internal static class ChunkEncoding
 {
     private const int HeaderBytes = sizeof(long) + sizeof(uint);

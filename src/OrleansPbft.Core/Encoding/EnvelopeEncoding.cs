@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The fixed sizes of an envelope, and how its signed part begins (docs/wire-format.md).</summary>
+/// <summary>The fixed sizes of an envelope, and how its signed part begins (docs/reference/wire-format.md).</summary>
 internal static class EnvelopeEncoding
 {
     /// <summary>The version of the format: the first byte of every envelope.</summary>
@@ -60,14 +60,14 @@ internal static class EnvelopeEncoding
     /// <summary>Returns true for the kinds that can share one signature of their replica: its answers to clients.</summary>
     public static bool IsSealedTogether(MessageKind kind) => kind is MessageKind.Reply or MessageKind.ReadReply;
 
-    /// <summary>Returns true for the kinds that need only a MAC: they are no evidence, and nobody passes them on (rule A-2).</summary>
+    /// <summary>Returns true for the kinds that need only a MAC: they are no evidence, and nobody passes them on.</summary>
     public static bool IsMaced(MessageKind kind) => kind is MessageKind.Pack or MessageKind.Batch || IsPacked(kind);
 
     /// <summary>Returns true for a client's request. Nothing in <paramref name="envelope"/> need be authenticated yet.</summary>
     public static bool IsRequest(ReadOnlySpan<byte> envelope) => envelope.Length > 1 && (MessageKind)envelope[1] == MessageKind.Request;
 
-    /// <summary>Returns true when a replica passes on what only its sender may bring: a READ, a session key, or a message that needs only a MAC.</summary>
-    /// <remarks>No correct replica passes these on. A liar that repeats them would use up what their sender may ask of the receiver (rule N-8).</remarks>
+    /// <summary>Returns true when a replica passes on what only its sender may bring: a READ, a session key, a lone CHECKPOINT, or a message that needs only a MAC.</summary>
+    /// <remarks>No correct replica passes these on. A liar that repeats them would use up what their sender may ask of the receiver.</remarks>
     /// <param name="envelope">As received; nothing in it is authenticated yet.</param>
     /// <param name="bringer">Who handed it on, as the transport knows it.</param>
     /// <param name="receiver">The replica that receives it; null for a client. It may be shown its own session key.</param>
@@ -78,12 +78,12 @@ internal static class EnvelopeEncoding
         var kind = (MessageKind)envelope[1];
         if (kind == MessageKind.Read) return bringer >= 0;
         if (envelope[role] != ReplicaRole || envelope[role + 1] == bringer) return false;
-        return kind == MessageKind.SessionKey ? envelope[role + 1] != receiver?.Index : IsMaced(kind);
+        return kind == MessageKind.SessionKey ? envelope[role + 1] != receiver?.Index : kind == MessageKind.Checkpoint || IsMaced(kind);
     }
 
     /// <summary>Returns true for the kinds that may travel in a PACK: a MAC is enough for them, and they have no payload.</summary>
     public static bool IsPacked(MessageKind kind) => kind
-        is MessageKind.Prepare or MessageKind.Commit or MessageKind.Checkpoint or MessageKind.Status
+        is MessageKind.Prepare or MessageKind.Commit or MessageKind.Status
         or MessageKind.Reply or MessageKind.ReadReply or MessageKind.FetchBatch or MessageKind.FetchChunks or MessageKind.Chunks;
 
     /// <summary>How many bytes a client's seal grows when it has a MAC for each of n replicas beside the signature.</summary>
@@ -113,7 +113,7 @@ internal static class EnvelopeEncoding
     }
 
     /// <summary>How many hashes lead from the leaf at <paramref name="index"/> of <paramref name="count"/> to the root.</summary>
-    /// <remarks>A node without a right neighbour moves up as it is, so its level adds no hash (docs/wire-format.md).</remarks>
+    /// <remarks>A node without a right neighbour moves up as it is, so its level adds no hash (docs/reference/wire-format.md).</remarks>
     public static int PathLength(int index, int count)
     {
         var length = 0;

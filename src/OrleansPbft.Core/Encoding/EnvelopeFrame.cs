@@ -6,6 +6,9 @@ internal readonly struct EnvelopeFrame
     /// <summary>The whole envelope.</summary>
     public ReadOnlyMemory<byte> Envelope { get; private init; }
 
+    /// <summary>The envelope, or nothing if it is not signed. A journal stores its replica's own messages unsigned.</summary>
+    public ReadOnlyMemory<byte> SignedEnvelope => SealType == SealType.None ? default : Envelope;
+
     /// <summary>The kind that it claims to be.</summary>
     public MessageKind Kind { get; private init; }
 
@@ -21,7 +24,7 @@ internal readonly struct EnvelopeFrame
     /// <summary>True when it claims that a client sent it.</summary>
     public bool IsFromClient => !ClientKey.IsEmpty;
 
-    /// <summary>What the seal authenticates: version, kind, cluster, sender and body, as received (rule A-1).</summary>
+    /// <summary>What the seal authenticates: version, kind, cluster, sender and body, as received.</summary>
     public ReadOnlyMemory<byte> Signed { get; private init; }
 
     /// <summary>The body.</summary>

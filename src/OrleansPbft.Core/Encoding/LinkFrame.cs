@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>One envelope on a link between a client and a silo: length (u32) ‖ replica (u8) ‖ envelope (docs/wire-format.md).</summary>
+/// <summary>One envelope on a link between a client and a silo: length (u32) ‖ replica (u8) ‖ envelope (docs/reference/wire-format.md).</summary>
 /// <remarks>One binary message of the link holds one or more whole frames. The replica in a frame is only for routing: on the way to the silo it is
 /// the destination, on the way to the client it is the origin. The envelope itself says who sealed it.</remarks>
 internal static class LinkFrame

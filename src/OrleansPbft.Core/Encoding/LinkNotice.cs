@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>An unsealed notice from one end of a link to the other: a client is not served, or the next envelope belongs to a trace
-/// (docs/wire-format.md).</summary>
+/// (docs/reference/wire-format.md).</summary>
 /// <remarks>It travels in place of an envelope, in a frame for a replica that no cluster has. It proves nothing, as the other end may lie.</remarks>
 internal static class LinkNotice
 {

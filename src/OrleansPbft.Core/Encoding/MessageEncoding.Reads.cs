@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <content>READ and READ-REPLY (rule C-7).</content>
+/// <content>READ and READ-REPLY.</content>
 internal static partial class MessageEncoding
 {
     /// <summary>Bytes of a READ body without its operations.</summary>
@@ -49,12 +49,12 @@ internal static partial class MessageEncoding
     {
         input = default;
         var reader = new WireReader(frame.Body);
-        if (!TryReadNumber(ref reader, min: 0, out var view)
+        if (!reader.TryReadNumber(min: 0, out var view)
             || !reader.TryReadIdentifier(out var client)
             || !reader.TryReadInt64(out var number)
             || number < 1
-            || !TryReadNumber(ref reader, min: 0, out var executed)
-            || !TryReadNumber(ref reader, min: 0, out var prepared)
+            || !reader.TryReadNumber(min: 0, out var executed)
+            || !reader.TryReadNumber(min: 0, out var prepared)
             || !reader.TryReadByte(out var status)
             || (ReadStatus)status is < ReadStatus.Answered or > ReadStatus.Busy
             || !reader.TryReadLength(out var length)) return RejectReason.Malformed;

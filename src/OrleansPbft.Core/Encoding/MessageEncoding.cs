@@ -3,18 +3,18 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Writes and reads the canonical bodies of all messages (docs/wire-format.md). Reading trusts nothing and copies nothing.</summary>
-/// <remarks>A body never repeats its sender: the only identity is the one the envelope's seal proves (rule A-1, LESSONS B5).</remarks>
+/// <summary>Writes and reads the canonical bodies of all messages (docs/reference/wire-format.md). Reading trusts nothing and copies nothing.</summary>
+/// <remarks>A body never repeats its sender: the only identity is the one the envelope's seal proves.</remarks>
 internal static partial class MessageEncoding
 {
     /// <summary>Bytes of the body of a PRE-PREPARE, PREPARE or COMMIT: view ‖ sequence ‖ digest.</summary>
     public const int ProposalBodyBytes = sizeof(long) + sizeof(long) + Digest.Bytes;
 
-    /// <summary>Bytes of a CHECKPOINT body: sequence ‖ digest ‖ time.</summary>
-    public const int CheckpointBodyBytes = (2 * sizeof(long)) + Digest.Bytes;
+    /// <summary>Bytes of a CHECKPOINT body: sequence ‖ digest.</summary>
+    public const int CheckpointBodyBytes = sizeof(long) + Digest.Bytes;
 
-    /// <summary>Bytes of a STATUS body: view ‖ active ‖ stable checkpoint ‖ last executed ‖ highest prepared ‖ incarnation ‖ echo ‖ vouches.</summary>
-    public const int StatusBodyBytes = (7 * sizeof(long)) + (2 * sizeof(byte));
+    /// <summary>Bytes of a STATUS body: view ‖ active ‖ stable checkpoint ‖ last executed ‖ highest prepared ‖ highest open ‖ incarnation ‖ echo ‖ vouches.</summary>
+    public const int StatusBodyBytes = (8 * sizeof(long)) + (2 * sizeof(byte));
 
     /// <summary>Bytes of a SUSPECT body: view ‖ time.</summary>
     public const int SuspectBodyBytes = (2 * sizeof(long)) + sizeof(byte);
@@ -23,7 +23,7 @@ internal static partial class MessageEncoding
     public const int BatchBodyBytes = sizeof(long) + Digest.Bytes;
 
     /// <summary>Bytes of a REPLY body without its results and the digest of its request.</summary>
-    public const int ReplyBodyBytesMin = (5 * sizeof(long)) + ClientId.Bytes + sizeof(byte) + sizeof(uint);
+    public const int ReplyBodyBytesMin = (4 * sizeof(long)) + ClientId.Bytes + sizeof(byte) + sizeof(uint);
 
     /// <summary>Bytes of a REQUEST body without its operations.</summary>
     public const int RequestBodyBytesMin = (2 * sizeof(long)) + sizeof(uint);
@@ -45,6 +45,7 @@ internal static partial class MessageEncoding
         MessageKind.Reply => ReplyBodyBytesMin + limits.ResultsBytesMax + Digest.Bytes,
         MessageKind.Status => StatusBodyBytes + (limits.Replicas * sizeof(long)),
         MessageKind.Suspect => SuspectBodyBytes,
+        MessageKind.StableCheckpoint => limits.CertificateBytesMax,
         MessageKind.ViewChange => limits.ViewChangeBodyBytesMax,
         MessageKind.NewView => limits.NewViewBodyBytesMax,
         MessageKind.FetchBatch or MessageKind.Batch => BatchBodyBytes,
@@ -71,7 +72,6 @@ internal static partial class MessageEncoding
         writer.WriteIdentifier(reply.Request.Client.Value);
         writer.WriteInt64(reply.Request.Session.Value);
         writer.WriteInt64(reply.Request.Number);
-        writer.WriteInt64(reply.Session.Value);
         writer.WriteInt64(reply.Sequence.Value);
         writer.WriteByte((byte)reply.Status);
         writer.WriteLength(reply.Results.Length);
@@ -87,7 +87,7 @@ internal static partial class MessageEncoding
         WriteOperations(ref writer, operations);
     }
 
-    /// <summary>Reads the body of any message that nests no other: not of a REQUEST, READ, PRE-PREPARE, BATCH or NEW-VIEW. The caller
+    /// <summary>Reads the body of any message that nests no other: not of a REQUEST, READ, PRE-PREPARE or BATCH, nor of the kinds in <see cref="ProofEncoding"/>. The caller
     /// has verified the seal.</summary>
     public static RejectReason TryRead(in EnvelopeFrame frame, WireLimits limits, out Input input)
     {
@@ -116,10 +116,6 @@ internal static partial class MessageEncoding
                 reason = ChunkEncoding.TryRead(frame, limits, out Chunks? chunks);
                 if (reason == RejectReason.None) input = Input.Of(chunks!);
                 return reason;
-            case MessageKind.ViewChange:
-                reason = ViewChangeEncoding.TryRead(frame, limits, out var viewChange);
-                if (reason == RejectReason.None) input = Input.Of(viewChange!);
-                return reason;
             case MessageKind.Reply:
                 return TryReadReply(frame, limits, out input);
             case MessageKind.ReadReply:
@@ -133,7 +129,7 @@ internal static partial class MessageEncoding
     public static RejectReason TryReadProposal(in EnvelopeFrame frame, out View view, out SequenceNumber sequence, out Digest digest)
     {
         var reader = new WireReader(frame.Body);
-        var ok = TryReadNumber(ref reader, min: 0, out var v) & TryReadNumber(ref reader, min: 1, out var n) & reader.TryReadDigest(out digest);
+        var ok = reader.TryReadNumber(min: 0, out var v) & reader.TryReadNumber(min: 1, out var n) & reader.TryReadDigest(out digest);
         view = new(v);
         sequence = new(n);
         return ok && reader.Remaining == 0 ? RejectReason.None : RejectReason.Malformed;
@@ -143,39 +139,24 @@ internal static partial class MessageEncoding
     public static RejectReason TryReadBatchName(in EnvelopeFrame frame, out SequenceNumber sequence, out Digest digest)
     {
         var reader = new WireReader(frame.Body);
-        var ok = TryReadNumber(ref reader, min: 1, out var n) & reader.TryReadDigest(out digest);
+        var ok = reader.TryReadNumber(min: 1, out var n) & reader.TryReadDigest(out digest);
         sequence = new(n);
         return ok && reader.Remaining == 0 ? RejectReason.None : RejectReason.Malformed;
     }
-
-    /// <summary>Splits a NEW-VIEW into its decision and the envelopes of its VIEW-CHANGEs, which are not looked into. The caller has verified the seal.</summary>
-    public static RejectReason TryReadNewView(
-        in EnvelopeFrame frame, WireLimits limits, out View view, out ViewChangeDecision? decision, out ImmutableArray<ReadOnlyMemory<byte>> envelopes) =>
-        ViewChangeEncoding.TryRead(frame, limits, out view, out decision, out envelopes);
-
-    /// <summary>Returns true when an envelope claims to be a REQUEST that opens a session. Nothing in it is verified yet.</summary>
-    public static bool SaysToOpenSession(in EnvelopeFrame frame) =>
-        frame.Kind == MessageKind.Request && new WireReader(frame.Body).TryReadInt64(out var session) && session == SessionId.None.Value;
 
     /// <summary>Reads a REQUEST. The caller has verified the seal, and computed the client's id from the key in the envelope.</summary>
     public static RejectReason TryReadRequest(in EnvelopeFrame frame, WireLimits limits, ClientId client, out Request? request, long keyEpoch = 0)
     {
         request = null;
         var reader = new WireReader(frame.Body);
-        if (!TryReadNumber(ref reader, min: 0, out var session)
-            || !reader.TryReadInt64(out var number)
-            || !reader.TryReadLength(out var count)) return RejectReason.Malformed;
+        if (!reader.TryReadInt64(out var session) || session < 1
+            || !reader.TryReadNumber(min: 1, out var number)
+            || !reader.TryReadLength(out var count) || count == 0) return RejectReason.Malformed;
 
-        var opensSession = session == SessionId.None.Value;
-        if (!IsRequestNumber(opensSession, number) || opensSession != (count == 0)) return RejectReason.Malformed;
         var reason = TryReadOperations(ref reader, count, limits, out var operations);
         if (reason == RejectReason.None) request = new(new(client, new(session), number), operations, frame.Envelope) { KeyEpoch = keyEpoch };
         return reason;
     }
-
-    /// <summary>Returns true when a request may have this number: 1 or more, and small enough to calculate with. The nonce of a request that opens a
-    /// session may be any positive number, since nobody calculates with it (rule C-2).</summary>
-    public static bool IsRequestNumber(bool opensSession, long number) => number >= 1 && (opensSession || number <= WireLimits.NumberMax);
 
     private static void WriteOperations(ref WireWriter writer, scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
@@ -210,12 +191,11 @@ internal static partial class MessageEncoding
     {
         input = default;
         var reader = new WireReader(frame.Body);
-        if (!TryReadNumber(ref reader, min: 1, out var sequence)
+        if (!reader.TryReadNumber(min: 1, out var sequence)
             || !reader.TryReadDigest(out var digest)
-            || !TryReadNumber(ref reader, min: 0, out var at)
             || reader.Remaining > 0) return RejectReason.Malformed;
 
-        input = Input.Of(new Checkpoint(new(sequence), digest, frame.Replica) { At = new(at) });
+        input = Input.Of(new Checkpoint(new(sequence), digest, frame.Replica) { Envelope = frame.Envelope });
         return RejectReason.None;
     }
 
@@ -223,16 +203,17 @@ internal static partial class MessageEncoding
     {
         input = default;
         var reader = new WireReader(frame.Body);
-        if (!TryReadNumber(ref reader, min: 0, out var view)
-            || !TryReadNumber(ref reader, min: 0, out var givenUp)
+        if (!reader.TryReadNumber(min: 0, out var view)
+            || !reader.TryReadNumber(min: 0, out var givenUp)
             || givenUp > WireLimits.NumberMax - view
             || !reader.TryReadByte(out var active)
             || active > 1
-            || !TryReadNumber(ref reader, min: 0, out var stableCheckpoint)
-            || !TryReadNumber(ref reader, min: 0, out var lastExecuted)
-            || !TryReadNumber(ref reader, min: 0, out var prepared)
-            || !TryReadNumber(ref reader, min: 0, out var incarnation)
-            || !TryReadNumber(ref reader, min: 0, out var echo)
+            || !reader.TryReadNumber(min: 0, out var stableCheckpoint)
+            || !reader.TryReadNumber(min: 0, out var lastExecuted)
+            || !reader.TryReadNumber(min: 0, out var prepared)
+            || !reader.TryReadNumber(min: 0, out var open)
+            || !reader.TryReadNumber(min: 0, out var incarnation)
+            || !reader.TryReadNumber(min: 0, out var echo)
             || !reader.TryReadByte(out var vouches)
             || vouches > (echo > 0 ? 1 : 0)
             || (reader.Remaining > 0 && (vouches == 0 || reader.Remaining != limits.Replicas * sizeof(long)))) return RejectReason.Malformed;
@@ -240,12 +221,12 @@ internal static partial class MessageEncoding
         var incarnations = ImmutableArray.CreateBuilder<long>(reader.Remaining / sizeof(long));
         while (reader.Remaining > 0)
         {
-            if (!TryReadNumber(ref reader, min: 0, out var known)) return RejectReason.Malformed;
+            if (!reader.TryReadNumber(min: 0, out var known)) return RejectReason.Malformed;
             incarnations.Add(known);
         }
 
         var status = new Status(new(view), active == 1, new(stableCheckpoint), new(lastExecuted), frame.Replica);
-        status = status with { ViewsGivenUp = givenUp, HighestPrepared = new(prepared), Incarnation = incarnation, Echo = echo };
+        status = status with { ViewsGivenUp = givenUp, HighestPrepared = new(prepared), HighestOpen = new(open), Incarnation = incarnation, Echo = echo };
         input = Input.Of(status with { Vouches = vouches == 1, Incarnations = incarnations.ToImmutable() });
         return RejectReason.None;
     }
@@ -254,8 +235,8 @@ internal static partial class MessageEncoding
     {
         input = default;
         var reader = new WireReader(frame.Body);
-        if (!TryReadNumber(ref reader, min: 0, out var view)
-            || !TryReadNumber(ref reader, min: 0, out var at)
+        if (!reader.TryReadNumber(min: 0, out var view)
+            || !reader.TryReadNumber(min: 0, out var at)
             || !reader.TryReadByte(out var final)
             || final > 1
             || reader.Remaining > 0) return RejectReason.Malformed;
@@ -267,15 +248,13 @@ internal static partial class MessageEncoding
     {
         input = default;
         var reader = new WireReader(frame.Body);
-        if (!TryReadNumber(ref reader, min: 0, out var view)
+        if (!reader.TryReadNumber(min: 0, out var view)
             || !reader.TryReadIdentifier(out var client)
-            || !TryReadNumber(ref reader, min: 0, out var requestSession)
-            || !reader.TryReadInt64(out var number)
-            || !IsRequestNumber(requestSession == SessionId.None.Value, number)
-            || !TryReadNumber(ref reader, min: 0, out var session)
-            || !TryReadNumber(ref reader, min: 0, out var sequence)
+            || !reader.TryReadInt64(out var session) || session < 1
+            || !reader.TryReadNumber(min: 1, out var number)
+            || !reader.TryReadNumber(min: 0, out var sequence)
             || !reader.TryReadByte(out var status)
-            || (ReplyStatus)status is < ReplyStatus.Executed or > ReplyStatus.ResultDropped
+            || (ReplyStatus)status is < ReplyStatus.Executed or > ReplyStatus.NotListed
             || !reader.TryReadLength(out var length)) return RejectReason.Malformed;
         if (length > (uint)limits.ResultsBytesMax) return RejectReason.TooLarge;
         var digest = Digest.Zero;
@@ -283,11 +262,8 @@ internal static partial class MessageEncoding
             || (Reply.IsExecution((ReplyStatus)status) && !reader.TryReadDigest(out digest))
             || reader.Remaining > 0) return RejectReason.Malformed;
 
-        var request = new RequestId(new(client), new(requestSession), number);
-        input = Input.Of(new Reply(new(view), request, new(session), new(sequence), (ReplyStatus)status, results, frame.Replica) { RequestDigest = digest });
+        var request = new RequestId(new(client), new(session), number);
+        input = Input.Of(new Reply(new(view), request, new(sequence), (ReplyStatus)status, results, frame.Replica) { RequestDigest = digest });
         return RejectReason.None;
     }
-
-    private static bool TryReadNumber(ref WireReader reader, long min, out long number) =>
-        reader.TryReadInt64(out number) && number >= min && number <= WireLimits.NumberMax;
 }

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Why received bytes were dropped before the core saw them (rule A-4). Each reason is counted, and stands for one cause.</summary>
+/// <summary>Why received bytes were dropped before the core saw them. Each reason is counted, and stands for one cause.</summary>
 internal enum RejectReason : byte
 {
     /// <summary>Not rejected.</summary>
@@ -27,7 +27,7 @@ internal enum RejectReason : byte
     /// <summary>A field has an impossible value, or the encoding is not the canonical one.</summary>
     Malformed,
 
-    /// <summary>It was sealed for another cluster (rule A-1).</summary>
+    /// <summary>It was sealed for another cluster.</summary>
     WrongCluster,
 
     /// <summary>A replica sent what only clients send, or a client what only replicas send.</summary>
@@ -51,13 +51,16 @@ internal enum RejectReason : byte
     /// <summary>The batch behind a PRE-PREPARE does not hash to the digest that was signed.</summary>
     DigestMismatch,
 
-    /// <summary>A request in the batch of a PRE-PREPARE is invalid (rule N-2).</summary>
+    /// <summary>A request in the batch of a PRE-PREPARE is invalid.</summary>
     BadRequestInBatch,
 
-    /// <summary>A VIEW-CHANGE in a NEW-VIEW is invalid, is for another view, or is its sender's second (rule VC-5).</summary>
+    /// <summary>A VIEW-CHANGE in a NEW-VIEW is invalid, is for another view, or is its sender's second.</summary>
     BadViewChangeInNewView,
 
-    /// <summary>The client is not on the list of those allowed (rule C-1).</summary>
+    /// <summary>A checkpoint certificate is not q signed CHECKPOINTs of distinct replicas for one state.</summary>
+    BadCertificate,
+
+    /// <summary>The client is not on the list of those allowed.</summary>
     ClientNotAllowed,
 
     /// <summary>A MAC or a session key in a cluster whose replicas sign everything.</summary>
@@ -72,7 +75,7 @@ internal enum RejectReason : byte
     /// <summary>The session key is older than one already known from its sender: an old message was replayed.</summary>
     OldSessionKey,
 
-    /// <summary>New session keys arrive faster than they are accepted (rule N-8).</summary>
+    /// <summary>New session keys arrive faster than they are accepted.</summary>
     TooManySessionKeys,
 
     /// <summary>A replica passed on a message that only its sender may bring, such as a vote, a fetch or a session key.</summary>

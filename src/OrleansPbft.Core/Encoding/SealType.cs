@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>How an envelope is authenticated (rule A-2). The number is a byte on the wire.</summary>
+/// <summary>How an envelope is authenticated. The number is a byte on the wire.</summary>
 internal enum SealType : byte
 {
     /// <summary>Not at all: never accepted.</summary>
@@ -15,6 +15,6 @@ internal enum SealType : byte
     /// <summary>By a MAC under a key that only the sender and one receiver have. Only for messages that never serve as evidence.</summary>
     Mac = 3,
 
-    /// <summary>By the client's signature and, beside it, a MAC for each replica (rule A-3). Only for REQUEST and READ.</summary>
+    /// <summary>By the client's signature and, beside it, a MAC for each replica. Only for REQUEST and READ.</summary>
     SignatureAndMacs = 4,
 }

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The limits for everything on the wire. A decoder refuses whatever exceeds them before it allocates (rules A-4, N-8).</summary>
+/// <summary>The limits for everything on the wire. A decoder refuses whatever exceeds them before it allocates.</summary>
 internal sealed class WireLimits
 {
     /// <summary>The largest view, sequence, session and request number accepted. Adding any window to it stays far from overflow.</summary>
@@ -13,6 +13,7 @@ internal sealed class WireLimits
     public WireLimits(ProtocolOptions options)
     {
         Replicas = options.Cluster.Replicas;
+        Quorum = MinCertificateSigners = options.Cluster.Quorum;
         LogWindow = options.LogWindow;
         CheckpointInterval = options.CheckpointInterval;
         RequestBytesMax = options.RequestBytesMax;
@@ -27,8 +28,9 @@ internal sealed class WireLimits
         var proposal = EnvelopeEncoding.SignedBytes(MessageKind.PrePrepare) + MessageEncoding.ProposalBodyBytes + sizeof(uint) + BatchEncodingBytesMax;
         ReplyBytesMax = EnvelopeEncoding.SignedBytes(MessageKind.Reply) + MessageEncoding.ReplyBodyBytesMin + ResultsBytesMax + Digest.Bytes
             + EnvelopeEncoding.BatchSealBytesMax;
-        ViewChangeBodyBytesMax = ViewChangeEncoding.ViewChangeBytesMax(LogWindow, CheckpointInterval);
-        NewViewBodyBytesMax = ViewChangeEncoding.NewViewBytesMax(Replicas, LogWindow, CheckpointInterval);
+        CertificateBytesMax = ProofEncoding.MaxCertificateBytes(options.Cluster);
+        ViewChangeBodyBytesMax = ProofEncoding.MaxViewChangeBytes(options.Cluster, LogWindow);
+        NewViewBodyBytesMax = ProofEncoding.MaxNewViewBytes(options.Cluster, LogWindow);
         var newView = EnvelopeEncoding.SignedBytes(MessageKind.NewView) + NewViewBodyBytesMax;
         ChunkBytesMax = StateSnapshot.ChunkBytesMax(options);
         ChunksBodyBytesMax = ChunkEncoding.ChunksBytesMax(ChunkBytesMax);
@@ -38,6 +40,15 @@ internal sealed class WireLimits
 
     /// <summary>n: replicas are 0 .. n - 1.</summary>
     public int Replicas { get; }
+
+    /// <summary>q: how many CHECKPOINTs a certificate has.</summary>
+    public int Quorum { get; }
+
+    /// <summary>q as well, except for a reader of trusted bytes that does not know n.</summary>
+    public int MinCertificateSigners { get; init; }
+
+    /// <summary>The most bytes that a checkpoint certificate takes.</summary>
+    public int CertificateBytesMax { get; }
 
     /// <summary>L: how far P and Q of a VIEW-CHANGE reach beyond h.</summary>
     public int LogWindow { get; }

@@ -75,4 +75,7 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
         Position += (int)length;
         return true;
     }
+
+    /// <summary>Reads a view, a sequence number or the like: at least <paramref name="min"/>, and small enough to calculate with.</summary>
+    public bool TryReadNumber(long min, out long number) => TryReadInt64(out number) && number >= min && number <= WireLimits.NumberMax;
 }

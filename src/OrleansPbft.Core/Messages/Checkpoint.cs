@@ -1,15 +1,13 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨CHECKPOINT, n, d, t, i⟩: after executing n, the replicated state of replica i has the digest d (rule K-1).</summary>
-/// <remarks>An old CHECKPOINT proves nothing alone. A replica that repaired a wrong state takes back what it said (K-3), and a liar may
-/// have kept the old message.</remarks>
+/// <summary>⟨CHECKPOINT, n, d, i⟩: after executing n, the replicated state of replica i has the digest d. It is always signed.</summary>
 /// <param name="Sequence">n, a multiple of K.</param>
-/// <param name="Digest">Of service state, session table and configuration.</param>
+/// <param name="Digest">The digest of the services' states, the sessions and the configuration.</param>
 /// <param name="Sender">i.</param>
 internal sealed record Checkpoint(SequenceNumber Sequence, Digest Digest, ReplicaId Sender) : IPeerMessage
 {
-    /// <summary>t: when replica i said it, by its own wall clock.</summary>
-    public Instant At { get; init; }
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Envelope { get; init; }
 
     /// <inheritdoc/>
     public MessageKind Kind => MessageKind.Checkpoint;
@@ -25,8 +23,13 @@ internal sealed record Checkpoint(SequenceNumber Sequence, Digest Digest, Replic
     {
         writer.WriteInt64(Sequence.Value);
         writer.WriteDigest(Digest);
-        writer.WriteInt64(At.Microseconds);
     }
+
+    /// <summary>Compares what both say. Two signatures of the same CHECKPOINT may differ.</summary>
+    public bool Equals(Checkpoint? other) => (Sequence, Digest, Sender) == (other?.Sequence, other?.Digest, other?.Sender);
+
+    /// <inheritdoc/>
+    public override int GetHashCode() => HashCode.Combine(Sequence, Digest, Sender);
 
     /// <inheritdoc/>
     public override string ToString() => $"CHECKPOINT {Sequence} d:{Digest} from {Sender}";

@@ -1,11 +1,14 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨FETCH-BATCH, n, d, i⟩: d was chosen at n, and replica i lacks that batch (rules VC-4, VC-6).</summary>
+/// <summary>⟨FETCH-BATCH, n, d, i⟩: replica i lacks the batch with the digest d at n.</summary>
 /// <param name="Sequence">n.</param>
 /// <param name="Digest">d.</param>
 /// <param name="Sender">i.</param>
 internal sealed record FetchBatch(SequenceNumber Sequence, Digest Digest, ReplicaId Sender) : IPeerMessage
 {
+    /// <summary>The d that asks the primary for whatever it has proposed at n.</summary>
+    public static Digest AnyProposal => Digest.Zero;
+
     /// <inheritdoc/>
     public MessageKind Kind => MessageKind.FetchBatch;
 

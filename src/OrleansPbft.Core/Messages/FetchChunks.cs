@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨FETCH-CHUNKS, n, id*, i⟩: replica i is fetching the state at checkpoint n and asks for these chunks (rule ST-1).</summary>
+/// <summary>⟨FETCH-CHUNKS, n, id*, i⟩: replica i is fetching the state at checkpoint n and asks for these chunks.</summary>
 /// <param name="Sequence">n.</param>
 /// <param name="Ids">1 to <see cref="IdsMax"/> places, each once.</param>
 /// <param name="Sender">i.</param>

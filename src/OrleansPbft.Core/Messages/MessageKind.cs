@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The kind of a message. Its number is a byte on the wire and part of what is signed (rule A-1).</summary>
+/// <summary>The kind of a message. Its number is a byte on the wire and part of what is signed.</summary>
 internal enum MessageKind : byte
 {
     /// <summary>Not a message.</summary>
@@ -30,10 +30,10 @@ internal enum MessageKind : byte
     /// <summary>⟨SUSPECT, v, i⟩: replica i finds that view v does not work.</summary>
     Suspect = 8,
 
-    /// <summary>⟨VIEW-CHANGE, v, h, C, P, Q, i⟩ of a replica that has left all views before v.</summary>
+    /// <summary>⟨VIEW-CHANGE, v, C, P, Q, i⟩ of a replica that has left all views before v.</summary>
     ViewChange = 9,
 
-    /// <summary>⟨NEW-VIEW, v, S, base, choices⟩ of the primary of v.</summary>
+    /// <summary>⟨NEW-VIEW, v, S, X⟩ of the primary of v.</summary>
     NewView = 10,
 
     /// <summary>⟨READ, m, o*⟩ of a client.</summary>
@@ -54,9 +54,12 @@ internal enum MessageKind : byte
     /// <summary>⟨CHUNKS, n, chunk*, i⟩: chunks of the state at checkpoint n.</summary>
     Chunks = 16,
 
-    /// <summary>⟨SESSION-KEY, e, X⟩ of a replica or a client: others derive from it the keys of the MACs that they share with it (rule A-2).</summary>
+    /// <summary>⟨SESSION-KEY, e, X⟩ of a replica or a client: others derive from it the keys of the MACs that they share with it.</summary>
     SessionKey = 17,
 
     /// <summary>⟨PACK, m*, i⟩: several messages of a replica to one receiver, under one MAC.</summary>
     Pack = 18,
+
+    /// <summary>⟨STABLE-CHECKPOINT, C, i⟩: the certificate of a stable checkpoint, for a peer that is behind.</summary>
+    StableCheckpoint = 19,
 }

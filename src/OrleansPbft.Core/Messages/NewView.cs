@@ -2,59 +2,37 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨NEW-VIEW, v, S, base, choices⟩ of the primary of v: the VIEW-CHANGEs that it gathered, and what they decide (rule VC-5).</summary>
-internal sealed class NewView : IPeerMessage
+/// <summary>⟨NEW-VIEW, v, S, X⟩ of the primary of v: the VIEW-CHANGEs that it gathered, and what they decide.</summary>
+/// <param name="View">v.</param>
+/// <param name="ViewChanges">S: at least q VIEW-CHANGEs for v, in ascending order of their senders.</param>
+/// <param name="Decision">X, as the sender says. Every receiver decides from S itself, and must get the same.</param>
+/// <param name="Sender">The primary of v.</param>
+/// <param name="Envelope">The signed bytes as received, kept for replicas that missed them. Empty in one's own message.</param>
+internal sealed record NewView(
+    View View, ImmutableArray<ViewChange> ViewChanges, ViewChangeDecision Decision, ReplicaId Sender, ReadOnlyMemory<byte> Envelope = default) : IPeerMessage
 {
-    /// <summary>Describes a NEW-VIEW.</summary>
-    public NewView(View view, ImmutableArray<ViewChange> viewChanges, ViewChangeDecision decision, ReplicaId sender, ReadOnlyMemory<byte> envelope = default)
-    {
-        View = view;
-        ViewChanges = viewChanges;
-        Decision = decision;
-        Sender = sender;
-        Envelope = envelope;
-    }
-
-    /// <summary>v.</summary>
-    public View View { get; }
-
-    /// <summary>S: at least q VIEW-CHANGEs for v, in ascending order of their senders.</summary>
-    public ImmutableArray<ViewChange> ViewChanges { get; }
-
-    /// <summary>The base checkpoint and the choices after it, as the sender says. Every receiver decides from S itself, and must come to the same.</summary>
-    public ViewChangeDecision Decision { get; }
-
-    /// <inheritdoc/>
-    public ReplicaId Sender { get; }
-
-    /// <summary>The sealed bytes as received, kept for replicas that missed them. Empty in one's own message.</summary>
-    public ReadOnlyMemory<byte> Envelope { get; }
-
     /// <inheritdoc/>
     public MessageKind Kind => MessageKind.NewView;
 
     /// <inheritdoc/>
-    public int BodyBytes => ViewChangeEncoding.BodyBytes(this);
+    public int BodyBytes => ProofEncoding.BytesOf(this);
 
     /// <inheritdoc/>
     public Input AsInput() => Input.Of(this);
 
     /// <inheritdoc/>
-    public void WriteBody(ref WireWriter writer) => ViewChangeEncoding.Write(ref writer, this);
+    public void WriteBody(ref WireWriter writer) => ProofEncoding.Write(ref writer, this);
 
     /// <summary>Returns true when <paramref name="entry"/>, named by some P, did not commit before this view and never will: something else was
     /// chosen there, or nothing.</summary>
-    /// <remarks>At least q members of S are not beyond the base. If q replicas had prepared the entry, a correct one of them would be among these,
+    /// <remarks>If q replicas had prepared the entry, a correct one of them would be in S,
     /// and the entry would have been chosen.</remarks>
     public bool Disproves(in LogEntry entry) =>
-        entry.View < View && entry.Sequence > Decision.Base.Sequence && (entry.Sequence > Decision.Last || Decision.ChoiceAt(entry.Sequence) != entry.Digest);
+        entry.View < View && entry.Sequence > Decision.Start.Sequence && (entry.Sequence > Decision.Last || Decision.ReproposalAt(entry.Sequence) != entry.Digest);
 
-    /// <summary>Adds the envelopes of the VIEW-CHANGEs that have none yet. Only the sender's own has none.</summary>
-    public NewView WithSealed(Func<ViewChange, ViewChange> seal)
-    {
-        ArgumentNullException.ThrowIfNull(seal);
-        return new(View, [.. ViewChanges.Select(one => one.Envelope.IsEmpty ? seal(one) : one)], Decision, Sender, Envelope);
-    }
+    /// <inheritdoc/>
+    public IPeerMessage SignNested(EnvelopeWriter sign) =>
+        this with { ViewChanges = [.. ViewChanges.Select(one => one.Envelope.IsEmpty ? one with { Envelope = sign(one) } : one)] };
 
     /// <inheritdoc/>
     public override string ToString() =>

@@ -9,7 +9,7 @@ public enum OperationStatus : byte
     /// <summary>The service applied it and this is its result.</summary>
     Done = 0,
 
-    /// <summary>The service threw. Nothing changed, and every replica gives the same answer (rule S-3).</summary>
+    /// <summary>The service threw. Nothing changed, and every replica gives the same answer.</summary>
     Failed = 1,
 
     /// <summary>The service refused the operation as malformed or not allowed, and gave a reason in UTF-8. Nothing changed.</summary>

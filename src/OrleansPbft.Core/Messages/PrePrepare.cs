@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨PRE-PREPARE, v, n, d⟩ with its batch: the primary's proposal, and its own vote for it (rule N-2).</summary>
+/// <summary>⟨PRE-PREPARE, v, n, d⟩ with its batch: the primary's proposal, and its own vote for it.</summary>
 /// <remarks>The signature covers (v, n, d). The batch travels behind it and is bound by d, so evidence stays small.</remarks>
 internal sealed class PrePrepare : IPeerMessage
 {
@@ -37,10 +37,10 @@ internal sealed class PrePrepare : IPeerMessage
     /// <summary>The sealed bytes as received. They are relayed to peers that lack them, and are evidence if another proposal contradicts this one.</summary>
     public ReadOnlyMemory<byte> Envelope { get; }
 
-    /// <summary>True when this replica could verify some request in it neither by its MAC nor by its signature (N-2, A-3).</summary>
+    /// <summary>True when this replica could verify some request in it neither by its MAC nor by its signature.</summary>
     /// <remarks>This replica then votes for it only after f + 1 others sent COMMIT: one of these is correct, so f + 1 correct replicas
     /// could verify the requests.</remarks>
-    public bool IsDoubtful { get; init; }
+    public bool IsUnauthenticated { get; init; }
 
     /// <inheritdoc/>
     public MessageKind Kind => MessageKind.PrePrepare;

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨READ, m, o*⟩: read-only operations that a client asks all replicas, outside any session and without ordering (rule C-7).</summary>
+/// <summary>⟨READ, m, o*⟩: read-only operations that a client asks all replicas, outside any session and without ordering.</summary>
 /// <remarks>Immutable. A replica answers all its operations from one state.</remarks>
 internal sealed class Read : IClientMessage
 {

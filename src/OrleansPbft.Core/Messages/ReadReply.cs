@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨READ-REPLY, v, m, e, p, r, i⟩: replica i's answer to a read. <see cref="QuorumRead"/> says what a client makes of q of them (C-7).</summary>
+/// <summary>⟨READ-REPLY, v, m, e, p, r, i⟩: replica i's answer to a read. <see cref="QuorumRead"/> says what a client makes of q of them.</summary>
 internal sealed class ReadReply
 {
     /// <summary>Describes a reply.</summary>
@@ -63,6 +63,6 @@ internal enum ReadStatus : byte
     /// <summary><see cref="ReadReply.Results"/> has one result for each operation.</summary>
     Answered = 1,
 
-    /// <summary>The replica has too many reads to answer. <see cref="ReadReply.Results"/> holds the retry hint (C-6).</summary>
+    /// <summary>The replica has too many reads to answer. <see cref="ReadReply.Results"/> holds the retry hint.</summary>
     Busy = 2,
 }

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨REQUEST, s, m, o*⟩: one numbered request of one client session, carrying a bundle of 1 .. B operations (rule N-1).</summary>
-/// <remarks>Immutable. Peers digest and verify <see cref="Envelope"/>, the bytes that the client signed, never a re-encoding (B17).</remarks>
+/// <summary>⟨REQUEST, s, m, o*⟩: one numbered request of one client session, carrying a bundle of 1 .. B operations.</summary>
+/// <remarks>Immutable. Peers digest and verify <see cref="Envelope"/>, the bytes that the client signed, never a re-encoding.</remarks>
 internal sealed class Request : IClientMessage
 {
     /// <summary>Describes a request whose signature the host has verified.</summary>
@@ -18,14 +18,11 @@ internal sealed class Request : IClientMessage
     /// <summary>Client, session and number.</summary>
     public RequestId Id { get; }
 
-    /// <summary>True when this opens a session: it names no session, and its number is the client's nonce (rule C-2).</summary>
-    public bool OpensSession => Id.Session == SessionId.None;
-
-    /// <summary>The bundle, in order: 1 .. B operations, each opaque to the protocol. A request that opens a session has none.</summary>
+    /// <summary>The bundle, in order: 1 .. B operations, each opaque to the protocol.</summary>
     public ImmutableArray<ReadOnlyMemory<byte>> Operations { get; }
 
-    /// <summary>SHA-256 of the bundle: count (u32) ‖ count × (length (u32) ‖ operation). A reply names it, because <see cref="Id"/> can come twice: a cluster
-    /// that is restored from a backup gives out its session numbers again.</summary>
+    /// <summary>SHA-256 of the bundle: count (u32) ‖ count × (length (u32) ‖ operation). A reply names it, because <see cref="Id"/> can come twice: two
+    /// programs with one key may draw the same session, and a faulty client may use a number twice.</summary>
     public Digest ComputeDigest()
     {
         var length = sizeof(uint);
@@ -47,8 +44,7 @@ internal sealed class Request : IClientMessage
     /// <summary>The signed envelope exactly as received.</summary>
     public ReadOnlyMemory<byte> Envelope { get; }
 
-    /// <summary>The epoch of the client's session key, if the request came with a good MAC for this replica: the answer can use the same key (rule
-    /// 0 if the answer must be signed. Only this replica knows it; it is not part of the message.</summary>
+    /// <summary>The epoch of the client's session key, if the request came with a good MAC for this replica: the answer can use the same key. 0 if the answer must be signed. Only this replica knows it; it is not part of the message.</summary>
     public long KeyEpoch { get; init; }
 
     ClientId IClientMessage.Client => Id.Client;

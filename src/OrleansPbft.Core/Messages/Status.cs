@@ -2,8 +2,8 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨STATUS, v, g, a, h, e, p, z, y, i⟩: where replica i stands. Peers answer with exactly what it lacks (rule VC-9), and tell a learner
-/// what it must know (D-5).</summary>
+/// <summary>⟨STATUS, v, g, a, h, e, p, o, z, y, i⟩: where replica i stands. Peers answer with exactly what it lacks, and tell a learner
+/// what it must know.</summary>
 /// <param name="View">The view that it is in or changes to.</param>
 /// <param name="IsActive">a: whether it has the NEW-VIEW of that view; always in view 0.</param>
 /// <param name="StableCheckpoint">h, its last stable checkpoint.</param>
@@ -11,7 +11,7 @@ namespace OrleansPbft.Core;
 /// <param name="Sender">i.</param>
 internal sealed record Status(View View, bool IsActive, SequenceNumber StableCheckpoint, SequenceNumber LastExecuted, ReplicaId Sender) : IPeerMessage
 {
-    /// <summary>g: how many views it has given up, from v on (VC-14).</summary>
+    /// <summary>g: how many views it has given up, from v on.</summary>
     public long ViewsGivenUp { get; init; }
 
     /// <summary>The first view that it has not given up.</summary>
@@ -19,6 +19,9 @@ internal sealed record Status(View View, bool IsActive, SequenceNumber StableChe
 
     /// <summary>p: the highest sequence number it ever prepared or executed.</summary>
     public SequenceNumber HighestPrepared { get; init; } = LastExecuted;
+
+    /// <summary>o: the highest sequence number of its view at which it knows of a proposal.</summary>
+    public SequenceNumber HighestOpen { get; init; } = LastExecuted;
 
     /// <summary>z: the number of its incarnation if it is a learner, 0 if it takes part.</summary>
     public long Incarnation { get; init; }
@@ -50,6 +53,7 @@ internal sealed record Status(View View, bool IsActive, SequenceNumber StableChe
         writer.WriteInt64(StableCheckpoint.Value);
         writer.WriteInt64(LastExecuted.Value);
         writer.WriteInt64(HighestPrepared.Value);
+        writer.WriteInt64(HighestOpen.Value);
         writer.WriteInt64(Incarnation);
         writer.WriteInt64(Echo);
         writer.WriteByte(Vouches ? (byte)1 : (byte)0);
@@ -60,5 +64,5 @@ internal sealed record Status(View View, bool IsActive, SequenceNumber StableChe
     public override string ToString() =>
         $"STATUS {View}{(IsActive ? "" : " changing")}{(ViewsGivenUp == 0 ? "" : $" wants {WantedView}")} h:{StableCheckpoint} e:{LastExecuted}"
         + (HighestPrepared == LastExecuted ? "" : $" p:{HighestPrepared}")
-        + $"{(Incarnation == 0 ? "" : $" learner {Incarnation}")}{(Echo == 0 ? "" : Vouches ? $" vouches for {Echo}" : $" to {Echo}")} from {Sender}";
+        + $"{(Incarnation == 0 ? "" : $" recovering {Incarnation}")}{(Echo == 0 ? "" : Vouches ? $" vouches for {Echo}" : $" to {Echo}")} from {Sender}";
 }

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨SUSPECT, v, t, g, i⟩: at time t, replica i finds that view v does not work. It goes on working in the view (rule VC-1).</summary>
+/// <summary>⟨SUSPECT, v, t, g, i⟩: at time t, replica i finds that view v does not work. It goes on working in the view.</summary>
 /// <remarks>A suspicion is a lease, unless it is final. The replica repeats it with a later t while the cause lasts, and each message counts only for
 /// a short while. So an old one is worth nothing.</remarks>
 /// <param name="View">v.</param>
@@ -10,7 +10,7 @@ internal sealed record Suspect(View View, ReplicaId Sender) : IPeerMessage
     /// <summary>t, by the wall clock of i.</summary>
     public Instant At { get; init; }
 
-    /// <summary>g: true when i has given up v and all views before it, for good (VC-14).</summary>
+    /// <summary>g: true when i has given up v and all views before it, for good.</summary>
     public bool IsFinal { get; init; }
 
     /// <inheritdoc/>

@@ -2,69 +2,38 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>An entry of C: a checkpoint that a replica holds.</summary>
-/// <param name="Sequence">n.</param>
-/// <param name="Digest">The digest of the state after n; zero at n = 0, where every replica starts.</param>
-internal readonly record struct HeldCheckpoint(SequenceNumber Sequence, Digest Digest);
-
 /// <summary>An entry of P or Q: a digest that a replica prepared, or pre-prepared, at n, and the latest view in which it did.</summary>
 /// <param name="Sequence">n.</param>
 /// <param name="Digest">d.</param>
 /// <param name="View">v.</param>
 internal readonly record struct LogEntry(SequenceNumber Sequence, Digest Digest, View View);
 
-/// <summary>⟨VIEW-CHANGE, v, h, C, P, Q, i⟩: replica i has left all views before v, and says what it knows (rule VC-2; TOCS 2002, section 4.5).</summary>
-internal sealed class ViewChange : IPeerMessage
+/// <summary>⟨VIEW-CHANGE, v, C, P, Q, i⟩: replica i has left all views before v, and says what it knows (TOCS 2002, section 4.5).</summary>
+/// <param name="View">v.</param>
+/// <param name="Certificate">C: the proof of its stable checkpoint h.</param>
+/// <param name="Prepared">P, in ascending order of n. It names at most one digest for each n: the one that prepared last.</param>
+/// <param name="PrePrepared">Q, in ascending order of n and digest.</param>
+/// <param name="Sender">i.</param>
+/// <param name="Envelope">The signed bytes as received, which a NEW-VIEW includes. Empty in one's own message.</param>
+internal sealed record ViewChange(
+    View View,
+    CheckpointCertificate Certificate,
+    ImmutableArray<LogEntry> Prepared,
+    ImmutableArray<LogEntry> PrePrepared,
+    ReplicaId Sender,
+    ReadOnlyMemory<byte> Envelope = default) : IPeerMessage
 {
     /// <summary>The most digests that Q names for one n. Those of the latest views stay.</summary>
     public const int PrePreparedMax = 4;
 
-    /// <summary>Describes a VIEW-CHANGE.</summary>
-    public ViewChange(
-        View view,
-        SequenceNumber stableCheckpoint,
-        ImmutableArray<HeldCheckpoint> checkpoints,
-        ImmutableArray<LogEntry> prepared,
-        ImmutableArray<LogEntry> prePrepared,
-        ReplicaId sender,
-        ReadOnlyMemory<byte> envelope = default)
-    {
-        View = view;
-        StableCheckpoint = stableCheckpoint;
-        Checkpoints = checkpoints;
-        Prepared = prepared;
-        PrePrepared = prePrepared;
-        Sender = sender;
-        Envelope = envelope;
-    }
-
-    /// <summary>v: the view it votes for.</summary>
-    public View View { get; }
-
     /// <summary>h.</summary>
-    public SequenceNumber StableCheckpoint { get; }
-
-    /// <summary>C, in ascending order of n. The checkpoint at h comes first. It is missing if the replica knows that h is stable, but not the digest
-    /// of the state there (ST-1).</summary>
-    public ImmutableArray<HeldCheckpoint> Checkpoints { get; }
-
-    /// <summary>P, in ascending order of n. It names at most one digest for each n: the one that prepared last.</summary>
-    public ImmutableArray<LogEntry> Prepared { get; }
-
-    /// <summary>Q, in ascending order of n and digest.</summary>
-    public ImmutableArray<LogEntry> PrePrepared { get; }
-
-    /// <inheritdoc/>
-    public ReplicaId Sender { get; }
-
-    /// <summary>The sealed bytes as received, which a NEW-VIEW includes as its proof. Empty in one's own message.</summary>
-    public ReadOnlyMemory<byte> Envelope { get; }
+    public SequenceNumber StableCheckpoint => Certificate.Sequence;
 
     /// <inheritdoc/>
     public MessageKind Kind => MessageKind.ViewChange;
 
     /// <inheritdoc/>
-    public int BodyBytes => ViewChangeEncoding.BodyBytes(Checkpoints.Length, Prepared.Length, PrePrepared.Length);
+    public int BodyBytes => ProofEncoding.BytesOf(this);
 
     /// <summary>The entry of P at <paramref name="sequence"/>, or null.</summary>
     public LogEntry? PreparedAt(SequenceNumber sequence)
@@ -97,17 +66,16 @@ internal sealed class ViewChange : IPeerMessage
     public Input AsInput() => Input.Of(this);
 
     /// <inheritdoc/>
-    public void WriteBody(ref WireWriter writer) => ViewChangeEncoding.Write(ref writer, this);
+    public void WriteBody(ref WireWriter writer) => ProofEncoding.Write(ref writer, this);
 
-    /// <summary>Returns true when the bodies of both are equal, byte for byte.</summary>
-    public bool SaysTheSame(ViewChange other)
-    {
-        ArgumentNullException.ThrowIfNull(other);
-        return View == other.View && StableCheckpoint == other.StableCheckpoint && Sender == other.Sender
-            && Checkpoints.AsSpan().SequenceEqual(other.Checkpoints.AsSpan())
-            && Prepared.AsSpan().SequenceEqual(other.Prepared.AsSpan())
-            && PrePrepared.AsSpan().SequenceEqual(other.PrePrepared.AsSpan());
-    }
+    /// <inheritdoc/>
+    public IPeerMessage SignNested(EnvelopeWriter sign) => this with { Certificate = Certificate.SignNested(sign) };
+
+    /// <summary>Returns true when both say the same. Their signatures may differ.</summary>
+    public bool SaysTheSame(ViewChange other) =>
+        View == other.View && Certificate.Id == other.Certificate.Id && Sender == other.Sender
+        && Prepared.AsSpan().SequenceEqual(other.Prepared.AsSpan())
+        && PrePrepared.AsSpan().SequenceEqual(other.PrePrepared.AsSpan());
 
     private static int FirstAt(ImmutableArray<LogEntry> entries, SequenceNumber sequence)
     {
@@ -124,5 +92,5 @@ internal sealed class ViewChange : IPeerMessage
 
     /// <inheritdoc/>
     public override string ToString() =>
-        $"VIEW-CHANGE {View} h:{StableCheckpoint} C:{Checkpoints.Length} P:{Prepared.Length} Q:{PrePrepared.Length} from {Sender}";
+        $"VIEW-CHANGE {View} h:{StableCheckpoint} P:{Prepared.Length} Q:{PrePrepared.Length} from {Sender}";
 }

@@ -10,7 +10,7 @@ internal enum VotePhase : byte
     Commit = MessageKind.Commit,
 }
 
-/// <summary>A PREPARE or a COMMIT (PBFT 4.2, rules N-3 and N-4). Most messages are votes, so this is a value and costs no allocation.</summary>
+/// <summary>A PREPARE or a COMMIT (PBFT 4.2). Most messages are votes, so this is a value and costs no allocation.</summary>
 /// <param name="Phase">PREPARE or COMMIT.</param>
 /// <param name="View">v.</param>
 /// <param name="Sequence">n.</param>

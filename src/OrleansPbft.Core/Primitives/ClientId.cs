@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Identifies a client by the first 16 bytes of SHA-256 of its public key, read big-endian (rule C-1).</summary>
+/// <summary>Identifies a client by the first 16 bytes of SHA-256 of its public key, read big-endian.</summary>
 /// <param name="Value">The 16 bytes as a number.</param>
 public readonly record struct ClientId(UInt128 Value) : IComparable<ClientId>
 {

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A SHA-256 digest. Its 32 bytes are compared by value, never by reference (LESSONS B2).</summary>
+/// <summary>A SHA-256 digest. Its 32 bytes are compared by value, never by reference.</summary>
 public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
 {
     /// <summary>Length in bytes.</summary>

@@ -26,6 +26,10 @@ public readonly record struct Instant(long Microseconds) : IComparable<Instant>
     /// <summary>How long after <paramref name="earlier"/> this is; negative when it is before.</summary>
     public TimeSpan Since(Instant earlier) => TimeSpan.FromMicroseconds(Microseconds - earlier.Microseconds);
 
+    internal static Instant Min(Instant left, Instant right) => left < right ? left : right;
+
+    internal static Instant Max(Instant left, Instant right) => left > right ? left : right;
+
     /// <summary>Whether <paramref name="left"/> is earlier.</summary>
     public static bool operator <(Instant left, Instant right) => left.Microseconds < right.Microseconds;
 

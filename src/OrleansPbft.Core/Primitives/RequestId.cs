@@ -1,10 +1,10 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Identifies a request, however often it arrives: it is executed at most once (rule C-3).</summary>
+/// <summary>Identifies a request, however often it arrives: it is executed at most once.</summary>
 /// <remarks>The client is part of the id. So a stranger cannot block somebody's request by naming the same session.</remarks>
 /// <param name="Client">Whose key signed it.</param>
-/// <param name="Session">The session, or <see cref="SessionId.None"/> in a request that opens one.</param>
-/// <param name="Number">Its number in the session, 1 or more; the client's nonce in a request that opens a session.</param>
+/// <param name="Session">The session.</param>
+/// <param name="Number">Its number in the session, 1 or more.</param>
 internal readonly record struct RequestId(ClientId Client, SessionId Session, long Number)
 {
     /// <inheritdoc/>

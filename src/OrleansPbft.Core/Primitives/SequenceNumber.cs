@@ -16,6 +16,8 @@ public readonly record struct SequenceNumber(long Value) : IComparable<SequenceN
     /// <summary>n + <paramref name="distance"/>.</summary>
     internal SequenceNumber Plus(long distance) => new(Value + distance);
 
+    internal static SequenceNumber Max(SequenceNumber left, SequenceNumber right) => left > right ? left : right;
+
     /// <summary>Whether <paramref name="left"/> comes first.</summary>
     public static bool operator <(SequenceNumber left, SequenceNumber right) => left.Value < right.Value;
 

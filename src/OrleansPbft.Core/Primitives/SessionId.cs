@@ -1,15 +1,22 @@
 namespace OrleansPbft.Core;
 
-/// <summary>A client's session: its place in the order of all sessions ever opened (rule C-2). The first is 1.</summary>
-/// <param name="Value">1 or more; 0 stands for "none yet" in the request that opens one.</param>
-internal readonly record struct SessionId(long Value) : IComparable<SessionId>
+/// <summary>Names a session among those of its client. The client chooses it (ADR 0044).</summary>
+/// <param name="Value">The expiry in seconds since 1970 (32 bits), then 31 random bits, because programs may share a key.</param>
+internal readonly record struct SessionId(long Value)
 {
-    /// <summary>What a request that opens a session names.</summary>
+    private const int RandomBits = 31;
+    private const long MicrosecondsPerSecond = 1_000_000;
+
+    /// <summary>What stands for the session of a read, which has none.</summary>
     public static SessionId None => new(0);
 
-    /// <inheritdoc/>
-    public int CompareTo(SessionId other) => Value.CompareTo(other.Value);
+    /// <summary>No request of the session is executed at this agreed time, or later.</summary>
+    public Instant Expiry => new((Value >> RandomBits) * MicrosecondsPerSecond);
+
+    /// <summary>Makes an id. The expiry is rounded down to a second.</summary>
+    public static SessionId Create(Instant expiry, int random) =>
+        new((Math.Clamp(expiry.Microseconds / MicrosecondsPerSecond, 1, uint.MaxValue) << RandomBits) | (uint)(random & int.MaxValue));
 
     /// <inheritdoc/>
-    public override string ToString() => $"s{Value}";
+    public override string ToString() => $"s{Value & int.MaxValue:x}";
 }

@@ -3,7 +3,7 @@ namespace OrleansPbft.Core;
 /// <summary>n, and every threshold that follows from it. No other type calculates with numbers of votes.</summary>
 /// <remarks>
 /// The thresholds work for any n, not only for 3f + 1. Two quorums share at least f + 1 replicas, so at least one correct one, and f silent replicas
-/// never prevent a quorum (LESSONS B8, B9).
+/// never prevent a quorum.
 /// </remarks>
 public sealed class ClusterSize
 {
@@ -38,7 +38,7 @@ public sealed class ClusterSize
     /// <summary>f + 1: at least one of that many replicas is correct.</summary>
     public int WeakQuorum { get; }
 
-    /// <summary>q - 1: a slot is prepared with the primary's PRE-PREPARE and PREPAREs of this many distinct backups (N-3).</summary>
+    /// <summary>q - 1: a slot is prepared with the primary's PRE-PREPARE and PREPAREs of this many distinct backups.</summary>
     internal int PreparesNeeded => Quorum - 1;
 
     /// <summary>The primary of <paramref name="view"/>: v mod n.</summary>

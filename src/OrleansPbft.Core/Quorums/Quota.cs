@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>How often each peer or client may have something of one kind from this replica in a status interval (N-8). Every kind has its own quota:
+/// <summary>How often each peer or client may have something of one kind from this replica in a status interval. Every kind has its own quota:
 /// what clients make a correct peer ask for must not use up what it needs itself.</summary>
 internal sealed class Quota<TAsker>(ProtocolOptions options, int times)
     where TAsker : notnull

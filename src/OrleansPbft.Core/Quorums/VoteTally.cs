@@ -6,14 +6,14 @@ internal enum VoteOutcome
     /// <summary>The replica's first vote here.</summary>
     Counted,
 
-    /// <summary>The same vote again: counted once (LESSONS B1, B2).</summary>
+    /// <summary>The same vote again: counted once.</summary>
     Duplicate,
 
-    /// <summary>A vote for another digest than before. The first one stands, and both are evidence (rule N-6).</summary>
+    /// <summary>A vote for another digest than before. The first one stands, and both are evidence.</summary>
     Equivocation,
 }
 
-/// <summary>Holds one vote of each replica for a digest. Whatever a peer sends, it never grows beyond n votes (rules N-6, N-8).</summary>
+/// <summary>Holds one vote of each replica for a digest. Whatever a peer sends, it never grows beyond n votes.</summary>
 /// <remarks>Every phase of every sequence number has its own tally. No allocation after construction.</remarks>
 internal sealed class VoteTally(int replicas)
 {
@@ -37,6 +37,9 @@ internal sealed class VoteTally(int replicas)
 
     /// <summary>What <paramref name="voter"/> voted for. Ask only for members of <see cref="Voters"/>.</summary>
     public Digest VoteOf(ReplicaId voter) => _digests[voter.Index];
+
+    /// <summary>What <paramref name="voter"/> voted for; null if it has not voted.</summary>
+    public Digest? Find(ReplicaId voter) => Voters.Contains(voter) ? _digests[voter.Index] : null;
 
     /// <summary>Who voted for <paramref name="digest"/>.</summary>
     public ReplicaSet For(Digest digest)
@@ -62,17 +65,6 @@ internal sealed class VoteTally(int replicas)
 
         return null;
     }
-
-    /// <summary>Returns true when so many voted differently that no digest can get <paramref name="needed"/> votes any more.</summary>
-    public bool IsSplit(int needed)
-    {
-        var most = 0;
-        foreach (var voter in Voters) most = Math.Max(most, For(_digests[voter.Index]).Count);
-        return most + _digests.Length - Voters.Count < needed;
-    }
-
-    /// <summary>Forgets one replica's vote.</summary>
-    public void Forget(ReplicaId voter) => Voters = Voters.Without(voter);
 
     /// <summary>Forgets every vote.</summary>
     public void Clear() => Voters = ReplicaSet.Empty;

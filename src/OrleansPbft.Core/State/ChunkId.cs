@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The address of a chunk of the state: a place in one of its trees (rule ST-1).</summary>
+/// <summary>The address of a chunk of the state: a place in one of its trees.</summary>
 /// <remarks>
 /// A place is the first <see cref="Depth"/> hexadecimal digits that the digests of its keys share. At <see cref="EntryDepth"/> these are all digits,
 /// and the place is a single entry. Encoded: tree (u8) ‖ whole (u8) ‖ depth (u8) ‖ digits, padded with zeroes (32 bytes).

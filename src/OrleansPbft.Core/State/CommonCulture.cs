@@ -3,7 +3,7 @@ using System.Globalization;
 namespace OrleansPbft.Core;
 
 /// <summary>Runs a service under the invariant culture until it is disposed: what the service formats or compares must not depend on the
-/// host's settings (S-1).</summary>
+/// host's settings.</summary>
 internal readonly ref struct CommonCulture : IDisposable
 {
     private readonly CultureInfo _culture;

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>A service whose state says which clients may use the cluster. What others ask is not executed, at any replica (rule C-1).</summary>
+/// <summary>A service whose state says which clients may use the cluster. What others ask is not executed, at any replica.</summary>
 internal interface IClientList
 {
     /// <summary>The name under which a cluster has it, behind the services of the application.</summary>

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Leaves by key, with an incremental Merkle root (rule K-2). It can be forked at no cost (rule ST-1).</summary>
+/// <summary>Leaves by key, with an incremental Merkle root. It can be forked at no cost.</summary>
 /// <remarks>
 /// It is a radix-16 trie over the SHA-256 of the keys. A subtree of at most <see cref="BucketEntriesMax"/> leaves is always one sorted bucket, and a
 /// larger one never is. So the shape and the root depend only on the content, not on the order of changes. A change marks its path, and

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Everything that an operation may use besides the state. It is the same on every replica (rule S-1).</summary>
+/// <summary>Everything that an operation may use besides the state. It is the same on every replica.</summary>
 /// <param name="Client">Who asked.</param>
 /// <param name="Timestamp">The agreed time: later than that of every batch before it.</param>
 /// <param name="Sequence">n of the batch.</param>

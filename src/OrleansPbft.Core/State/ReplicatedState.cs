@@ -18,7 +18,7 @@ internal sealed class ReplicatedState
     private readonly IClientList? _clients; // one of the services; null if all clients are served
     private SessionTable _sessions;
     private readonly Dictionary<ClientId, long> _workInBatch = [];
-    private readonly HashSet<RequestId> _putOff = []; // in the last batch
+    private readonly HashSet<RequestId> _deferred = []; // in the last batch
     private readonly OperationResultsBuilder _results = new();
     private readonly OperationResultsBuilder _readResults = new(); // separate, so that no read can influence what is executed
 
@@ -53,9 +53,6 @@ internal sealed class ReplicatedState
     /// <summary>The agreed time of the last batch that had requests.</summary>
     public Instant LastTimestamp { get; private set; }
 
-    /// <summary>The <see cref="Work"/> of all requests that were executed here. It is not part of the state.</summary>
-    public long WorkDone { get; private set; }
-
     /// <summary>Is told each exception with which an operation ends, for the log. It must not throw.</summary>
     public OperationFailureHandler? OnOperationFailed { get; set; }
 
@@ -66,17 +63,17 @@ internal sealed class ReplicatedState
     public IReadOnlyList<IStateMachine> Services => _services;
 
     /// <summary>Computes the digest of service states, sessions, agreed time and configuration. The cost depends on what changed
-    /// since the last time (K-2).</summary>
+    /// since the last time.</summary>
     public Digest ComputeDigest() => ComputeHeader().ComputeDigest(Configuration, LastExecuted);
 
-    /// <summary>Returns the state as it is now, for others to fetch (rule ST-1). Call it at a checkpoint.</summary>
+    /// <summary>Returns the state as it is now, for others to fetch. Call it at a checkpoint.</summary>
     /// <remarks>The snapshot shares whatever does not change later. So it costs what changed since the last one, and what changes next.</remarks>
     public StateSnapshot TakeSnapshot() => new(LastExecuted, ComputeDigest(), ComputeHeader(), ForkTrees());
 
     /// <summary>Replaces the state by the one that <paramref name="download"/> fetched: service, sessions, agreed time and last executed at once.</summary>
     /// <returns>
     /// True if it did. Otherwise nothing changed. Everything is digested once more first. If a part that was taken from the local state turns out to
-    /// be damaged, the download is no longer complete, and wants that part as well (rule K-3). If a complete download cannot be restored, this
+    /// be damaged, the download is no longer complete, and wants that part as well. If a complete download cannot be restored, this
     /// service or these options cannot have such a state.
     /// </returns>
     public bool Restore(StateDownload download)
@@ -89,7 +86,7 @@ internal sealed class ReplicatedState
     internal bool RestoreSnapshot(StateSnapshot snapshot) =>
         snapshot.Header.ComputeDigest(Configuration, snapshot.Sequence) == snapshot.Digest && Become(snapshot.Header, snapshot.Trees, snapshot.Sequence, snapshot.Digest);
 
-    /// <summary>Forgets every cached digest, so that the next one is computed from the bytes as they are now (rule K-3). Costs the whole state.</summary>
+    /// <summary>Forgets every cached digest, so that the next one is computed from the bytes as they are now. Costs the whole state.</summary>
     /// <remarks>A replica whose digest differs from its peers' calls this before it compares. Damaged memory would otherwise show
     /// the digest it once had.</remarks>
     public void Rehash()
@@ -111,71 +108,58 @@ internal sealed class ReplicatedState
     /// <summary>Forks the trees as they are now, in the order of the header.</summary>
     internal StateTree[] ForkTrees() => [_sessions.State.Fork(), .. _services.Select(static service => service.State.Fork())];
 
-    /// <summary>Returns the reply to a request that needs no execution (any more), or null if it may still be executed.</summary>
-    /// <remarks>Every answer given here stays true. A replica that lags behind never says "unknown" about a session that it has yet to see opened.</remarks>
+    /// <summary>Returns the reply to a request that was executed or never will be. Null if it may still be executed.</summary>
+    /// <remarks>Every answer given here stays true, even at a replica that lags behind.</remarks>
     internal Reply? Answer(Request request, View view, ReplicaId self)
     {
         var session = _sessions.Find(request.Id);
-        if (session is null)
+        switch (session?.StateOf(request.Id.Number))
         {
-            return _sessions.IsGone(request.Id) || IsOldOpening(request.Id) ? Refusal(request, ReplyStatus.SessionUnknown, view, self) : null;
+            case RequestState.Executed: return ReplyOf(request, session.ReplyOf(request.Id.Number), view, self);
+            case RequestState.BelowWindow: return Reply.Refuse(request, view, ReplyStatus.BelowWindow, default, self);
         }
 
-        if (request.OpensSession) return Opened(request, session, view, self);
-        return session.StateOf(request.Id.Number) switch
-        {
-            RequestState.Executed => Kept(request, session, view, self),
-            RequestState.BelowWindow => Refusal(request, ReplyStatus.BelowWindow, view, self),
-            _ => null,
-        };
+        var expiry = request.Id.Session.Expiry;
+        if (expiry > LastTimestamp) return null;
+        var status = session is null && expiry <= _sessions.RemovedUpTo ? ReplyStatus.SessionUnknown : ReplyStatus.SessionExpired;
+        return Reply.Refuse(request, view, status, TimeHint.Encode(LastTimestamp, _options), self);
     }
 
     /// <summary>True if the client may use the cluster now.</summary>
     internal bool Allows(ClientId client) => _clients?.Allows(client) != false;
 
-    /// <summary>Tells a client that its opening finds no room, and the agreed time.</summary>
-    internal Reply RefuseOpening(Request request, View view, ReplicaId self) => Refusal(request, ReplyStatus.SessionUnknown, view, self);
-
-    /// <summary>Requests of the last batch whose client had caused enough work there. They have to be ordered again (C-11).</summary>
-    internal IReadOnlySet<RequestId> PutOff => _putOff;
-
-    /// <summary>Returns true when a request names a session that is not open yet.</summary>
-    internal bool IsYetToOpen(RequestId id) => id.Session.Value > _sessions.LastOpened.Value;
-
-    /// <summary>Returns true when an opening would open a session now: it has not done so, is not too old, and finds room.</summary>
-    internal bool WouldOpen(RequestId opening) => _sessions.Find(opening) is null && !IsOldOpening(opening) && _sessions.Admits(opening, LastTimestamp);
-
-    /// <summary>Returns true when a request would open a session, and is so old that somebody probably repeats it.</summary>
-    private bool IsOldOpening(RequestId id) => id.Session == SessionId.None && SessionNonce.IsOld(id.Number, LastTimestamp);
+    /// <summary>Requests of the last batch whose client had caused enough work there. They have to be ordered again.</summary>
+    internal IReadOnlySet<RequestId> Deferred => _deferred;
 
     /// <summary>Executes the batch at n = last executed + 1, each request at most once, and replies to all that are not put off.</summary>
     internal void Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
     {
         if (sequence != LastExecuted.Next)
         {
-            throw new InvalidOperationException($"Batch {sequence} cannot follow {LastExecuted} (rule ST-3).");
+            throw new InvalidOperationException($"Batch {sequence} cannot follow {LastExecuted}.");
         }
 
         LastExecuted = sequence;
         _workInBatch.Clear();
-        _putOff.Clear();
+        _deferred.Clear();
         if (batch.Requests.IsEmpty) return;
         using var culture = CommonCulture.Enter();
 
-        // The primary's clock may stand still or go back. The agreed time never does (S-1).
+        // The primary's clock may stand still or go back. The agreed time never does.
         var next = new Instant(LastTimestamp.Microseconds + 1);
         LastTimestamp = batch.Timestamp > next ? batch.Timestamp : next;
+        _sessions.Expire(LastTimestamp);
 
         var position = 0;
         foreach (var request in batch.Requests)
         {
             if (Execute(sequence, batch, request, position, view, self) is { } reply) outbox.AddExecuted(reply);
-            else _putOff.Add(request.Id);
+            else _deferred.Add(request.Id);
             position += request.Operations.Length;
         }
     }
 
-    /// <summary>Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/> (rule C-7).</summary>
+    /// <summary>Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/>.</summary>
     /// <param name="read">The read.</param>
     /// <param name="work">What it cost.</param>
     internal byte[] Query(Read read, out long work)
@@ -204,32 +188,21 @@ internal sealed class ReplicatedState
     /// <summary>Returns the reply, or null if the request is put off.</summary>
     private Reply? Execute(SequenceNumber sequence, Batch batch, Request request, int position, View view, ReplicaId self)
     {
-        if (!Allows(request.Id.Client))
+        if (Answer(request, view, self) is { } known) return known;
+        if (!Allows(request.Id.Client)) return Reply.Refuse(request, view, ReplyStatus.NotListed, default, self);
+        if (request.Id.Session.Expiry > LastTimestamp.Plus(_options.MaxSessionLifetime))
         {
-            // It came before its client was removed, or a faulty primary proposes it. The client is told that this is final, so the session must not go on
-            // when the client is allowed again.
-            if (_sessions.Find(request.Id) is { } former) _sessions.End(former);
-            return Refusal(request, ReplyStatus.SessionUnknown, view, self);
+            return Reply.Refuse(request, view, ReplyStatus.ExpiryTooFar, TimeHint.Encode(LastTimestamp, _options), self);
         }
 
-        var session = _sessions.Find(request.Id) ?? (request.OpensSession ? _sessions.Open(request.Id, sequence, LastTimestamp) : null);
-        if (session is null) return Refusal(request, ReplyStatus.SessionUnknown, view, self);
-        if (request.OpensSession) return Opened(request, session, view, self);
+        var session = _sessions.Find(request.Id);
+        if (request.Id.Number - (session?.Highest ?? 0) > _options.SessionWindow) return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
 
-        switch (session.StateOf(request.Id.Number))
-        {
-            case RequestState.Executed: return Kept(request, session, view, self);
-            case RequestState.BelowWindow: return Refusal(request, ReplyStatus.BelowWindow, view, self);
-            case RequestState.AboveWindow:
-                // No correct client sends it. If the session went on, nothing would record that this request is settled, and its copies
-                // would be ordered again and again.
-                _sessions.End(session);
-                return Refusal(request, ReplyStatus.AboveWindow, view, self);
-        }
-
-        // Only its own client's work can put a request off (C-11). Otherwise a faulty primary could censor it by what it puts before it.
+        // Only its own client's work can put a request off. Otherwise a faulty primary could censor it by what it puts before it.
         var before = _workInBatch.GetValueOrDefault(request.Id.Client);
         if (before >= _options.ClientWorkMax) return null;
+        session ??= _sessions.TryOpen(request.Id);
+        if (session is null) return Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
 
         Begin(_results, request.Operations.Length);
         foreach (var operation in request.Operations)
@@ -240,10 +213,9 @@ internal sealed class ReplicatedState
 
         var results = End(_results, out var work);
         _workInBatch[request.Id.Client] = before + work;
-        WorkDone += work;
-        var digest = request.ComputeDigest();
-        _sessions.Keep(session, request.Id.Number, sequence, digest, results);
-        return Reply.To(request, view, session.Id, sequence, ReplyStatus.Executed, results, self, digest);
+        var reply = new CachedReply(request.Id.Number, sequence, request.ComputeDigest(), results);
+        _sessions.Record(session, reply);
+        return ReplyOf(request, reply, view, self);
     }
 
     private bool Become(in StateHeader header, StateTree[] trees, SequenceNumber sequence, in Digest digest)
@@ -306,7 +278,7 @@ internal sealed class ReplicatedState
         catch (Exception failure) when (isRead || !IsOfThisMachine(failure))
         {
             // Every replica runs the same code on the same state, so every replica gets here. The exception's text may differ between runtimes, so
-            // the result holds none of it (S-3).
+            // the result holds none of it.
             OnOperationFailed?.Invoke(operation, failure);
             results.EndResult(OperationStatus.Failed, default);
         }
@@ -326,18 +298,12 @@ internal sealed class ReplicatedState
         return false;
     }
 
-    private static Reply Opened(Request request, Session session, View view, ReplicaId self) =>
-        Reply.To(request, view, session.Id, session.OpenedAt, ReplyStatus.SessionOpened, default, self);
-
-    private static Reply Kept(Request request, Session session, View view, ReplicaId self)
-    {
-        var kept = session.ReplyOf(request.Id.Number);
-        return Reply.To(
-            request, view, session.Id, kept.Sequence, kept.Results is null ? ReplyStatus.ResultDropped : ReplyStatus.Executed, kept.Results, self, kept.Request);
-    }
-
-    private Reply Refusal(Request request, ReplyStatus status, View view, ReplicaId self) =>
-        Reply.To(request, view, request.Id.Session, SequenceNumber.Zero, status, request.OpensSession ? SessionNonce.EncodeTime(LastTimestamp) : default, self);
+    private static Reply ReplyOf(Request request, CachedReply cached, View view, ReplicaId self) =>
+        new(view, request.Id, cached.Sequence, cached.Results is null ? ReplyStatus.ResultDropped : ReplyStatus.Executed, cached.Results, self)
+        {
+            RequestDigest = cached.Request,
+            KeyEpoch = request.KeyEpoch,
+        };
 
     private static ulong SeedOf(Digest batch, int position)
     {

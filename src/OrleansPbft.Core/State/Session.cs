@@ -11,9 +11,6 @@ internal enum RequestState
 
     /// <summary>Below the window. It was executed long ago, or never will be.</summary>
     BelowWindow,
-
-    /// <summary>Beyond the window.</summary>
-    AboveWindow,
 }
 
 /// <summary>The result of an executed request. It never changes, so images of its session can share it.</summary>
@@ -21,7 +18,7 @@ internal enum RequestState
 /// <param name="sequence">Where it was executed.</param>
 /// <param name="request">The digest of the request.</param>
 /// <param name="results">Its encoded results; null when they were dropped to save room.</param>
-internal sealed class KeptReply(long number, SequenceNumber sequence, Digest request, byte[]? results)
+internal sealed class CachedReply(long number, SequenceNumber sequence, Digest request, byte[]? results)
 {
     private Digest? _digest;
 
@@ -37,82 +34,51 @@ internal sealed class KeptReply(long number, SequenceNumber sequence, Digest req
     public Digest Digest => _digest ??= results is null ? Digest.Zero : Digest.Of(results);
 
     /// <summary>The same without results.</summary>
-    public KeptReply WithoutResults() => new(number, sequence, request, results: null);
+    public CachedReply WithoutResults() => new(number, sequence, request, results: null);
 
     /// <summary>The same without the cached digest.</summary>
-    public KeptReply WithoutDigest() => new(number, sequence, request, results);
+    public CachedReply WithoutDigest() => new(number, sequence, request, results);
 }
 
-/// <summary>One session: its owner, its window of executed requests, and their results. Part of the replicated state (rules C-2, C-3).</summary>
-internal sealed class Session
+/// <summary>One session: its window of executed requests, and their results. Part of the replicated state.</summary>
+internal sealed class Session(SessionId id, ClientId client, int window)
 {
-    private readonly KeptReply?[] _kept;
-    private int _keptBytes;
+    private readonly CachedReply?[] _replies = new CachedReply[window];
 
-    public Session(SessionId id, ClientId client, long nonce, SequenceNumber openedAt, int window)
-    {
-        Id = id;
-        Client = client;
-        Nonce = nonce;
-        OpenedAt = openedAt;
-        _kept = new KeptReply[window];
-        PlaceOfAll = new(this);
-        PlaceOfClient = new(this);
-    }
+    public SessionId Id => id;
 
-    public SessionId Id { get; }
-
-    public ClientId Client { get; }
-
-    /// <summary>The number of the request that opened it. The same request, executed again, gets this session and opens no other.</summary>
-    public long Nonce { get; }
-
-    public SequenceNumber OpenedAt { get; }
+    public ClientId Client => client;
 
     /// <summary>The highest number executed. The window is the W numbers up to it. One request can move it up by at most W.</summary>
     public long Highest { get; private set; }
 
-    /// <summary>True when it changed since its digest was last taken.</summary>
-    public bool IsDirty { get; set; } = true;
-
-    /// <summary>True when something was executed in it.</summary>
-    public bool IsUsed => Highest > 0;
-
-    /// <summary>Its place among all sessions, in the order of their last use.</summary>
-    public LinkedListNode<Session> PlaceOfAll { get; }
-
-    /// <summary>Its place among its client's sessions, in the same order.</summary>
-    public LinkedListNode<Session> PlaceOfClient { get; }
-
-    /// <summary>The running number of its last use among the uses of all sessions. It decides which session ends when there is no room.</summary>
-    public long LastUse { get; set; }
+    /// <summary>The size of the results that it keeps.</summary>
+    public int ResultBytes { get; private set; }
 
     public RequestState StateOf(long number)
     {
-        // Subtract, do not add: a number near the largest must not wrap round into the window.
-        if (number <= Highest - _kept.Length) return RequestState.BelowWindow;
-        if (number > Highest) return number - Highest > _kept.Length ? RequestState.AboveWindow : RequestState.New;
-        return _kept[number % _kept.Length]?.Number == number ? RequestState.Executed : RequestState.New;
+        if (number <= Highest - _replies.Length) return RequestState.BelowWindow;
+        return _replies[number % _replies.Length]?.Number == number ? RequestState.Executed : RequestState.New;
     }
 
     /// <summary>The reply kept for an executed number.</summary>
-    public KeptReply ReplyOf(long number) => _kept[number % _kept.Length]!;
+    public CachedReply ReplyOf(long number) => _replies[number % _replies.Length]!;
 
-    /// <summary>Notes that <paramref name="number"/> was executed, and keeps its results. Drops the oldest results beyond <paramref name="bytesMax"/>.</summary>
-    public void Keep(long number, SequenceNumber sequence, Digest request, byte[] results, int bytesMax)
+    /// <summary>Notes that a request was executed, and keeps its results. Drops the oldest results beyond <paramref name="bytesMax"/>.</summary>
+    public void Record(CachedReply reply, int bytesMax)
     {
+        var number = reply.Number;
         if (number > Highest)
         {
             // Forget the numbers that leave the window at once: what is kept must depend only on what was executed.
-            var from = Math.Max(Highest + 1, number - _kept.Length + 1);
-            for (var skipped = from; skipped <= number; skipped++) Forget(skipped % _kept.Length);
+            var from = Math.Max(Highest + 1, number - _replies.Length + 1);
+            for (var skipped = from; skipped <= number; skipped++) Forget(skipped % _replies.Length);
             Highest = number;
         }
 
-        _kept[number % _kept.Length] = new(number, sequence, request, results);
-        _keptBytes += results.Length;
-        DropOldest(bytesMax);
-        IsDirty = true;
+        _replies[number % _replies.Length] = reply;
+        ResultBytes += reply.Results!.Length;
+        DropResults(bytesMax);
     }
 
     /// <summary>Returns the session as it is now, digested, in a form that never changes.</summary>
@@ -120,49 +86,49 @@ internal sealed class Session
     public SessionImage ToImage()
     {
         var count = 0;
-        foreach (var reply in _kept) count += reply is null ? 0 : 1;
-        var kept = new KeptReply[count];
+        foreach (var reply in _replies) count += reply is null ? 0 : 1;
+        var kept = new CachedReply[count];
         for (var number = Highest; count > 0; number--)
         {
-            if (_kept[number % _kept.Length] is { } reply) kept[--count] = reply; // every kept reply is in the window, see Keep
+            if (_replies[number % _replies.Length] is { } reply) kept[--count] = reply; // every kept reply is in the window, see Record
         }
 
-        return new(Id, Client, Nonce, OpenedAt, Highest, LastUse, kept);
+        return new(Id, Client, Highest, kept);
     }
 
     /// <summary>Restores the session from its image.</summary>
     public static Session From(SessionImage image, int window)
     {
-        var session = new Session(image.Id, image.Client, image.Nonce, image.OpenedAt, window) { Highest = image.Highest, IsDirty = false };
+        var session = new Session(image.Id, image.Client, window) { Highest = image.Highest };
         foreach (var reply in image.Kept)
         {
-            session._kept[reply.Number % window] = reply;
-            session._keptBytes += reply.Results?.Length ?? 0;
+            session._replies[reply.Number % window] = reply;
+            session.ResultBytes += reply.Results?.Length ?? 0;
         }
 
         return session;
     }
 
-    /// <summary>Forgets the cached digests, so that the next image is digested from the results as they are now (rule K-3).</summary>
+    /// <summary>Forgets the cached digests, so that the next image is digested from the results as they are now.</summary>
     public void ForgetDigests()
     {
-        foreach (ref var reply in _kept.AsSpan()) reply = reply?.WithoutDigest();
+        foreach (ref var reply in _replies.AsSpan()) reply = reply?.WithoutDigest();
     }
 
     private void Forget(long index)
     {
-        _keptBytes -= _kept[index]?.Results?.Length ?? 0;
-        _kept[index] = null;
+        ResultBytes -= _replies[index]?.Results?.Length ?? 0;
+        _replies[index] = null;
     }
 
-    /// <summary>Drops results from the lowest number on, also that of a request that was executed late. So a client can rely on the newest being kept (C-10).</summary>
-    private void DropOldest(int bytesMax)
+    /// <summary>Drops results from the lowest number on, also that of a request that was executed late. So a client can rely on the newest being kept.</summary>
+    public void DropResults(int bytesMax)
     {
-        for (var number = Math.Max(1, Highest - _kept.Length + 1); _keptBytes > bytesMax && number <= Highest; number++)
+        for (var number = Math.Max(1, Highest - _replies.Length + 1); ResultBytes > bytesMax && number <= Highest; number++)
         {
-            ref var kept = ref _kept[number % _kept.Length];
+            ref var kept = ref _replies[number % _replies.Length];
             if (kept?.Number != number || kept.Results is not { } results) continue;
-            _keptBytes -= results.Length;
+            ResultBytes -= results.Length;
             kept = kept.WithoutResults();
         }
     }

@@ -5,27 +5,24 @@ namespace OrleansPbft.Core;
 
 /// <summary>A session as it was when its digest was taken, with the results it keeps. It is the session's leaf in the state's tree.</summary>
 /// <remarks>
-/// The key is the session's number (i64, big-endian). The value's digest covers the digests of the results, not the results themselves. So when a
+/// The key is the client's id and the session's id. The value's digest covers the digests of the results, not the results themselves. So when a
 /// session executes one more request, the other results need not be hashed again.
 /// </remarks>
 internal sealed class SessionImage : StateLeaf
 {
-    private const int HeaderBytes = ClientId.Bytes + (5 * sizeof(long)) + sizeof(uint);
+    private const int HeaderBytes = ClientId.Bytes + (2 * sizeof(long)) + sizeof(uint);
     private const int KeptBytesMin = (2 * sizeof(long)) + Digest.Bytes + sizeof(byte);
     private const int DigestedBytes = KeptBytesMin + Digest.Bytes;
 
-    private readonly KeptReply[] _kept;
+    private readonly CachedReply[] _kept;
 
     /// <summary>Makes the image of a session. <paramref name="kept"/> is in the order of the numbers, and must not change any more.</summary>
-    public SessionImage(SessionId id, ClientId client, long nonce, SequenceNumber openedAt, long highest, long lastUse, KeptReply[] kept)
-        : base(KeyOf(id), DigestOf(id, client, nonce, openedAt, highest, lastUse, kept))
+    public SessionImage(SessionId id, ClientId client, long highest, CachedReply[] kept)
+        : base(KeyOf(client, id), DigestOf(id, client, highest, kept))
     {
         Id = id;
         Client = client;
-        Nonce = nonce;
-        OpenedAt = openedAt;
         Highest = highest;
-        LastUse = lastUse;
         _kept = kept;
         var bytes = HeaderBytes;
         foreach (var reply in kept) bytes += KeptBytesMin + (reply.Results is { } results ? sizeof(uint) + results.Length : 0);
@@ -36,16 +33,10 @@ internal sealed class SessionImage : StateLeaf
 
     public ClientId Client { get; }
 
-    public long Nonce { get; }
-
-    public SequenceNumber OpenedAt { get; }
-
     public long Highest { get; }
 
-    public long LastUse { get; }
-
     /// <summary>The kept replies of the window, in the order of their numbers.</summary>
-    public ReadOnlySpan<KeptReply> Kept => _kept;
+    public ReadOnlySpan<CachedReply> Kept => _kept;
 
     internal override int EncodedBytes { get; }
 
@@ -54,22 +45,23 @@ internal sealed class SessionImage : StateLeaf
         HeaderBytes + (options.SessionWindow * (KeptBytesMin + sizeof(uint))) + Math.Max(options.SessionReplyBytesMax, options.ResultBytesMax);
 
     /// <summary>The digest of a session's key.</summary>
-    public static Digest KeyOf(SessionId id)
+    public static Digest KeyOf(ClientId client, SessionId id)
     {
-        Span<byte> key = stackalloc byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64BigEndian(key, id.Value);
+        Span<byte> key = stackalloc byte[ClientId.Bytes + sizeof(long)];
+        var writer = new WireWriter(key);
+        writer.WriteIdentifier(client.Value);
+        writer.WriteInt64(id.Value);
         return Digest.Of(key);
     }
 
     /// <summary>Reads what <see cref="Write"/> writes, and copies the bytes. Null if they are no session with this window.</summary>
     public static SessionImage? Read(ref WireReader reader, int window)
     {
-        if (!reader.TryReadInt64(out var id) || id < 1 || !reader.TryReadIdentifier(out var client) || !reader.TryReadInt64(out var nonce)) return null;
-        if (!reader.TryReadInt64(out var openedAt) || openedAt < 1 || !reader.TryReadInt64(out var highest) || highest < 0) return null;
-        if (!reader.TryReadInt64(out var lastUse) || lastUse < 1 || !reader.TryReadLength(out var count) || count > window) return null;
+        if (!reader.TryReadInt64(out var id) || id < 1 || !reader.TryReadIdentifier(out var client)) return null;
+        if (!reader.TryReadInt64(out var highest) || highest < 1 || !reader.TryReadLength(out var count) || count > window) return null;
         if (count > reader.Remaining / KeptBytesMin) return null;
 
-        var kept = new KeptReply[count];
+        var kept = new CachedReply[count];
         var before = Math.Max(0, highest - window);
         for (var i = 0; i < kept.Length; i++)
         {
@@ -78,17 +70,14 @@ internal sealed class SessionImage : StateLeaf
             before = reply.Number;
         }
 
-        return new(new(id), new(client), nonce, new(openedAt), highest, lastUse, kept);
+        return new(new(id), new(client), highest, kept);
     }
 
     internal override void Write(ref WireWriter writer)
     {
         writer.WriteInt64(Id.Value);
         writer.WriteIdentifier(Client.Value);
-        writer.WriteInt64(Nonce);
-        writer.WriteInt64(OpenedAt.Value);
         writer.WriteInt64(Highest);
-        writer.WriteInt64(LastUse);
         writer.WriteLength(_kept.Length);
         foreach (var reply in _kept)
         {
@@ -103,9 +92,9 @@ internal sealed class SessionImage : StateLeaf
     }
 
     internal override StateLeaf Rehashed() =>
-        new SessionImage(Id, Client, Nonce, OpenedAt, Highest, LastUse, Array.ConvertAll(_kept, static reply => reply.WithoutDigest()));
+        new SessionImage(Id, Client, Highest, Array.ConvertAll(_kept, static reply => reply.WithoutDigest()));
 
-    private static KeptReply? ReadKept(ref WireReader reader)
+    private static CachedReply? ReadKept(ref WireReader reader)
     {
         if (!reader.TryReadInt64(out var number) || !reader.TryReadInt64(out var sequence) || sequence < 1) return null;
         if (!reader.TryReadDigest(out var request) || !reader.TryReadByte(out var hasResults) || hasResults > 1) return null;
@@ -114,18 +103,15 @@ internal sealed class SessionImage : StateLeaf
         return new(number, new(sequence), request, results.ToArray());
     }
 
-    private static Digest DigestOf(SessionId id, ClientId client, long nonce, SequenceNumber openedAt, long highest, long lastUse, ReadOnlySpan<KeptReply> kept)
+    private static Digest DigestOf(SessionId id, ClientId client, long highest, ReadOnlySpan<CachedReply> kept)
     {
         var rented = ArrayPool<byte>.Shared.Rent(Domain.Length + HeaderBytes + (kept.Length * DigestedBytes));
         Domain.CopyTo(rented);
         var head = rented.AsSpan(Domain.Length);
         BinaryPrimitives.WriteInt64LittleEndian(head, id.Value);
         BinaryPrimitives.WriteUInt128LittleEndian(head[8..], client.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(head[24..], nonce);
-        BinaryPrimitives.WriteInt64LittleEndian(head[32..], openedAt.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(head[40..], highest);
-        BinaryPrimitives.WriteInt64LittleEndian(head[48..], lastUse);
-        var length = Domain.Length + ClientId.Bytes + (5 * sizeof(long));
+        BinaryPrimitives.WriteInt64LittleEndian(head[24..], highest);
+        var length = Domain.Length + ClientId.Bytes + (2 * sizeof(long));
         foreach (var reply in kept)
         {
             var entry = rented.AsSpan(length, DigestedBytes);

@@ -2,185 +2,129 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>All sessions. Their number is limited: when it is reached, opening one ends another (rule C-2; ADR 0015). Part of the replicated state.</summary>
-internal sealed class SessionTable
+/// <summary>All sessions, as part of the replicated state. They make each request execute at most once (ADR 0044).</summary>
+/// <remarks>
+/// A session begins with its first executed request. Nothing executes in it after its expiry, and it is never removed
+/// before that, so a replay can neither execute twice nor evict anything. An expired session is remembered for a while
+/// longer, so that its client can still learn whether a request was executed.
+/// </remarks>
+internal sealed class SessionTable(ProtocolOptions options)
 {
-    private const int HeaderBytes = 2 * sizeof(long);
+    /// <summary>The results of all sessions together may take as much as those of this many full ones.</summary>
+    private const int FullSessions = 1024;
 
-    /// <summary>A client has "many" sessions if it has more than 1/64 of all. At most 64 clients can, so searching them is cheap.</summary>
-    private const int Many = 64;
+    private static readonly Comparer<Session> ByExpiry =
+        Comparer<Session>.Create(static (left, right) => (left.Id.Value, left.Client.Value).CompareTo((right.Id.Value, right.Client.Value)));
 
-    private readonly ProtocolOptions _options;
-    private readonly Dictionary<SessionId, Session> _sessions = [];
-    private readonly Dictionary<(ClientId Client, long Nonce), Session> _byNonce = [];
-    private readonly Dictionary<ClientId, SessionOrder> _byClient = [];
-    private readonly SessionOrder _all = new();
-    private readonly HashSet<SessionOrder> _withMany = []; // of the clients that have many
-    private readonly List<Session> _dirty = [];
-    private readonly List<SessionId> _ended = [];
+    private readonly Dictionary<(ClientId, SessionId), Session> _sessions = [];
+    private readonly SortedSet<Session> _live = new(ByExpiry);
+    private readonly SortedSet<Session> _expired = new(ByExpiry);
+    private readonly Dictionary<ClientId, int> _liveByClient = [];
+    private readonly HashSet<Session> _changed = []; // since the tree was last brought up to date
     private StateTree _tree = new();
-    private long _uses;
-
-    public SessionTable(ProtocolOptions options) => _options = options;
-
-    /// <summary>The number of the session last opened; numbers are never used again.</summary>
-    public SessionId LastOpened { get; private set; } = SessionId.None;
+    private long _resultBytes;
 
     public int Count => _sessions.Count;
 
-    /// <summary>The session that <paramref name="id"/> names, or null if the client has no such session.</summary>
-    public Session? Find(RequestId id)
-    {
-        if (id.Session == SessionId.None) return _byNonce.GetValueOrDefault((id.Client, id.Number));
-        return _sessions.TryGetValue(id.Session, out var session) && session.Client == id.Client ? session : null;
-    }
+    /// <summary>The latest expiry of a removed session. A later session that is not in the table has never existed.</summary>
+    public Instant RemovedUpTo { get; private set; }
 
-    /// <summary>Returns true when <paramref name="id"/> names a session that will never be its client's: it has ended, or belongs to another client.</summary>
-    public bool IsGone(RequestId id) => id.Session != SessionId.None && id.Session.Value <= LastOpened.Value && Find(id) is null;
-
-    /// <summary>Returns true when a session can be opened, even if another one must end for it.</summary>
-    public bool Admits(RequestId opening, Instant time) => _sessions.Count < _options.SessionsMax || NextToEnd(opening, time) is not null;
-
-    /// <summary>Opens a session. If there is no room, another one ends (<see cref="NextToEnd"/>). Returns null if that would have to be this one.</summary>
-    public Session? Open(RequestId id, SequenceNumber sequence, Instant time)
-    {
-        if (_sessions.Count >= _options.SessionsMax)
-        {
-            if (NextToEnd(id, time) is not { } next) return null;
-            End(next);
-        }
-
-        LastOpened = new(LastOpened.Value + 1);
-        var session = new Session(LastOpened, id.Client, id.Number, sequence, _options.SessionWindow);
-        _sessions.Add(session.Id, session);
-        _byNonce.Add((id.Client, id.Number), session);
-        _dirty.Add(session);
-        Append(session);
-        return session;
-    }
-
-    /// <summary>Keeps the results of an executed request; the session becomes the most recently used.</summary>
-    public void Keep(Session session, long number, SequenceNumber sequence, Digest request, byte[] results)
-    {
-        if (!session.IsDirty) _dirty.Add(session);
-        session.Keep(number, sequence, request, results, _options.SessionReplyBytesMax);
-        SessionOrder.Remove(session);
-        Append(session);
-    }
-
-    /// <summary>Ends a session for good. Requests that name it are answered that it is gone.</summary>
-    public void End(Session session)
-    {
-        SessionOrder.Remove(session);
-        _sessions.Remove(session.Id);
-        _byNonce.Remove((session.Client, session.Nonce));
-        var own = _byClient[session.Client];
-        if (own.Count == 0) _byClient.Remove(session.Client);
-        if (own.Count <= PartOfAll(Many)) _withMany.Remove(own);
-        _ended.Add(session.Id);
-    }
-
-    /// <summary>All sessions as a tree, with the counters for the next ones in its header. The cost depends on what changed (K-2).</summary>
+    /// <summary>All sessions as a tree, with <see cref="RemovedUpTo"/> as its header. The cost depends on what changed.</summary>
     public StateTree State
     {
         get
         {
-            foreach (var id in _ended) _tree.Map.Remove(SessionImage.KeyOf(id));
-            foreach (var session in _dirty)
-            {
-                if (!_sessions.ContainsKey(session.Id)) continue; // ended after it changed
-                _tree.Map.Set(session.ToImage());
-                session.IsDirty = false;
-            }
-
-            _ended.Clear();
-            _dirty.Clear();
-            Span<byte> header = stackalloc byte[HeaderBytes];
-            BinaryPrimitives.WriteInt64LittleEndian(header, LastOpened.Value);
-            BinaryPrimitives.WriteInt64LittleEndian(header[sizeof(long)..], _uses);
+            foreach (var session in _changed) _tree.Map.Set(session.ToImage());
+            _changed.Clear();
+            Span<byte> header = stackalloc byte[sizeof(long)];
+            BinaryPrimitives.WriteInt64LittleEndian(header, RemovedUpTo.Microseconds);
             _tree.SetHeader(header);
             return _tree;
         }
     }
 
-    /// <summary>Restores the table from its <see cref="State"/>, and takes over <paramref name="tree"/>. Null if that is no valid table.</summary>
+    /// <summary>Restores the table from its <see cref="State"/>, and takes over the tree. Null if that is no valid table.</summary>
     public static SessionTable? From(StateTree tree, ProtocolOptions options)
     {
-        if (tree.Header.Length != HeaderBytes || tree.Count > options.SessionsMax) return null;
-        var table = new SessionTable(options) { LastOpened = new(BinaryPrimitives.ReadInt64LittleEndian(tree.Header)) };
-        var images = tree.Map.LeavesAt(0, default).Cast<SessionImage>().OrderBy(static image => image.LastUse);
-        foreach (var image in images)
-        {
-            if (image.LastUse <= table._uses || image.Id.Value > table.LastOpened.Value) return null;
-            var session = Session.From(image, options.SessionWindow);
-            if (!table._byNonce.TryAdd((image.Client, image.Nonce), session)) return null;
-            table._sessions.Add(session.Id, session);
-            table._uses = image.LastUse - 1; // its value before this session's last use
-            table.Append(session);
-        }
-
-        var uses = BinaryPrimitives.ReadInt64LittleEndian(tree.Header[sizeof(long)..]);
-        if (uses < table._uses) return null;
-        table._uses = uses;
-        table._tree = tree;
+        if (tree.Header.Length != sizeof(long) || tree.Count > options.SessionsMax) return null;
+        var table = new SessionTable(options) { _tree = tree, RemovedUpTo = new(BinaryPrimitives.ReadInt64LittleEndian(tree.Header)) };
+        foreach (var image in tree.Map.LeavesAt(0, default).Cast<SessionImage>()) table.Add(Session.From(image, options.SessionWindow));
         return table;
     }
 
-    /// <summary>Forgets every cached digest, so that the next <see cref="State"/> is computed from the sessions as they are now (rule K-3).</summary>
+    public Session? Find(RequestId id) => _sessions.GetValueOrDefault((id.Client, id.Session));
+
+    /// <summary>Moves on to the agreed time of the next batch. Call it before <see cref="TryOpen"/>.</summary>
+    /// <remarks>Some expired sessions stay however old they are, so that no outage takes the outcomes with it.</remarks>
+    public void Expire(Instant time)
+    {
+        while (_live.Min is { } session && session.Id.Expiry <= time)
+        {
+            _live.Remove(session);
+            _expired.Add(session);
+            if (--_liveByClient[session.Client] == 0) _liveByClient.Remove(session.Client);
+        }
+
+        var retention = options.MaxSessionLifetime / 2;
+        while (Count > options.SessionsMax / 32 && _expired.Min is { } oldest && oldest.Id.Expiry.Plus(retention) <= time) Remove(oldest);
+    }
+
+    /// <summary>Opens a session. Returns null if live sessions fill the table, or a quarter of it are this client's.</summary>
+    public Session? TryOpen(RequestId id)
+    {
+        if (_live.Count >= options.SessionsMax || _liveByClient.GetValueOrDefault(id.Client) >= (options.SessionsMax + 3) / 4) return null;
+        if (Count >= options.SessionsMax) Remove(_expired.Min!);
+        return Add(new(id.Session, id.Client, options.SessionWindow));
+    }
+
+    /// <summary>Records that a request was executed, with its results.</summary>
+    public void Record(Session session, CachedReply reply)
+    {
+        _resultBytes -= session.ResultBytes;
+        session.Record(reply, options.SessionReplyBytesMax);
+        _resultBytes += session.ResultBytes;
+        _changed.Add(session);
+        if (_resultBytes > (long)FullSessions * options.SessionReplyBytesMax) DropLargeResults();
+    }
+
+    /// <summary>Forgets every cached digest, so that the next <see cref="State"/> is computed from the sessions as they are.</summary>
     public void Rehash()
     {
         _tree = new();
-        _dirty.Clear();
-        foreach (var session in _sessions.Values)
-        {
-            session.ForgetDigests();
-            session.IsDirty = true;
-            _dirty.Add(session);
-        }
+        _changed.UnionWith(_sessions.Values);
+        foreach (var session in _changed) session.ForgetDigests();
     }
 
-    /// <summary>Chooses the session that ends so that another one can open. It is the one used longest ago: of the client with the
-    /// most sessions if that has more than an eighth of all, otherwise of all clients. Returns null if the new one finds no room.</summary>
-    /// <remarks>Otherwise a few clients that keep opening sessions would end those of everybody who pauses. If more than an eighth of all sessions
-    /// were never used, such sessions end first: the opener's own, or else those of a client that has many of them. A faulty replica can open sessions
-    /// by repeating requests. Nobody uses these, so they may only end other unused ones. If the opener has several, the one ends whose opening was
-    /// drawn furthest from the agreed time, even if that is the new one. So an old opening ends no newer session.</remarks>
-    private Session? NextToEnd(RequestId opening, Instant time)
+    private Session Add(Session session)
     {
-        var areUnused = _all.CountOf(unused: true) > PartOfAll(8);
-        if (areUnused)
-        {
-            if (!SessionNonce.IsTimely(opening.Number, time)) return null;
-            if (_byClient.GetValueOrDefault(opening.Client)?.FurthestFrom(time) is { } own) return SessionNonce.IsFurther(own.Nonce, opening.Number, time) ? own : null;
-        }
-
-        if (WhoHasMost(ofUnused: false, above: PartOfAll(8)) is { } greedy) return greedy.NextToEnd(ofUnused: false)!;
-        if (!areUnused) return _all.NextToEnd(ofUnused: false)!;
-        return WhoHasMost(ofUnused: true, above: PartOfAll(Many))?.FurthestFrom(time) ?? _all.NextToEnd(ofUnused: true);
+        _sessions.Add((session.Client, session.Id), session);
+        _live.Add(session);
+        _liveByClient[session.Client] = _liveByClient.GetValueOrDefault(session.Client) + 1;
+        _resultBytes += session.ResultBytes;
+        return session;
     }
 
-    /// <summary>The sessions of the client that has the most, if it has more than <paramref name="above"/>. If two have equally many, the one whose
-    /// oldest session was used longest ago counts.</summary>
-    private SessionOrder? WhoHasMost(bool ofUnused, int above)
+    private void Remove(Session expired)
     {
-        SessionOrder? most = null;
-        foreach (var one in _withMany)
-        {
-            var more = one.CountOf(ofUnused) - (most?.CountOf(ofUnused) ?? above);
-            if (more > 0 || (more == 0 && most is not null && one.NextToEnd(ofUnused)!.LastUse < most.NextToEnd(ofUnused)!.LastUse)) most = one;
-        }
-
-        return most;
+        _expired.Remove(expired);
+        _sessions.Remove((expired.Client, expired.Id));
+        _changed.Remove(expired);
+        _tree.Map.Remove(SessionImage.KeyOf(expired.Client, expired.Id));
+        _resultBytes -= expired.ResultBytes;
+        RemovedUpTo = Instant.Max(RemovedUpTo, expired.Id.Expiry);
     }
 
-    private int PartOfAll(int parts) => Math.Max(1, _options.SessionsMax / parts);
-
-    private void Append(Session session)
+    /// <summary>Frees a quarter of the room for results, from the oldest sessions on. Small results always stay.</summary>
+    private void DropLargeResults()
     {
-        session.LastUse = ++_uses;
-        if (!_byClient.TryGetValue(session.Client, out var own)) _byClient.Add(session.Client, own = new());
-        _all.Add(session.PlaceOfAll);
-        own.Add(session.PlaceOfClient);
-        if (own.Count > PartOfAll(Many)) _withMany.Add(own);
+        var limit = (long)FullSessions * options.SessionReplyBytesMax;
+        var small = (int)Math.Min(int.MaxValue, limit / 2 / options.SessionsMax);
+        foreach (var session in _expired.Concat(_live).Where(one => one.ResultBytes > small).TakeWhile(_ => _resultBytes > limit / 4 * 3))
+        {
+            _resultBytes -= session.ResultBytes;
+            session.DropResults(small);
+            _resultBytes += session.ResultBytes;
+            _changed.Add(session);
+        }
     }
 }

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The formats of the chunks below the header (rule ST-1).</summary>
+/// <summary>The formats of the chunks below the header.</summary>
 /// <remarks>
 /// Tag 0: the digests of a bucket, 1 to 16 × (key digest ‖ value digest). Tag 1: the sixteen digests of an inner node, zero where there is no child.
 /// Both are exactly the bytes that the node's digest covers. Tag 2: all entries of a subtree, in the order of their key digests.

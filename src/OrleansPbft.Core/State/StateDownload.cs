@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Fetches the state at a checkpoint, chunk by chunk. The donors need not be trusted (rules ST-1, ST-2).</summary>
+/// <summary>Fetches the state at a checkpoint, chunk by chunk. The donors need not be trusted.</summary>
 /// <remarks>
 /// <para>It starts from a fork of the local state and turns that into the target. It removes what the target does not have, keeps what has the
 /// target's digest, and fetches the rest. Every chunk is verified against the digest that its parent named, up to the checkpoint's own digest.</para>
@@ -59,7 +59,7 @@ internal sealed class StateDownload
     /// <summary>How many bytes these chunks had.</summary>
     public long BytesTaken { get; private set; }
 
-    /// <summary>How many subtrees and entries were here already, and so were not fetched (rule ST-2). Each is counted at the highest
+    /// <summary>How many subtrees and entries were here already, and so were not fetched. Each is counted at the highest
     /// place where it is equal.</summary>
     public long SubtreesReused { get; private set; }
 
@@ -110,7 +110,7 @@ internal sealed class StateDownload
     }
 
     /// <summary>Continues with a newer target. What was fetched and verified is not fetched again if the newer target still has it.</summary>
-    /// <remarks>This download is over then. Under load targets keep moving, but each needs less than the one before, so it converges (LESSONS B42).</remarks>
+    /// <remarks>This download is over then. Under load targets keep moving, but each needs less than the one before, so it converges.</remarks>
     public StateDownload Retarget(SequenceNumber sequence, Digest digest) =>
         new(sequence, digest, _configuration, _sessionWindow, _local, Array.ConvertAll(Trees, static tree => tree.Fork()));
 

@@ -25,7 +25,7 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
 
     private static ReadOnlySpan<byte> Domain => "OrleansPbft/1 state\0"u8;
 
-    /// <summary>Computes the digest of the state, which a CHECKPOINT carries (rule K-1).</summary>
+    /// <summary>Computes the digest of the state, which a CHECKPOINT carries.</summary>
     public Digest ComputeDigest(in Digest configuration, SequenceNumber sequence)
     {
         var bytes = new byte[Domain.Length + Digest.Bytes + sizeof(long) + EncodedBytes];

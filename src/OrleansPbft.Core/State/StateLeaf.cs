@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace OrleansPbft.Core;
 
 /// <summary>An entry of the Merkle tree over the state: two digests, and the content that they cover.</summary>
-/// <remarks>It never changes, so a snapshot can share it with the state that goes on (rule ST-1).</remarks>
+/// <remarks>It never changes, so a snapshot can share it with the state that goes on.</remarks>
 [Experimental("PBFT901")]
 public abstract class StateLeaf
 {
@@ -21,7 +21,7 @@ public abstract class StateLeaf
     /// <summary>Writes it as chunks carry it.</summary>
     internal abstract void Write(ref WireWriter writer);
 
-    /// <summary>Returns the same content with digests computed from the bytes as they are now (rule K-3).</summary>
+    /// <summary>Returns the same content with digests computed from the bytes as they are now.</summary>
     internal abstract StateLeaf Rehashed();
 
     /// <summary>Returns false when the memory that holds it was damaged: its bytes are no longer those that its digests were taken of.</summary>

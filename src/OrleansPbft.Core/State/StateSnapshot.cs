@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The state as it was at one checkpoint, for others to fetch chunk by chunk (rules ST-1, ST-2). It never changes.</summary>
+/// <summary>The state as it was at one checkpoint, for others to fetch chunk by chunk. It never changes.</summary>
 /// <remarks>It shares whatever did not change since with the state that goes on. Everything is digested when the snapshot is taken, so
 /// reading it writes nothing.</remarks>
 internal sealed class StateSnapshot

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>Rebuilds a <see cref="StateSnapshot"/> from the chunks that <see cref="StateSnapshot.ReadAll"/> read, after they were
-/// stored on disk (rule D-2).</summary>
+/// stored on disk.</summary>
 /// <remarks>Every digest is computed again from the bytes, up to the roots that the header names. So a damaged state is never built. Not thread-safe.</remarks>
 internal sealed class StateSnapshotBuilder
 {

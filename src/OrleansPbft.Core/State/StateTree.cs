@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A service's whole state as the core understands it: a short header, and entries in an incremental Merkle tree (rules K-2, ST-1).</summary>
+/// <summary>A service's whole state as the core understands it: a short header, and entries in an incremental Merkle tree.</summary>
 /// <remarks>
 /// A service keeps one and updates it when asked for it. Forks share what they have in common, so a snapshot costs only what changes after it. Trees
 /// with equal content have equal roots, whatever the order of changes. Not thread-safe.
@@ -83,7 +83,7 @@ public sealed class StateTree
     /// <summary>Returns a tree with the same content. Later changes to one do not affect the other.</summary>
     public StateTree Fork() => new(_header, Map.Fork());
 
-    /// <summary>Returns a tree with the same content, digested from the bytes as they are now (rule K-3). Costs the whole state.</summary>
+    /// <summary>Returns a tree with the same content, digested from the bytes as they are now. Costs the whole state.</summary>
     internal StateTree Rehashed()
     {
         var map = new MerkleMap();

@@ -23,7 +23,7 @@ internal sealed class Forge(BehaviourContext context) : Behaviour(context)
         foreach (var reply in told)
         {
             Act();
-            var forged = new Reply(reply.View, reply.Request, reply.Session, reply.Sequence, reply.Status, Falsehood.Of(reply.Results), Victim())
+            var forged = new Reply(reply.View, reply.Request, reply.Sequence, reply.Status, Falsehood.Of(reply.Results), Victim())
             {
                 RequestDigest = reply.RequestDigest,
             };

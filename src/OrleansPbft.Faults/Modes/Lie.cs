@@ -32,9 +32,7 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
     {
         Act();
         var variant = (int)((ulong)reply.Request.Client.Value % ResultVariants);
-        return reply.Status == ReplyStatus.SessionOpened
-            ? new(reply.View, reply.Request, new(reply.Session.Value + 1 + variant), reply.Sequence, reply.Status, reply.Results, reply.Sender)
-            : reply.With(Falsehood.Of(reply.Results, variant));
+        return reply.With(Falsehood.Of(reply.Results, variant));
     }
 
     protected override ReadReply? Distort(ReadReply reply)
@@ -71,8 +69,7 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
         var forgets = DistanceTo(peer) % 2 == 0;
         return new(
             truth.View,
-            truth.StableCheckpoint,
-            truth.Checkpoints,
+            truth.Certificate,
             forgets ? [] : Twist(truth.Prepared, peer),
             forgets ? [] : Twist(truth.PrePrepared, peer),
             truth.Sender);

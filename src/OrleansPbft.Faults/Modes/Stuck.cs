@@ -35,7 +35,7 @@ internal sealed class Stuck(BehaviourContext context) : Behaviour(context)
         }
 
         Act();
-        return new(answer.View, reply.Request, reply.Session, answer.Sequence, answer.Status, answer.Results, reply.Sender) { RequestDigest = reply.RequestDigest };
+        return new(answer.View, reply.Request, answer.Sequence, answer.Status, answer.Results, reply.Sender) { RequestDigest = reply.RequestDigest };
     }
 
     protected override ReadReply? Distort(ReadReply reply)

@@ -25,9 +25,9 @@ internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
         Act();
         return Context.Random.Between(0, 4) switch
         {
-            0 => new(reply.View, reply.Request, reply.Session, reply.Sequence.Plus(1), reply.Status, reply.Results, reply.Sender),
-            1 => new(reply.View, reply.Request, reply.Session, reply.Sequence, ReplyStatus.SessionUnknown, default, reply.Sender),
-            2 => new(new(reply.View.Number + 1), reply.Request, new(reply.Session.Value + 1), reply.Sequence, reply.Status, reply.Results, reply.Sender),
+            0 => reply with { Sequence = reply.Sequence.Plus(1) },
+            1 => reply with { Status = ReplyStatus.SessionExpired, Results = default },
+            2 => reply with { View = reply.View.Next, Status = ReplyStatus.NotPrimary, Results = default },
             3 => reply.With(Nonsense),
             _ => reply.With(Falsehood.Of(reply.Results)),
         };

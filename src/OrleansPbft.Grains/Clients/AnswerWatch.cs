@@ -5,7 +5,7 @@ using OrleansPbft.Observation;
 
 namespace OrleansPbft.Grains.Clients;
 
-/// <summary>Has the replies compared that a silo with one replica gets to see, so that an event names an operation that is not deterministic (rule S-1).</summary>
+/// <summary>Has the replies compared that a silo with one replica gets to see, so that an event names an operation that is not deterministic.</summary>
 /// <remarks>In an Orleans cluster, those are the replies to all clients of this silo. In a federation, they are the replies to the silo's own clients.</remarks>
 internal sealed class AnswerWatch(PbftCluster cluster, ProtocolHistory history, ILogger<AnswerWatch> log) : IClientObserver
 {
@@ -20,7 +20,7 @@ internal sealed class AnswerWatch(PbftCluster cluster, ProtocolHistory history, 
     }
 
     // The results are copied, because the comparison keeps them, and would keep their whole envelope.
-    public void OnReply(Reply reply) => history.Compare(new(reply.View, reply.Request, reply.Session, reply.Sequence, reply.Status, reply.Results.ToArray(), reply.Sender), log);
+    public void OnReply(Reply reply) => history.Compare(new(reply.View, reply.Request, reply.Sequence, reply.Status, reply.Results.ToArray(), reply.Sender), log);
 
     public void OnSent(RequestId request, ReplicaSet to)
     {

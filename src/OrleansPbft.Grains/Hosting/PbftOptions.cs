@@ -33,7 +33,7 @@ public sealed class PbftOptions
     /// <value>10 s by default; above 0, at most 1 h.</value>
     public TimeSpan ClientTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>Whether replicas keep journals, so that nothing is lost when any or all of them restart (rule D-1).</summary>
+    /// <summary>Whether replicas keep journals, so that nothing is lost when any or all of them restart.</summary>
     /// <value><c>None</c> by default, so each start makes a new cluster. <c>Sync</c> by default for the silo of a federation. <c>Sync</c> needs
     /// <see cref="JournalDirectory"/>.</value>
     public Durability Durability { get; set; }
@@ -92,7 +92,7 @@ public sealed class FaultInjectionOptions
     internal static readonly TimeSpan ClockOffsetMax = TimeSpan.FromDays(1);
 }
 
-/// <summary>Whether replicas keep a journal of what they sent (rule D-1).</summary>
+/// <summary>Whether replicas keep a journal of what they sent.</summary>
 public enum Durability
 {
     /// <summary>Nothing is kept. Each start makes a new cluster.</summary>

@@ -30,7 +30,7 @@ internal sealed class PbftStarter(
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <summary>Has a primary resign, so that its peers need not find out that it is gone (VC-11).</summary>
+    /// <summary>Has a primary resign, so that its peers need not find out that it is gone.</summary>
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
         if (cluster.IsLocal || cluster.Hosted is not [var own] || machines.Replica(own.Index).Primary != own) return;

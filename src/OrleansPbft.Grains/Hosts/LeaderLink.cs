@@ -7,10 +7,10 @@ namespace OrleansPbft.Grains.Hosts;
 /// no activation drives the leader.</summary>
 internal sealed class LeaderLink(LeaderHost leader, IGrainFactory grains) : ILeaderLink
 {
-    public void Order(Request request, ReplicaId askedBy, string? traceParent)
+    public void Order(Request request, string? traceParent)
     {
         Wake();
-        leader.Deliver(new(request.Envelope, askedBy.Index, traceParent, request));
+        leader.Deliver(new(request.Envelope, leader.Id.Index, traceParent, request));
     }
 
     public void Inform(LeaderUpdate update)

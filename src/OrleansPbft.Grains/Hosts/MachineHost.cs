@@ -10,8 +10,8 @@ namespace OrleansPbft.Grains.Hosts;
 
 /// <summary>Holds one machine of one replica, because the machine must outlive the activations of its grain.</summary>
 /// <remarks>
-/// <para>Orleans restarts grains, and for a moment a grain may even have two activations (LESSONS B46). A second copy of the machine could vote or
-/// propose twice (rule D-4). So the machine is here, once in the process, and an activation must <em>claim</em> it. The newest claim ends the one
+/// <para>Orleans restarts grains, and for a moment a grain may even have two activations. A second copy of the machine could vote or
+/// propose twice. So the machine is here, once in the process, and an activation must <em>claim</em> it. The newest claim ends the one
 /// before, and waits until the loop of that one has stopped.</para>
 /// <para>The machine's loop runs on the thread pool as long as the claim holds. On the turns of the activation it would wait behind every call to the grain.
 /// This class only waits for what the loop asks for (ADR 0021).</para>

@@ -12,7 +12,7 @@ using OrleansPbft.Observation.Metrics;
 
 namespace OrleansPbft.Grains.Hosts;
 
-/// <summary>Makes the machines of all replicas of this process, each only once (rule D-4).</summary>
+/// <summary>Makes the machines of all replicas of this process, each only once.</summary>
 internal sealed class MachineHosts : IDisposable
 {
     private readonly List<SessionKeys> _sessions = [];

@@ -5,7 +5,7 @@ using OrleansPbft.Observation.Metrics;
 
 namespace OrleansPbft.Grains.Hosts;
 
-/// <summary>Counts, by reason, the envelopes that were dropped before the machine saw them (rule A-4). Thread-safe.</summary>
+/// <summary>Counts, by reason, the envelopes that were dropped before the machine saw them. Thread-safe.</summary>
 internal sealed class RejectCounter(ReplicaMetrics metrics, int replica)
 {
     private static readonly string[] RejectNames = Enum.GetNames<RejectReason>();

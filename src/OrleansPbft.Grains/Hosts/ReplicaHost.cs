@@ -199,7 +199,7 @@ internal sealed class ReplicaHost : MachineHost
     {
         if (what.Kind == ProtocolEventKind.Ignored) _ignored[(int)what.Amount]++;
         else if (what.Kind == ProtocolEventKind.RefusedBusy) _refusedBusy++;
-        else if (what.Kind == ProtocolEventKind.TookPart) OnVoting();
+        else if (what.Kind == ProtocolEventKind.RecoveryCompleted) OnVoting();
     }
 
     private ImmutableDictionary<string, long> IgnoredByReason()

@@ -48,7 +48,7 @@ internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<Rep
         HasProgram = !identity.IsEmpty;
     }
 
-    /// <summary>Restores a replica from its journal, or begins an incarnation (D-5) if the journal is new.</summary>
+    /// <summary>Restores a replica from its journal, or begins an incarnation if the journal is new.</summary>
     /// <returns>The journal to go on with. It keeps nothing if durability is off.</returns>
     /// <exception cref="JournalException">The journal is damaged, or was written with another service or other options.</exception>
     public IReplicaJournal Recover(ReplicaId replica, Replica machine)
@@ -59,9 +59,9 @@ internal sealed class ReplicaJournals(IOptions<PbftOptions> options, ILogger<Rep
         {
             machine.Recover(recovered.Records);
             if (recovered.IsNew) machine.Join(DrawIncarnation());
-            if (!machine.IsLearner) EndFounding(replica); // a crash may have come between its first vote and that
+            if (!machine.IsRecovering) EndFounding(replica); // a crash may have come between its first vote and that
             machine.IsFounder = IsFounder(replica);
-            if (machine is { IsLearner: true, IsFounder: false }) log.JournalMissing(replica, PathOf(replica));
+            if (machine is { IsRecovering: true, IsFounder: false }) log.JournalMissing(replica, PathOf(replica));
             return recovered.Journal;
         }
         catch (ArgumentException refused)

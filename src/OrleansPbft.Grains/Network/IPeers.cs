@@ -4,7 +4,7 @@ namespace OrleansPbft.Grains.Network;
 
 /// <summary>Carries sealed envelopes away from a replica: by grain calls within one silo, and by links between organisations.</summary>
 /// <remarks>Many threads call it, but for one sender in order. It never waits and never throws. What it cannot send is lost, and the protocol sends it
-/// again (rule VC-9).</remarks>
+/// again.</remarks>
 internal interface IPeers
 {
     /// <summary>Sends an envelope to another replica.</summary>

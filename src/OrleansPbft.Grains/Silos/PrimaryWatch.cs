@@ -7,7 +7,7 @@ using OrleansPbft.Grains.Hosts;
 
 namespace OrleansPbft.Grains.Silos;
 
-/// <summary>In an Orleans cluster of several silos, tells this silo's replica when the primary's process is gone (VC-12). Orleans itself needs many seconds to say so.</summary>
+/// <summary>In an Orleans cluster of several silos, tells this silo's replica when the primary's process is gone. Orleans itself needs many seconds to say so.</summary>
 /// <remarks>A connection does not say which silo is at its other end. So whenever one ends, the primary is called. If it does not answer at once, its silo is
 /// dialled. A silo that runs logs a warning for that.</remarks>
 internal sealed class PrimaryWatch(PbftCluster cluster, IServiceProvider services, ILogger<PrimaryWatch> log)
@@ -57,7 +57,7 @@ internal sealed class PrimaryWatch(PbftCluster cluster, IServiceProvider service
             {
                 await LookAsync();
             }
-            catch (Exception failure) // usual while this silo starts or stops, and then silence tells (VC-13)
+            catch (Exception failure) // usual while this silo starts or stops, and then silence tells
             {
                 log.PrimaryNotChecked(failure);
             }

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Journal.Format;
 
 /// <summary>The bodies of a replica's records: view (i64) ‖ sequence (i64) ‖ digest (32 bytes) ‖ the message, as its envelope
-/// (docs/wire-format.md), or the incarnations.</summary>
+/// (docs/reference/wire-format.md), or the incarnations.</summary>
 /// <remarks>
 /// A message of this replica may have no seal yet. It is stored with seal type 0, and the replica seals it again when it sends it again. Everything
 /// in a journal was verified before it was written, so signatures are not verified again when it is read. Digests of batches are.
@@ -26,22 +26,17 @@ internal sealed class RecordCodec(ClusterId cluster)
         BatchBytesMax = 128 << 20,
         RequestBytesMax = 64 << 20,
         OperationsMax = 65_535,
-    });
+    })
+    { MinCertificateSigners = 1 };
 
     /// <summary>Returns the message of a record, or null if it has none. <paramref name="bodyBytes"/> is the length of the whole body.</summary>
     public IPeerMessage? MessageOf(in JournalRecord record, out int bodyBytes)
     {
-        var message = record.Subject switch
-        {
-            PrePrepare proposal => proposal,
-            ViewChange viewChange => viewChange,
-            NewView { Envelope.IsEmpty: true } own => own.WithSealed(Unsealed), // its own VIEW-CHANGE among them has no envelope either
-            NewView newView => newView,
-            _ => (IPeerMessage?)null,
-        };
+        var message = record.Subject as IPeerMessage;
+        if (message is { Envelope.IsEmpty: true }) message = message.SignNested(Unsealed);
         bodyBytes = HeadBytes + (message is null
             ? (record.Subject as KnownIncarnations)?.EncodedBytes ?? 0
-            : EnvelopeOf(message) is { IsEmpty: false } envelope ? envelope.Length : UnsealedBytes(message));
+            : message.Envelope is { IsEmpty: false } envelope ? envelope.Length : UnsealedBytes(message));
         return message;
     }
 
@@ -54,7 +49,7 @@ internal sealed class RecordCodec(ClusterId cluster)
         writer.WriteDigest(record.Digest);
         if (record.Subject is KnownIncarnations incarnations) incarnations.Write(ref writer);
         if (message is null) return;
-        if (EnvelopeOf(message) is { IsEmpty: false } envelope) writer.WriteBytes(envelope.Span);
+        if (message.Envelope is { IsEmpty: false } envelope) writer.WriteBytes(envelope.Span);
         else WriteUnsealed(ref writer, message);
     }
 
@@ -79,7 +74,7 @@ internal sealed class RecordCodec(ClusterId cluster)
         if (envelope.IsEmpty)
         {
             return kind is not (JournalRecordKind.PrePrepared or JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered
-                or JournalRecordKind.BaseAdopted or JournalRecordKind.Incarnations);
+                or JournalRecordKind.Certificate or JournalRecordKind.Incarnations);
         }
 
         if (kind == JournalRecordKind.Incarnations)
@@ -93,23 +88,12 @@ internal sealed class RecordCodec(ClusterId cluster)
         object? subject = kind switch
         {
             JournalRecordKind.PrePrepared or JournalRecordKind.Committed => ReadProposal(frame, record),
-            JournalRecordKind.ViewLeft => ReadViewChange(frame, record.View),
-            JournalRecordKind.ViewEntered or JournalRecordKind.BaseAdopted => ReadNewView(frame, record.View),
+            _ when ProofEncoding.Handles(frame.Kind) => ReadProof(frame, record),
             _ => null,
         };
         record = record with { Subject = subject };
         return subject is not null;
     }
-
-    private static ReadOnlyMemory<byte> EnvelopeOf(IPeerMessage message) => message switch
-    {
-        PrePrepare proposal => proposal.Envelope,
-        ViewChange viewChange => viewChange.Envelope,
-        NewView newView => newView.Envelope,
-        _ => default,
-    };
-
-    private static ReadOnlyMemory<byte> EnvelopeIn(in EnvelopeFrame frame) => frame.SealType == SealType.None ? default : frame.Envelope;
 
     private static PrePrepare? ReadProposal(in EnvelopeFrame frame, in JournalRecord record)
     {
@@ -130,44 +114,32 @@ internal sealed class RecordCodec(ClusterId cluster)
         }
 
         var batch = new Batch(timestamp, ImmutableCollectionsMarshal.AsImmutableArray(requests), frame.Payload, digest);
-        return new(view, sequence, batch, frame.Replica, EnvelopeIn(frame));
+        return new(view, sequence, batch, frame.Replica, frame.SignedEnvelope);
     }
 
-    private static ViewChange? ReadViewChange(in EnvelopeFrame frame, View view)
+    private static IPeerMessage? ReadProof(in EnvelopeFrame frame, in JournalRecord record)
     {
-        if (frame.Kind != MessageKind.ViewChange
-            || MessageEncoding.TryRead(frame, Limits, out var input) != RejectReason.None
-            || input.ViewChange is not { } read
-            || read.View != view) return null;
-        return new(read.View, read.StableCheckpoint, read.Checkpoints, read.Prepared, read.PrePrepared, read.Sender, EnvelopeIn(frame));
-    }
-
-    private static NewView? ReadNewView(in EnvelopeFrame frame, View expected)
-    {
-        if (frame.Kind != MessageKind.NewView
-            || MessageEncoding.TryReadNewView(frame, Limits, out var view, out var decision, out var envelopes) != RejectReason.None
-            || view != expected) return null;
-
-        var viewChanges = new ViewChange[envelopes.Length];
-        for (var i = 0; i < viewChanges.Length; i++)
+        if (ProofEncoding.TryRead(frame, Limits, static (in _) => true, out var input) != RejectReason.None) return null;
+        return (record.Kind, input.Kind) switch
         {
-            if (EnvelopeFrame.TryRead(envelopes[i], Limits, out var nested) != RejectReason.None || ReadViewChange(nested, view) is not { } one) return null;
-            viewChanges[i] = one;
-        }
-
-        return new(view, ImmutableCollectionsMarshal.AsImmutableArray(viewChanges), decision!, frame.Replica, EnvelopeIn(frame));
+            (JournalRecordKind.ViewLeft, InputKind.ViewChange) when input.ViewChange.View == record.View => input.ViewChange with { Envelope = frame.SignedEnvelope },
+            (JournalRecordKind.ViewEntered, InputKind.NewView) when input.NewView.View == record.View => input.NewView with { Envelope = frame.SignedEnvelope },
+            (JournalRecordKind.Certificate, InputKind.StableCheckpoint) when input.StableCheckpoint.Certificate.Sequence == record.Sequence => input.StableCheckpoint,
+            _ => null,
+        };
     }
 
     private static int UnsealedBytes(IPeerMessage message) =>
         EnvelopeEncoding.HeaderBytes(message.Kind) + message.BodyBytes + NoSealBytes
         + (EnvelopeFrame.HasPayload(message.Kind) ? sizeof(uint) + message.Payload.Length : 0);
 
-    private ViewChange Unsealed(ViewChange own)
+    private byte[] Unsealed(IPeerMessage own)
     {
+        own = own.SignNested(Unsealed);
         var envelope = new byte[UnsealedBytes(own)];
         var writer = new WireWriter(envelope);
         WriteUnsealed(ref writer, own);
-        return new(own.View, own.StableCheckpoint, own.Checkpoints, own.Prepared, own.PrePrepared, own.Sender, envelope);
+        return envelope;
     }
 
     private void WriteUnsealed(ref WireWriter writer, IPeerMessage message)

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Journal.Format;
 
-/// <summary>The head of every record, which precedes the body (docs/journal-format.md).</summary>
+/// <summary>The head of every record, which precedes the body (docs/reference/journal-format.md).</summary>
 /// <remarks>
 /// Little-endian: head checksum (u32), of the 36 bytes that follow ‖ body checksum (u32), of body and padding ‖ body length (u32) ‖ kind (u8) ‖
 /// 3 zeroes ‖ number (i64) ‖ durable (i64) ‖ nonce of the file (u64). The body is padded with zeroes to a multiple of eight bytes.

@@ -23,9 +23,9 @@ internal static class RecordKinds
     /// <summary>Returns true for records that replicas append.</summary>
     public static bool IsOfReplica(byte kind) => kind != (byte)JournalRecordKind.None && Enum.IsDefined((JournalRecordKind)kind);
 
-    /// <summary>Returns true for records about one sequence number. They are needed until both a snapshot and a stable checkpoint are there, or beyond.</summary>
+    /// <summary>Returns true for records about one sequence number. They are needed until a snapshot is there, or beyond.</summary>
     public static bool IsOfSequence(byte kind) => IsOfReplica(kind)
-        && (JournalRecordKind)kind is not (JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered or JournalRecordKind.BaseAdopted
+        && (JournalRecordKind)kind is not (JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered or JournalRecordKind.Certificate
             or JournalRecordKind.ViewsGivenUp or JournalRecordKind.Incarnations or JournalRecordKind.StateFetched);
 
     /// <summary>Returns true for records that replicas need not see: the journal's own, and repeated ones that were read before.</summary>

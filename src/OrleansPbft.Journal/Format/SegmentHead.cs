@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Format;
 
-/// <summary>The first block of a segment (docs/journal-format.md). It is durable before the segment gets its name, and never written in place.</summary>
+/// <summary>The first block of a segment (docs/reference/journal-format.md). It is durable before the segment gets its name, and never written in place.</summary>
 /// <param name="Cluster">The cluster that the journal is for.</param>
 /// <param name="Replica">The replica that the journal is for.</param>
 /// <param name="Epoch">The number of the last opening of the journal that wrote to the segment.</param>
@@ -19,7 +19,7 @@ internal readonly record struct SegmentHead(
     public const int Bytes = 4096;
 
     /// <summary>The version of the format. Journals of other versions are refused.</summary>
-    public const int Version = 3;
+    public const int Version = 4;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSEG\0"u8;
 

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Format;
 
-/// <summary>The first block of a snapshot's file (docs/journal-format.md). The chunks follow as records, numbered from 0, and then a
+/// <summary>The first block of a snapshot's file (docs/reference/journal-format.md). The chunks follow as records, numbered from 0, and then a
 /// record that marks the end.</summary>
 /// <param name="Cluster">The cluster that the state is of.</param>
 /// <param name="Replica">The replica that the journal is for.</param>
@@ -14,7 +14,7 @@ internal readonly record struct SnapshotHead(ClusterId Cluster, ReplicaId Replic
 {
     public const int Bytes = SegmentHead.Bytes;
 
-    public const int Version = 3;
+    public const int Version = 4;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSNAP"u8;
 

@@ -67,10 +67,9 @@ internal sealed class JournalInspector
         isBad = false;
         if (SnapshotReference.Read(kind, body.Span) is { } snapshot)
         {
-            var beyond = snapshot.Covered.Sequence == snapshot.Sequence ? "" : $", fetched beyond the stable checkpoint {snapshot.Covered.Sequence}";
             return new(
                 head.Number, file, offset, name, isRepeated, View.Initial, snapshot.Sequence, snapshot.Digest, head.FrameBytes,
-                $"{snapshot.FileBytes} bytes{beyond}; segments from {snapshot.OldestSegment} on are needed");
+                $"{snapshot.FileBytes} bytes; segments from {snapshot.OldestSegment} on are needed");
         }
 
         if (kind == RecordKinds.Mark) return new(head.Number, file, offset, name, isRepeated, default, default, default, head.FrameBytes, $"durable below {head.Durable}");
@@ -88,8 +87,9 @@ internal sealed class JournalInspector
             $"h {viewChange.StableCheckpoint}, {viewChange.Prepared.Length} prepared, {viewChange.PrePrepared.Length} pre-prepared, "
             + $"from {viewChange.Sender}{Seal(viewChange.Envelope)}",
         NewView newView =>
-            $"of {newView.ViewChanges.Length} VIEW-CHANGEs, base {newView.Decision.Base.Sequence}, {newView.Decision.Choices.Length} choices, "
+            $"of {newView.ViewChanges.Length} VIEW-CHANGEs, start {newView.Decision.Start.Sequence}, {newView.Decision.Reproposals.Length} re-proposals, "
             + $"from {newView.Sender}{Seal(newView.Envelope)}",
+        StableCheckpoint stable => $"signed by replicas {string.Join(", ", stable.Certificate.Checkpoints.Select(static one => one.Sender.Index))}",
         KnownIncarnations incarnations => incarnations.ToString(),
         _ => "",
     };
@@ -193,7 +193,7 @@ internal sealed class JournalInspector
         if (layout.Snapshot is not { } snapshot) return null;
         try
         {
-            foreach (var _ in snapshot.All.SelectMany(one => SnapshotFile.Read(_storage, one, layout.Segments[0].Cluster)))
+            foreach (var _ in SnapshotFile.Read(_storage, snapshot, layout.Segments[0].Cluster))
             {
                 // Reading a chunk verifies it.
             }

@@ -19,9 +19,6 @@ internal sealed class JournalFacts
     /// <summary>How far the records lead from the newest snapshot on.</summary>
     public ReplayTrack Track { get; } = new();
 
-    /// <summary>The last stable checkpoint; zero if there is none.</summary>
-    public HeldCheckpoint Stable { get; private set; }
-
     /// <summary>How many bytes of segments were in use when the checkpoint of the newest snapshot became stable.</summary>
     public long SnapshotAt { get; private set; }
 
@@ -38,12 +35,7 @@ internal sealed class JournalFacts
     public static JournalFacts Read(IJournalStorage storage, JournalLayout layout)
     {
         var facts = new JournalFacts();
-        if (layout.Snapshot is { } snapshot)
-        {
-            facts.Track.OnSnapshot(snapshot.Sequence.Value);
-            facts.Stable = snapshot.Covered; // its own record may be gone
-        }
-
+        if (layout.Snapshot is { } snapshot) facts.Track.OnSnapshot(snapshot.Sequence.Value);
         var used = 0L;
         for (var i = 0; i < layout.Segments.Count; i++)
         {
@@ -60,9 +52,7 @@ internal sealed class JournalFacts
                 highest = Math.Max(highest, record.Sequence.Value);
                 facts.Track.Note(record.Kind, record.Sequence.Value, record.Digest, RecordCodec.HasBatch(body));
                 if (record.Kind == JournalRecordKind.Committed && record.Sequence > facts.HighestCommitted) facts.HighestCommitted = record.Sequence;
-                if (record.Kind != JournalRecordKind.StableCheckpoint) continue;
-                if (record.Sequence > facts.Stable.Sequence) facts.Stable = new(record.Sequence, record.Digest);
-                if (record.Sequence == layout.Snapshot?.Sequence) facts.SnapshotAt = used + offset;
+                if (record.Kind == JournalRecordKind.StableState && record.Sequence == layout.Snapshot?.Sequence) facts.SnapshotAt = used + offset;
             }
 
             used += layout.Segments[i].Length;

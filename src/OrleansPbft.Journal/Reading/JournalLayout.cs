@@ -3,7 +3,7 @@ using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Journal.Reading;
 
-/// <summary>Finds out which files of a directory are the journal, and where it ends. Checks that nothing of it is missing or damaged (rule D-2).</summary>
+/// <summary>Finds out which files of a directory are the journal, and where it ends. Checks that nothing of it is missing or damaged.</summary>
 /// <remarks>
 /// A bad record is a torn tail, unless something proves that it was once durable: then it is damage. The head of a later segment proves this with the
 /// number that the segment begins with. Every later record proves it with the number below which everything was durable when it was written. So if a
@@ -60,9 +60,9 @@ internal sealed class JournalLayout
         if (found.Count == 0 && snapshot is null) return new([], 0, null, null, leftovers);
 
         var torn = Check(storage, found, oldest);
-        foreach (var name in snapshot?.All.Select(static one => FileNames.OfSnapshot(one.Sequence.Value)) ?? [])
+        if (snapshot is { } named && FileNames.OfSnapshot(named.Sequence.Value) is var file && !names.Contains(file, StringComparer.Ordinal))
         {
-            if (!names.Contains(name, StringComparer.Ordinal)) throw new JournalDamagedException(PathOf(storage, name), 0, "the file is missing, but the journal relies on it");
+            throw new JournalDamagedException(PathOf(storage, file), 0, "the file is missing, but the journal relies on it");
         }
 
         return new([.. found.Select(static one => one.Head!.Value)], found[^1].Stop, snapshot, torn, leftovers);
@@ -77,7 +77,7 @@ internal sealed class JournalLayout
     private static bool IsLeftover(string name, long oldest, SnapshotReference? snapshot) =>
         FileNames.IsUnfinished(name)
         || (FileNames.IsSegment(name, out var number) && number < oldest)
-        || (FileNames.IsSnapshot(name, out var sequence) && snapshot?.All.Any(one => one.Sequence.Value == sequence) != true);
+        || (FileNames.IsSnapshot(name, out var sequence) && sequence != snapshot?.Sequence.Value);
 
     /// <summary>Checks the files. Damage is reported before missing files, because a damaged file may be the one that says which files are needed.</summary>
     private static TornTail? Check(IJournalStorage storage, List<Found> found, long oldest)

@@ -7,29 +7,17 @@ namespace OrleansPbft.Journal.Reading;
 
 /// <summary>What a replica appended before it restarted, for <see cref="Replica.Recover"/>. Each enumeration reads the files again.</summary>
 /// <remarks>
-/// The states come first: the newest up to the last stable checkpoint, and those fetched beyond it. Then the records follow in order, except those
-/// that the first of these states covers. A state beyond the stable checkpoint covers none: the replica still answers for its votes, and for the
-/// states before it. A record that a segment repeats from an earlier one counts only in the first segment. In all others it was read before.
+/// The newest state comes first. Then the records follow in order, except those that it covers.
+/// A record that a segment repeats from an earlier one counts only in the first segment. In all others it was read before.
 /// </remarks>
-internal sealed class RecoveredRecords(IJournalStorage storage, JournalLayout layout, IReadOnlyList<StateSnapshot> snapshots, HeldCheckpoint stable, ClusterId cluster)
+internal sealed class RecoveredRecords(IJournalStorage storage, JournalLayout layout, StateSnapshot? snapshot, ClusterId cluster)
     : IEnumerable<JournalRecord>
 {
     private readonly RecordCodec _codec = new(cluster);
-    private readonly SequenceNumber _covered = snapshots.LastOrDefault(one => one.Sequence <= stable.Sequence)?.Sequence ?? layout.Snapshot?.Covered.Sequence ?? default;
 
     public IEnumerator<JournalRecord> GetEnumerator()
     {
-        foreach (var snapshot in snapshots)
-        {
-            var kind = snapshot.Sequence > stable.Sequence ? JournalRecordKind.StateFetched : JournalRecordKind.StableCheckpoint;
-            yield return new(kind, View.Initial, snapshot.Sequence, snapshot.Digest, snapshot);
-        }
-
-        if (snapshots is [.., var last] && last.Sequence > stable.Sequence && stable.Sequence > SequenceNumber.Zero)
-        {
-            yield return new(JournalRecordKind.StableCheckpoint, View.Initial, stable.Sequence, stable.Digest, null); // its own record may be gone
-        }
-
+        if (snapshot is not null) yield return new(JournalRecordKind.StableState, View.Initial, snapshot.Sequence, snapshot.Digest, snapshot);
         for (var i = 0; i < layout.Segments.Count; i++)
         {
             var file = SegmentFile.Read(storage, layout.Segments[i].Segment);
@@ -58,6 +46,5 @@ internal sealed class RecoveredRecords(IJournalStorage storage, JournalLayout la
         return _codec.TryRead(kind, body.Length > RecordCodec.HeadBytes ? body.ToArray() : body, out record) ? record : null;
     }
 
-    private bool IsCovered(in JournalRecord record) =>
-        _covered > SequenceNumber.Zero && record.Sequence <= _covered && RecordKinds.IsOfSequence((byte)record.Kind);
+    private bool IsCovered(in JournalRecord record) => record.Sequence <= snapshot?.Sequence && RecordKinds.IsOfSequence((byte)record.Kind);
 }

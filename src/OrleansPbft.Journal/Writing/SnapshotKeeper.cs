@@ -25,7 +25,6 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
     private readonly ReplayTrack _track = facts.Track; // gate
     private readonly CancellationTokenSource _stopping = new();
     private ReplicaJournal? _journal;
-    private HeldCheckpoint _stable = facts.Stable; // gate: the last one that was appended
     private SnapshotReference? _newest = newest; // gate
     private long _newestAt = facts.SnapshotAt; // gate: how many bytes of segments were used when its checkpoint became stable
     private long _retryAt; // gate
@@ -48,7 +47,6 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
         lock (_gate)
         {
             _track.Note(record.Kind, record.Sequence.Value, record.Digest, record.Subject is PrePrepare);
-            if (record.Kind == JournalRecordKind.StableCheckpoint && record.Sequence > _stable.Sequence) _stable = new(record.Sequence, record.Digest);
             if (record.Subject is not StateSnapshot snapshot) return;
             var due = new Due(snapshot, record.Kind == JournalRecordKind.StateFetched, usedBytes);
             if (snapshot.Sequence.Value > _track.Snapshot)
@@ -62,7 +60,7 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
             if (!due.IsFetched) return;
         }
 
-        _journal!.OnStateKept(record.Sequence); // that state, or a later one, is kept already
+        _journal!.OnStateSaved(record.Sequence); // that state, or a later one, is kept already
     }
 
     /// <summary>True if the state at <paramref name="sequence"/>, or a later one, is durable.</summary>
@@ -110,7 +108,7 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
             BeginNext();
         }
 
-        _journal!.OnStateKept(snapshot.Sequence);
+        _journal!.OnStateSaved(snapshot.Sequence);
     }
 
     /// <summary>Returns the last snapshot that <see cref="OnNamed"/> reported, but only once; otherwise null.</summary>
@@ -215,25 +213,8 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
 
     private void Name(SnapshotReference reference)
     {
-        lock (_gate)
-        {
-            _isWritten = true;
-            if (_stable.Sequence < reference.Sequence) reference = Beyond(reference);
-        }
-
+        lock (_gate) _isWritten = true;
         _journal!.AppendReference(reference);
-    }
-
-    /// <summary>Adds earlier states to the reference when the new state is beyond the last stable checkpoint. Others may still need the state at that checkpoint, and the
-    /// earlier ones lead to it.</summary>
-    private SnapshotReference Beyond(SnapshotReference reference)
-    {
-        if (_track.Snapshot <= _stable.Sequence.Value && _track.ReplayableTo < _stable.Sequence.Value) return reference with { Covered = _stable }; // the journal never led to it
-        SnapshotReference[] older = _newest is { } newest ? [.. newest.All] : [];
-        var first = Array.FindLastIndex(older, one => one.Sequence <= _stable.Sequence);
-        return first < 0
-            ? reference with { Covered = _newest?.Covered ?? default, Older = older }
-            : reference with { Covered = new(older[first].Sequence, older[first].Digest), Older = older[first..] };
     }
 
     /// <summary>Handles that there was no room. A replica waits for a fetched state, so that is tried until it is kept. For others, a

@@ -51,7 +51,7 @@ internal sealed class SnapshotWriter : IDisposable
             if (!_chunks.MoveNext())
             {
                 Finish();
-                reference = new(_snapshot.Sequence, _snapshot.Digest, _offset, new(_snapshot.Sequence, _snapshot.Digest), OldestSegment: 0);
+                reference = new(_snapshot.Sequence, _snapshot.Digest, _offset, OldestSegment: 0);
                 return true;
             }
 

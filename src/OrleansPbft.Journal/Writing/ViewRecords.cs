@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Writing;
 
-/// <summary>The records that every segment begins with: what is known of incarnations, the last base that was adopted, the last NEW-VIEW that the replica
+/// <summary>The records that every segment begins with: what is known of incarnations, the last checkpoint certificate, the last NEW-VIEW that the replica
 /// entered, the view that it left since, and the views that it gave up.</summary>
 /// <remarks>So old segments can be deleted without losing these. And the records of a kept segment are read in the view in which they were written.</remarks>
 internal sealed class ViewRecords
@@ -13,8 +13,8 @@ internal sealed class ViewRecords
     /// <summary>The body of the last ViewLeft record; null if there is none, or if a view was entered after it.</summary>
     public byte[]? Left { get; private set; }
 
-    /// <summary>The body of the last BaseAdopted record; null if there is none.</summary>
-    public byte[]? Base { get; private set; }
+    /// <summary>The body of the last Certificate record; null if there is none.</summary>
+    public byte[]? Certificate { get; private set; }
 
     /// <summary>The body of the last Incarnations record; null if there is none.</summary>
     public byte[]? Incarnations { get; private set; }
@@ -37,8 +37,8 @@ internal sealed class ViewRecords
             case JournalRecordKind.ViewsGivenUp:
                 GivenUp = body.ToArray();
                 break;
-            case JournalRecordKind.BaseAdopted:
-                Base = body.ToArray();
+            case JournalRecordKind.Certificate:
+                Certificate = body.ToArray();
                 break;
             case JournalRecordKind.Incarnations:
                 Incarnations = body.ToArray();
@@ -50,7 +50,7 @@ internal sealed class ViewRecords
     public IEnumerable<(byte Kind, byte[] Body)> All()
     {
         if (Incarnations is not null) yield return ((byte)JournalRecordKind.Incarnations, Incarnations);
-        if (Base is not null) yield return ((byte)JournalRecordKind.BaseAdopted, Base);
+        if (Certificate is not null) yield return ((byte)JournalRecordKind.Certificate, Certificate);
         if (Entered is not null) yield return ((byte)JournalRecordKind.ViewEntered, Entered);
         if (Left is not null) yield return ((byte)JournalRecordKind.ViewLeft, Left);
         if (GivenUp is not null) yield return ((byte)JournalRecordKind.ViewsGivenUp, GivenUp);

@@ -76,7 +76,7 @@ internal sealed class SlotDiagram
             else ViewChangeDiagram.AddNewView(diagram.Arrows, _primary, to, _views, $"carries n {sequence} over from the view before");
         }
 
-        AddVotes(diagram.Arrows, "prepare", static slot => slot.Prepares, FirstOf(static slot => slot.PrePreparedAt), except: _primary); // its PRE-PREPARE was its vote (N-3)
+        AddVotes(diagram.Arrows, "prepare", static slot => slot.Prepares, FirstOf(static slot => slot.PrePreparedAt), except: _primary); // its PRE-PREPARE was its vote
         AddVotes(diagram.Arrows, "commit", static slot => slot.Commits, FirstOf(static slot => slot.PreparedAt));
         AddReplies(diagram.Arrows);
         for (var i = 0; i < _slots.Length; i++)
@@ -108,7 +108,6 @@ internal sealed class SlotDiagram
     {
         null => "an unknown batch",
         0 => "an empty batch, to fill a gap",
-        1 when Batch.First.Id.Session == SessionId.None => $"{client} opens a session",
         1 => $"1 request of {client}{Called}",
         _ => $"{Batch.Requests} requests, the first of {client}{Called}",
     };

@@ -3,7 +3,7 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Observation.Events;
 
-/// <summary>Compares what replicas answer to the same request. A service that is not deterministic gives itself away here (rule S-1). Thread-safe.</summary>
+/// <summary>Compares what replicas answer to the same request. A service that is not deterministic gives itself away here. Thread-safe.</summary>
 internal sealed class AnswerComparison
 {
     private const int RequestsKept = 4096; // several full batches

@@ -96,7 +96,7 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
         return true;
     }
 
-    private static bool IsFrequent(EventKind kind) => kind is EventKind.CheckpointStable or EventKind.RefusedBusy or EventKind.RequestOverdue or EventKind.PutOff
+    private static bool IsFrequent(EventKind kind) => kind is EventKind.CheckpointStable or EventKind.RefusedBusy or EventKind.Deferred
         or EventKind.Resent or EventKind.DonorDropped or EventKind.BatchFetched or EventKind.Accused
         or EventKind.AnsweredDifferently or EventKind.StatesDiffer;
 }

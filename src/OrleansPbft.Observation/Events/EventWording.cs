@@ -30,8 +30,8 @@ internal static class EventWording
     /// <summary>Says why a replica suspects its view.</summary>
     public static string Say(SuspicionCause cause) => cause switch
     {
-        SuspicionCause.RequestOverdue => "a request waited too long",
-        SuspicionCause.OrderingTooSlow => "the oldest request waited while others were ordered",
+        SuspicionCause.NoProgress => "nothing was executed although requests wait",
+        SuspicionCause.TermEnded => "its primary's term is over",
         SuspicionCause.Equivocation => "its primary was caught equivocating",
         SuspicionCause.NewViewOverdue => "it did not begin or make progress in time",
         SuspicionCause.MayHaveLeft => "it may have left it before it lost its journal, and so cannot take part in it",
@@ -60,23 +60,22 @@ internal static class EventWording
     {
         EventKind.CheckpointStable => $"has a stable checkpoint at n {what.Sequence}",
         EventKind.RefusedBusy => $"refused a request because {what.Amount} are waiting",
-        EventKind.RequestOverdue => $"has a request that has waited for {what.Amount / 1000} ms",
-        EventKind.PutOff => $"put off {what.Amount} of the requests at n {what.Sequence} to a later batch, because client {what.Detail} had caused enough work in this one",
+        EventKind.Deferred => $"deferred {what.Amount} of the requests at n {what.Sequence} to a later batch, because client {what.Detail} had caused enough work in this one",
         EventKind.Resent => $"sent {what.Amount} {(what.Amount == 1 ? "message" : "messages")} again to replica {what.About}, which lacked {(what.Amount == 1 ? "it" : "them")}",
         EventKind.TransferStarted => $"fetches the state at n {what.Sequence} from its peers",
         EventKind.TransferCompleted => $"has fetched the state at n {what.Sequence}: {what.Amount} bytes",
-        EventKind.TransferOvertaken => $"no longer needs the state at n {what.Sequence}, because its log caught up",
         EventKind.DonorDropped => $"no longer asks replica {what.About} for the state at n {what.Sequence}",
         EventKind.StateDiverged => $"has a different state at n {what.Sequence} than a quorum certified, and neither votes nor replies until it is repaired",
         EventKind.Suspected => $"suspects view {what.View}: {Say((SuspicionCause)what.Amount)}",
         EventKind.ViewGivenUp => $"has given up view {what.View}, and leaves it once a quorum has",
         EventKind.ViewChangeStarted => $"left its view and changes to view {what.View}",
         EventKind.ViewEntered => $"entered view {what.View}, led by replica {what.About}",
-        EventKind.BatchFetched => $"asks for the batch at n {what.Sequence}, which view {what.View} carries over",
-        EventKind.LearnerJoined => "joins as a learner, and sends nothing until it cannot contradict what it may have sent before",
-        EventKind.LearnerBounded => $"stays silent up to n {what.Sequence}, and then takes part again",
-        EventKind.TookPart when what.Amount == (long)IncarnationStage.Original => "takes part, because it never sent anything before",
-        EventKind.TookPart => $"takes part again beyond n {what.Sequence}",
+        EventKind.Rotated => $"entered view {what.View}, led by replica {what.About}, in the planned rotation",
+        EventKind.BatchFetched => $"asks replica {what.About} for the batch at n {what.Sequence}",
+        EventKind.RecoveryStarted => "is recovering, and sends nothing until it cannot contradict what it may have sent before",
+        EventKind.RecoveryBounded => $"stays silent up to n {what.Sequence}, and then takes part again",
+        EventKind.RecoveryCompleted when what.Amount == (long)IncarnationStage.Original => "takes part, because it never sent anything before",
+        EventKind.RecoveryCompleted => $"takes part again beyond n {what.Sequence}",
         EventKind.StatesDiffer => $"sees that more than f replicas have different states at n {what.Sequence}, so the window cannot move. "
             + "Probably an operation since the last stable checkpoint is not deterministic: it may use only the command, its state and the context",
         EventKind.DifferenceFound => $"had other values at n {what.Sequence} than the others, probably in {what.Detail}. "
@@ -92,15 +91,15 @@ internal static class EventWording
 
     private static string Place(in RecordedEvent what) => what.Sequence > 0 ? $", at n {what.Sequence} in view {what.View}" : $", in view {what.View}";
 
-    private static bool IsAboutAnother(EventKind kind) => kind is EventKind.Accused or EventKind.Suspected or EventKind.ViewEntered or EventKind.Resent or EventKind.DonorDropped
+    private static bool IsAboutAnother(EventKind kind) => kind is EventKind.Accused or EventKind.Suspected or EventKind.ViewEntered or EventKind.Rotated or EventKind.Resent or EventKind.DonorDropped
         or EventKind.AnsweredDifferently;
 
     private static string SeverityOf(EventKind kind) => kind switch
     {
         EventKind.StateDiverged or EventKind.StatesDiffer or EventKind.DifferenceFound or EventKind.Accused
             or EventKind.MadeFaulty or EventKind.AnsweredDifferently or EventKind.Halted => EventDocument.Fault,
-        EventKind.RefusedBusy or EventKind.RequestOverdue or EventKind.TransferStarted or EventKind.DonorDropped
-            or EventKind.Suspected or EventKind.ViewGivenUp or EventKind.ViewChangeStarted or EventKind.LearnerJoined => EventDocument.Warning,
+        EventKind.RefusedBusy or EventKind.TransferStarted or EventKind.DonorDropped
+            or EventKind.Suspected or EventKind.ViewGivenUp or EventKind.ViewChangeStarted or EventKind.RecoveryStarted => EventDocument.Warning,
         _ => EventDocument.Info,
     };
 }

@@ -21,7 +21,7 @@ internal sealed record ReplicaGauges(
     int Replica, string State, long View, long LastExecuted, long StableCheckpoint, long Pending, long InFlight, long Sessions,
     long Received, long Opened, long Outgoing, PeerProgress Peers);
 
-/// <summary>All metrics of the replicas of one process (docs/telemetry.md). An instrument that nobody listens to costs nothing.</summary>
+/// <summary>All metrics of the replicas of one process (docs/reference/telemetry.md). An instrument that nobody listens to costs nothing.</summary>
 internal sealed class ReplicaMetrics : IDisposable
 {
     private static readonly string[] IgnoreNames = Enum.GetNames<IgnoreReason>();
@@ -35,8 +35,7 @@ internal sealed class ReplicaMetrics : IDisposable
     private readonly Counter<long> _rejected;
     private readonly Counter<long> _ignored;
     private readonly Counter<long> _busy;
-    private readonly Counter<long> _overdue;
-    private readonly Counter<long> _putOff;
+    private readonly Counter<long> _deferred;
     private readonly Counter<long> _accusations;
     private readonly Counter<long> _resent;
     private readonly Counter<long> _suspicions;
@@ -53,15 +52,14 @@ internal sealed class ReplicaMetrics : IDisposable
         _rejected = Counter("pbft.envelopes.rejected", "{envelope}", "Envelopes dropped before the protocol saw them, by reason.");
         _ignored = Counter("pbft.inputs.ignored", "{input}", "Authentic inputs without effect, by reason.");
         _busy = Counter("pbft.requests.refused", "{request}", "Requests and reads answered Busy.");
-        _overdue = Counter("pbft.requests.overdue", "{request}", "Times that a request waited longer than its time-out.");
-        _putOff = Counter("pbft.requests.put_off", "{request}", "Times that a request had to wait for a later batch, because its client had caused enough work.");
+        _deferred = Counter("pbft.requests.deferred", "{request}", "Times that a request had to wait for a later batch, because its client had caused enough work.");
         _accusations = Counter("pbft.accusations", "{accusation}", "Evidence of what no correct replica sends, by kind.");
         _resent = Counter("pbft.messages.resent", "{message}", "Messages sent again to a peer that lacked them, by peer.");
         _suspicions = Counter("pbft.suspicions", "{suspicion}", "Times that a replica suspected its view, by cause.");
         _viewChanges = Counter("pbft.view_changes", "{change}", "Times that a replica left a view, by cause.");
         _viewChangeDurations = Seconds("pbft.view_change.duration", "From leaving a view to the beginning of the next.");
         _checkpoints = Seconds("pbft.checkpoint.duration", "From taking a checkpoint to its being stable.");
-        _transfers = Seconds("pbft.state_transfer.duration", "How long state transfers took, by outcome.");
+        _transfers = Seconds("pbft.state_transfer.duration", "How long state transfers took.");
         _transferred = Counter("pbft.state_transfer.received", "By", "Bytes of chunks that completed state transfers took.");
     }
 
@@ -84,7 +82,7 @@ internal sealed class ReplicaMetrics : IDisposable
         Gauge("pbft.sessions", "{session}", "Open sessions of clients.", static replica => replica.Sessions);
         Meter.CreateObservableGauge(
             "pbft.replica.state", () => replicas().Select(static replica => new Measurement<long>(1, ReplicaTags[replica.Replica], new("pbft.state", replica.State))), "{replica}",
-            "1 for the state that a replica is in: Normal, Behind, ViewChanging, Learner, Diverged, OutOfSpace, Halted.");
+            "1 for the state that a replica is in: Normal, Behind, ViewChanging, Recovering, Diverged, OutOfSpace, Halted.");
         Meter.CreateObservableGauge(
             "pbft.peer.lag", () => replicas().SelectMany(LagsOf), "{sequence}", "How far a peer is behind, as far as it said, by peer.");
         Meter.CreateObservableGauge(
@@ -107,9 +105,7 @@ internal sealed class ReplicaMetrics : IDisposable
 
     public void OnRefusedBusy(int replica) => _busy.Add(1, ReplicaTags[replica]);
 
-    public void OnOverdue(int replica) => _overdue.Add(1, ReplicaTags[replica]);
-
-    public void OnPutOff(int replica, long requests) => _putOff.Add(requests, ReplicaTags[replica]);
+    public void OnDeferred(int replica, long requests) => _deferred.Add(requests, ReplicaTags[replica]);
 
     public void OnAccusation(int replica, EvidenceKind kind) => _accusations.Add(1, ReplicaTags[replica], new("pbft.evidence", kind.ToString()));
 
@@ -123,9 +119,9 @@ internal sealed class ReplicaMetrics : IDisposable
 
     public void OnCheckpoint(int replica, TimeSpan duration) => _checkpoints.Record(duration.TotalSeconds, ReplicaTags[replica]);
 
-    public void OnTransfer(int replica, string outcome, TimeSpan duration, long bytes)
+    public void OnTransfer(int replica, TimeSpan duration, long bytes)
     {
-        _transfers.Record(duration.TotalSeconds, ReplicaTags[replica], new(PbftTelemetry.Outcome, outcome));
+        _transfers.Record(duration.TotalSeconds, ReplicaTags[replica]);
         if (bytes > 0) _transferred.Add(bytes, ReplicaTags[replica]);
     }
 

@@ -328,7 +328,6 @@ internal sealed class ReplicaTimelines
     {
         var hash = new HashCode();
         hash.Add(viewChange.StableCheckpoint.Value);
-        foreach (var held in viewChange.Checkpoints) hash.Add(held);
         foreach (var entry in viewChange.Prepared) hash.Add(entry);
         hash.Add(viewChange.Prepared.Length);
         foreach (var entry in viewChange.PrePrepared) hash.Add(entry);
@@ -338,7 +337,6 @@ internal sealed class ReplicaTimelines
     private static int HashOf(Reply reply)
     {
         var hash = new HashCode();
-        hash.Add(reply.Session.Value);
         hash.Add(reply.Status);
         hash.Add(reply.Results.Length);
         hash.AddBytes(reply.Results.Span[..Math.Min(reply.Results.Length, HashedBytesMax)]);

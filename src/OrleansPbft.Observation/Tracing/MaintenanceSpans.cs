@@ -37,16 +37,18 @@ internal sealed class MaintenanceSpans(ReplicaTimelines timelines, ClusterId clu
                 timelines.OnViewChanging(what, now);
                 metrics.OnSuspected(_replica.Index, (SuspicionCause)what.Amount);
                 break;
+            case ProtocolEventKind.ViewGivenUp when what.Amount == (long)SuspicionCause.TermEnded:
+                timelines.OnViewChanging(what with { Kind = ProtocolEventKind.Suspected }, now); // the others may have been first to say so
+                break;
             case ProtocolEventKind.ViewChangeStarted: OnViewLeft(what, now); break;
             case ProtocolEventKind.ViewEntered: OnViewEntered(what, now); break;
             case ProtocolEventKind.StateDiverged: _diverged = what.Digest.ToString(); break;
             case ProtocolEventKind.TransferStarted: OnTransferStarted(what, now); break;
             case ProtocolEventKind.DonorDropped: _transfer?.Add("donor-dropped", now, (PbftTelemetry.Peer, what.About.Index)); break;
-            case ProtocolEventKind.TransferCompleted: OnTransferEnded("Completed", what, now); break;
-            case ProtocolEventKind.TransferOvertaken: OnTransferEnded("Overtaken", what, now); break;
-            case ProtocolEventKind.LearnerJoined: _learning = Begin(SpanNames.Recovery, now, nameof(IncarnationStage.Learner)); break;
-            case ProtocolEventKind.LearnerBounded: _learning?.Add("bounded", now, (PbftTelemetry.Sequence, what.Sequence.Value), (PbftTelemetry.View, what.View.Number)); break;
-            case ProtocolEventKind.TookPart: OnTookPart(what, now); break;
+            case ProtocolEventKind.TransferCompleted: OnTransferCompleted(what, now); break;
+            case ProtocolEventKind.RecoveryStarted: _learning = Begin(SpanNames.Recovery, now, nameof(IncarnationStage.Recovering)); break;
+            case ProtocolEventKind.RecoveryBounded: _learning?.Add("bounded", now, (PbftTelemetry.Sequence, what.Sequence.Value), (PbftTelemetry.View, what.View.Number)); break;
+            case ProtocolEventKind.RecoveryCompleted: OnTookPart(what, now); break;
         }
     }
 
@@ -108,14 +110,14 @@ internal sealed class MaintenanceSpans(ReplicaTimelines timelines, ClusterId clu
         _diverged = null;
     }
 
-    private void OnTransferEnded(string outcome, in ProtocolEvent what, Instant now)
+    private void OnTransferCompleted(in ProtocolEvent what, Instant now)
     {
         if (_transfer is not { } transfer) return;
         _transfer = null;
-        metrics.OnTransfer(_replica.Index, outcome, now.Since(transfer.Began), what.Amount);
+        metrics.OnTransfer(_replica.Index, now.Since(transfer.Began), what.Amount);
         transfer.Write(
             TraceSampling.Always(), now, (PbftTelemetry.View, what.View.Number), (PbftTelemetry.Sequence, what.Sequence.Value),
-            (PbftTelemetry.Outcome, outcome), ("pbft.bytes", what.Amount));
+            ("pbft.bytes", what.Amount));
     }
 
     private void OnTookPart(in ProtocolEvent what, Instant now)

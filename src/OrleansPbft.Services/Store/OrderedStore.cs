@@ -8,7 +8,7 @@ namespace OrleansPbft.Services;
 /// Merkle tree and transactions. Not thread-safe.</summary>
 /// <remarks>
 /// <para>Every write takes the next revision, which becomes the entry's version. Revisions are never reused, not even after deletions, so a version
-/// always names the same value. A transaction can be taken back as a whole (rule S-3).</para>
+/// always names the same value. A transaction can be taken back as a whole.</para>
 /// <para>Every replica executes every write, so a write does only what cannot wait: it looks up the key, keeps the value, and notes that the entry
 /// changed. Nothing is hashed until <see cref="State"/> is read. The order of keys changes only when a key is added or deleted.</para>
 /// </remarks>
@@ -33,7 +33,7 @@ internal sealed class OrderedStore
     public int Count => _order.Count;
 
     /// <summary>All entries with their versions. The header is the revision. The cost depends on
-    /// how many keys changed since the last call (K-2).</summary>
+    /// how many keys changed since the last call.</summary>
     public StateTree State
     {
         get
@@ -107,7 +107,7 @@ internal sealed class OrderedStore
         _inTransaction = false;
     }
 
-    /// <summary>Replaces the contents with those of <paramref name="state"/>, which belongs to this store from then on (rule ST-1).</summary>
+    /// <summary>Replaces the contents with those of <paramref name="state"/>, which belongs to this store from then on.</summary>
     /// <returns>False if it is not the state of a store. Then nothing changes.</returns>
     public bool Restore(StateTree state)
     {
@@ -133,7 +133,7 @@ internal sealed class OrderedStore
         return true;
     }
 
-    /// <summary>Drops all digests, so that <see cref="State"/> is computed from the keys and values as they are now (rule K-3).</summary>
+    /// <summary>Drops all digests, so that <see cref="State"/> is computed from the keys and values as they are now.</summary>
     public void Rehash()
     {
         _tree = new();

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>Checks that correct replicas are never accused, and never find their own state wrong (rules N-6, K-3).</summary>
+/// <summary>Checks that correct replicas are never accused, and never find their own state wrong.</summary>
 internal sealed class AccusationChecker(Func<ReplicaId, bool> isHonest, SimulationReport report)
 {
     public void Accused(ReplicaId by, Evidence evidence)

@@ -4,7 +4,7 @@ using OrleansPbft.Simulation.Cluster;
 namespace OrleansPbft.Simulation.Checkers;
 
 /// <summary>The timestamp of an executed batch is near the time at which it was ordered, whatever Byzantine replicas
-/// invent (rule N-2).</summary>
+/// invent.</summary>
 /// <remarks>A batch is executed only if f + 1 replicas accepted it. The honest ones among them compared its timestamp
 /// with their clocks, at some moment between the submission of its requests and now.</remarks>
 /// <param name="options">The size of the cluster, and how far a timestamp may be from a clock.</param>

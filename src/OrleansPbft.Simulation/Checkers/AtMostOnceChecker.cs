@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>At most once (rule C-3): no replica applies an operation of the same (client, session, number) twice.</summary>
+/// <summary>At most once: no replica applies an operation of the same (client, session, number) twice.</summary>
 internal sealed class AtMostOnceChecker
 {
     private readonly Dictionary<ReplicaId, Dictionary<(RequestId Request, int Index), SequenceNumber>> _applied = [];

@@ -3,7 +3,7 @@ using OrleansPbft.Simulation.Cluster;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>Bounded memory (rules N-8, C-2, C-6): a replica never keeps more than its options allow.</summary>
+/// <summary>Bounded memory: a replica never keeps more than its options allow.</summary>
 internal sealed class BoundsChecker(ProtocolOptions options)
 {
     public void Check(SimulatedReplica replica)
@@ -23,10 +23,10 @@ internal sealed class BoundsChecker(ProtocolOptions options)
     }
 
     /// <summary>Checks what a leader keeps. The limit is twice the replica's, because the leader may get pending
-    /// requests again before it forgets the old ones. In addition it keeps a round for each backup.</summary>
+    /// requests again before it forgets the old ones.</summary>
     public void Check(ReplicaId replica, int queued, int outstanding)
     {
-        Require(replica, "requests queued at the leader", queued, (2L * options.PendingMax) + (options.Cluster.Replicas * Round.Places(options)));
+        Require(replica, "requests queued at the leader", queued, 2L * options.PendingMax);
         Require(replica, "proposals outstanding", outstanding, options.Pipeline);
     }
 

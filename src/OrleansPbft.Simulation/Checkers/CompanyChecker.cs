@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>A correct replica leaves a view only when so many correct ones have given it up that they will bring all others along (rule VC-14).</summary>
+/// <summary>A correct replica leaves a view only when so many correct ones have given it up that they will bring all others along.</summary>
 /// <param name="cluster">The size of the cluster.</param>
 /// <param name="isHonest">Tells the liars from the others. A liar may have told anybody anything.</param>
 internal sealed class CompanyChecker(ClusterSize cluster, Func<ReplicaId, bool> isHonest)

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>No honest replica contradicts itself in its votes (rule D-3), not even across crashes. Only messages that it really sent count.</summary>
+/// <summary>No honest replica contradicts itself in its votes, not even across crashes. Only messages that it really sent count.</summary>
 internal sealed class DoubleVoteChecker(SimulationReport report)
 {
     private readonly Dictionary<(ReplicaId Replica, MessageKind Kind, View View, SequenceNumber Sequence), Digest> _votes = [];

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Simulation.Checkers;
 
 /// <summary>A replica that lost its journal must send nothing that others count on until it takes part. It may take part only beyond everything that
-/// it ever sent (rule D-5).</summary>
+/// it ever sent.</summary>
 internal sealed class LearnerChecker(SimulationReport report)
 {
     private readonly HashSet<ReplicaId> _learning = [];
@@ -14,7 +14,7 @@ internal sealed class LearnerChecker(SimulationReport report)
     public void Joined(ReplicaId replica) => _learning.Add(replica);
 
     /// <summary>Checks a replica that takes part again, in <paramref name="view"/> and beyond <paramref name="sequence"/>.</summary>
-    public void TookPart(ReplicaId replica, IncarnationStage stage, View view, SequenceNumber sequence)
+    public void RecoveryCompleted(ReplicaId replica, IncarnationStage stage, View view, SequenceNumber sequence)
     {
         _learning.Remove(replica);
         var isNew = stage == IncarnationStage.Original;

@@ -18,15 +18,8 @@ internal sealed class ReplyChecker(SimulationReport report)
     public void Check(IReadOnlyList<Batch> history, ProtocolOptions options)
     {
         var model = new HistoryModel(options);
-        var refused = _accepted.Where(static one => one.Key.Session == SessionId.None && one.Value.Status == ReplyStatus.SessionUnknown)
-            .Select(static one => one.Key).ToArray();
-        for (var i = 0; i < history.Count; i++)
-        {
-            model.Execute(i + 1, history[i]);
-            foreach (var opening in refused) model.Offer(opening);
-        }
-
-        report.Count(Occurrence.RequestsPutOff, model.PutOff);
+        for (var i = 0; i < history.Count; i++) model.Execute(i + 1, history[i]);
+        report.Count(Occurrence.RequestsDeferred, model.Deferred);
         foreach (var (request, reply) in _accepted)
         {
             if (Problem(request, reply, model) is { } problem) throw new SimulationFailedException($"Replies: {request}: {problem}.");
@@ -38,14 +31,16 @@ internal sealed class ReplyChecker(SimulationReport report)
     {
         switch (reply.Status)
         {
-            case ReplyStatus.SessionOpened:
-                return model.Opened(request, reply.Session, reply.Sequence.Value) ? null : "a session was opened that the order does not open there";
             case ReplyStatus.Executed:
                 if (model.OutcomeOf(request) is not { } outcome) return "a result was accepted of what the order does not execute";
                 if (outcome.Sequence != reply.Sequence.Value) return $"a result of {reply.Sequence} was accepted; it was executed at n{outcome.Sequence}";
                 return Compare(outcome.Results, reply.Results);
-            case ReplyStatus.SessionUnknown:
-                return model.WasEvicted(request) ? null : "the session was said to be gone, which was never evicted";
+            case ReplyStatus.SessionExpired when model.OutcomeOf(request) is not null:
+                return "it was said to have expired unexecuted, but the order executes it";
+            case ReplyStatus.SessionExpired or ReplyStatus.SessionUnknown:
+                return model.HasExpired(request) ? null : "the session was said to be gone before its expiry";
+            case ReplyStatus.ExpiryTooFar:
+                return model.WasTooEarly(request) ? null : "the session's expiry was said to be too far ahead, but it was not";
             default:
                 return $"the accepted status {reply.Status} cannot be that of a correct client's request";
         }

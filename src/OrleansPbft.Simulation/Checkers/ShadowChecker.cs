@@ -4,7 +4,7 @@ using OrleansPbft.Simulation.Cluster;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>A correct replica must be able to account for everything that it sent, even if it crashes at any moment (rules D-1, D-3).</summary>
+/// <summary>A correct replica must be able to account for everything that it sent, even if it crashes at any moment.</summary>
 /// <remarks>To check this, a shadow of the replica starts from what is durable now.</remarks>
 /// <param name="options">The cluster's options.</param>
 /// <param name="cluster">The cluster's id.</param>
@@ -36,7 +36,7 @@ internal sealed class ShadowChecker(ProtocolOptions options, ClusterId cluster, 
         shadow.Recover(records);
         var outbox = new Outbox();
         shadow.Start(now, outbox);
-        if (shadow.IsLearner) return;
+        if (shadow.IsRecovering) return;
         RequireRebuilt(replica.Id, shadow.LastExecuted);
 
         var view = shadow.View;

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>Equal histories must give equal states (rules K-1, S-1). So all honest replicas have the same digest at a sequence number, in
+/// <summary>Equal histories must give equal states. So all honest replicas have the same digest at a sequence number, in
 /// CHECKPOINTs, too.</summary>
 internal sealed class StateDigestChecker(SimulationReport report)
 {

@@ -3,13 +3,13 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Simulation.Checkers;
 
 /// <summary>Records everything that an honest replica sends, across all crashes. Its later
-/// VIEW-CHANGEs must account for it (rules D-3, VC-2).</summary>
+/// VIEW-CHANGEs must account for it.</summary>
 /// <remarks>
-/// Q must have each PREPARE, and each PRE-PREPARE of the replica itself. P must have everything that it prepared and sent a COMMIT for. C must have
-/// each CHECKPOINT within the window. The stable checkpoint accounts for everything up to itself. After a VIEW-CHANGE, the replica must not vote in
+/// Q must have each PREPARE, and each PRE-PREPARE of the replica itself. P must have everything that it prepared and sent a COMMIT for. The
+/// stable checkpoint accounts for everything up to itself. After a VIEW-CHANGE, the replica must not vote in
 /// any view that it has left.
 /// </remarks>
-internal sealed class VoteAccountChecker(SimulationReport report, int window)
+internal sealed class VoteAccountChecker(SimulationReport report)
 {
     private readonly Dictionary<ReplicaId, Account> _accounts = [];
     private readonly Dictionary<View, List<NewView>> _newViews = [];
@@ -32,7 +32,7 @@ internal sealed class VoteAccountChecker(SimulationReport report, int window)
     /// <summary>Notes that a digest is prepared at (v, n), according to the replica's machine.</summary>
     public void Prepared(ReplicaId replica, View view, SequenceNumber sequence, Digest digest) => Of(replica).Proven.Add(new(sequence, digest, view));
 
-    /// <summary>Notes a NEW-VIEW that was sent. Nobody's P needs to have what it disproves (VC-4).</summary>
+    /// <summary>Notes a NEW-VIEW that was sent. Nobody's P needs to have what it disproves.</summary>
     public void Shown(NewView newView)
     {
         if (!_newViews.TryGetValue(newView.View, out var known)) _newViews.Add(newView.View, known = []);
@@ -54,9 +54,6 @@ internal sealed class VoteAccountChecker(SimulationReport report, int window)
                 break;
             case InputKind.PrePrepare when message.PrePrepare.Sender == replica:
                 account.OwnProposals.Add(new(message.PrePrepare.Sequence, message.PrePrepare.Digest, message.PrePrepare.View));
-                break;
-            case InputKind.Checkpoint when message.Checkpoint.Sender == replica:
-                account.Checkpoints.TryAdd(new(message.Checkpoint.Sequence, message.Checkpoint.Digest), account.Incarnations);
                 break;
             case InputKind.ViewChange when message.ViewChange.Sender == replica && message.ViewChange.View > account.Left:
                 account.Left = message.ViewChange.View;
@@ -88,11 +85,6 @@ internal sealed class VoteAccountChecker(SimulationReport report, int window)
         if (viewChange.StableCheckpoint < account.Stable) throw Failed(replica, $"has its stable checkpoint at {viewChange.StableCheckpoint} again, after {account.Stable}");
         foreach (var (entry, incarnation) in proposed) Require(IsInQ(viewChange, entry), "PREPARE or PRE-PREPARE", "Q", entry, incarnation);
         foreach (var (entry, incarnation) in account.Prepared) Require(IsInP(viewChange, entry), "COMMIT", "P", entry, incarnation);
-        foreach (var (held, incarnation) in account.Checkpoints)
-        {
-            var isFar = held.Sequence > viewChange.StableCheckpoint.Plus(window); // it executed beyond its window, which C does not cover
-            Require(isFar || viewChange.Checkpoints.Contains(held), "CHECKPOINT", "C", new(held.Sequence, held.Digest, default), incarnation);
-        }
 
         void Require(bool isThere, string said, string where, in LogEntry entry, int incarnation)
         {
@@ -154,8 +146,6 @@ internal sealed class VoteAccountChecker(SimulationReport report, int window)
 
         public Dictionary<LogEntry, int> Prepared { get; } = [];
 
-        public Dictionary<HeldCheckpoint, int> Checkpoints { get; } = [];
-
         public HashSet<LogEntry> Proven { get; } = [];
 
         /// <summary>Proposals of its leader that the replica itself need not know yet.</summary>
@@ -175,7 +165,6 @@ internal sealed class VoteAccountChecker(SimulationReport report, int window)
             Stable = stable;
             foreach (var entry in Proposed.Keys.Where(entry => entry.Sequence <= stable).ToList()) Proposed.Remove(entry);
             foreach (var entry in Prepared.Keys.Where(entry => entry.Sequence <= stable).ToList()) Prepared.Remove(entry);
-            foreach (var held in Checkpoints.Keys.Where(held => held.Sequence <= stable).ToList()) Checkpoints.Remove(held);
             OwnProposals.RemoveWhere(entry => entry.Sequence <= stable);
             Proven.RemoveWhere(entry => entry.Sequence <= stable);
         }

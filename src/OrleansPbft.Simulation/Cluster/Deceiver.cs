@@ -69,7 +69,7 @@ internal sealed class Deceiver : Behaviour
                 Tell(to, PastOf(own), envelopes);
                 break;
             case NewView own:
-                ProposeEarly(to, own.View, Enumerable.Range(1, own.Decision.Choices.Length).Select(i => own.Decision.Base.Sequence.Plus(i)), envelopes);
+                ProposeEarly(to, own.View, Enumerable.Range(1, own.Decision.Reproposals.Length).Select(i => own.Decision.Start.Sequence.Plus(i)), envelopes);
                 if (_proposesEarly) _late = DecidedFromItsPast(own);
                 else TellSome(to, DecidedFromItsPast(own), own.View.Number, Occurrence.NewViewsToSomeOnly, envelopes);
                 break;
@@ -160,9 +160,9 @@ internal sealed class Deceiver : Behaviour
     {
         if (!_changesItsPast) return truth;
         var before = new View(truth.View.Number - 1);
-        var (stable, held, occurrence) = (truth.StableCheckpoint, truth.Checkpoints, Occurrence.PastForgotten);
+        var (stable, occurrence) = (truth.Certificate, Occurrence.PastForgotten);
         ImmutableArray<LogEntry> prepared = [], proposed = [];
-        switch (new Prng(_salt + (ulong)truth.View.Number).Between(0, 5))
+        switch (new Prng(_salt + (ulong)truth.View.Number).Between(0, 4))
         {
             case 0:
                 break; // it claims that it never voted
@@ -172,34 +172,26 @@ internal sealed class Deceiver : Behaviour
                 proposed = [.. truth.PrePrepared.Select(entry => entry with { View = before })];
                 break;
             case 2:
-                (stable, held, occurrence) = (SequenceNumber.Zero, [new(SequenceNumber.Zero, default)], Occurrence.PastWithFalseWindow);
+                (stable, occurrence) = (CheckpointCertificate.Genesis, Occurrence.PastWithFalseWindow);
                 break;
-            case 3 when truth.Checkpoints.Length > 1:
-                occurrence = Occurrence.PastWithFalseWindow; // its stable checkpoint is one that nobody else has
-                held = [truth.Checkpoints[^1]];
-                stable = held[0].Sequence;
-                prepared = [.. truth.Prepared.Where(entry => entry.Sequence > stable)];
-                proposed = [.. truth.PrePrepared.Where(entry => entry.Sequence > stable)];
-                break;
-            case 4 when truth.Checkpoints.Length > 1:
-                occurrence = Occurrence.PastWithFalseWindow;
-                held = [.. truth.Checkpoints.Select((one, i) => i == 0 ? one : one with { Digest = Falsehood.Of(one.Digest) })];
-                (prepared, proposed) = (truth.Prepared, truth.PrePrepared);
+            case 3 when truth.StableCheckpoint > SequenceNumber.Zero:
+                occurrence = Occurrence.PastWithFalseWindow; // it alone has signed its stable checkpoint
+                var invented = new Checkpoint(truth.StableCheckpoint.Plus(_options.LogWindow), truth.Certificate.Digest, Context.Self);
+                stable = new(new(invented.Sequence, invented.Digest), [invented]);
                 break;
             default:
                 return truth;
         }
 
         Count(occurrence);
-        return new(truth.View, stable, held, prepared, proposed, truth.Sender);
+        return new(truth.View, stable, prepared, proposed, truth.Sender);
     }
 
-    /// <summary>As the primary, decides with its own false VIEW-CHANGE, if that gives any
-    /// decision. All replicas must believe this NEW-VIEW.</summary>
+    /// <summary>As the primary, decides with its own false VIEW-CHANGE, if that gives any decision.</summary>
     private NewView DecidedFromItsPast(NewView truth)
     {
         ImmutableArray<ViewChange> set = [.. truth.ViewChanges.Select(one => one.Sender == Context.Self ? PastOf(one) : one)];
-        return ViewChangeDecision.Decide(Context.Cluster, _options.LogWindow, set) is { } decision ? new(truth.View, set, decision, Context.Self) : truth;
+        return ViewChangeDecision.Decide(Context.Cluster, set) is { } decision ? new(truth.View, set, decision, Context.Self) : truth;
     }
 
     private Chunks Answer(Chunks truth)
@@ -234,6 +226,7 @@ internal sealed class Deceiver : Behaviour
             StableCheckpoint = truth.StableCheckpoint.Plus(ahead),
             LastExecuted = truth.LastExecuted.Plus(ahead),
             HighestPrepared = Context.Random.Chance(500) ? SequenceNumber.Zero : truth.HighestPrepared.Plus(ahead),
+            HighestOpen = truth.HighestOpen.Plus(ahead),
             Vouches = vouches,
             Incarnations = vouches ? _incarnations.SetItem(to.Index, truth.Echo) : [],
         };

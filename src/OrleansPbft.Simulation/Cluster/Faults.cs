@@ -8,7 +8,7 @@ internal static class Faults
         FaultKind.Silent, FaultKind.CrashStop, FaultKind.Slow, FaultKind.ClockFarOff, FaultKind.CorruptState, FaultKind.WrongVotes, FaultKind.WrongCheckpoints,
         FaultKind.Wrong, FaultKind.Lie, FaultKind.Stuck, FaultKind.Censor, FaultKind.Drop, FaultKind.Replay, FaultKind.ProposeAsBackup,
         FaultKind.Equivocate, FaultKind.Equivocate, FaultKind.OrderTwice, FaultKind.Twins, FaultKind.WrongNewViews,
-        FaultKind.SpoilRequests, FaultKind.SpoilRequests, FaultKind.ReplayOpenings, FaultKind.InventTimestamps,
+        FaultKind.SpoilRequests, FaultKind.SpoilRequests, FaultKind.ReplayRequests, FaultKind.InventTimestamps,
         FaultKind.Deceive, FaultKind.Deceive, FaultKind.Deceive, FaultKind.Deceive, FaultKind.Deceive, FaultKind.Deceive,
     ];
 

@@ -15,7 +15,7 @@ internal sealed class FaultyClient
     private readonly int _number;
     private readonly int _address;
     private readonly List<Request> _sent = [];
-    private SessionId _session = SessionId.None;
+    private SessionId _session;
     private long _last;
     private int _acts;
     private bool _isStopped;
@@ -34,12 +34,12 @@ internal sealed class FaultyClient
         _random = random;
         _number = number;
         _address = cluster.Options.Cluster.Replicas + number;
-        cluster.Network.Attach(_address, Receive);
+        cluster.Network.Attach(_address, static (_, _) => { });
     }
 
     public void Start()
     {
-        Send(Seal(SessionId.None, 1, []), _cluster.Options.Cluster.All);
+        ChangeSession();
         Plan();
     }
 
@@ -50,28 +50,26 @@ internal sealed class FaultyClient
     private void Act()
     {
         if (_isStopped || _acts++ == ActsMax) return;
-        switch (_random.Between(0, 5))
+        switch (_random.Between(0, 6))
         {
             case 0: Equivocate(); break;
             case 1: AskBackupsOnly(); break;
             case 2: SendGarbage(); break;
             case 3: Storm(); break;
             case 4: Trespass(); break;
+            case 5: ChangeSession(); break;
             default: Send(Seal(_session, ++_last, _workload.Draw(2)), _cluster.Options.Cluster.All); break;
         }
 
         Plan();
     }
 
-    /// <summary>Believes the first replica that answers. A wrong session only makes the client more faulty.</summary>
-    private void Receive(int from, ReadOnlyMemory<byte> envelope)
+    /// <summary>Takes a session that has expired, is about to, lasts as long as it may, or longer.</summary>
+    private void ChangeSession()
     {
-        var inputs = new List<Input>();
-        _cluster.Wire.TryOpenAtClient(_number, envelope, inputs);
-        foreach (var input in inputs)
-        {
-            if (input is { Kind: InputKind.Reply, Reply.Status: ReplyStatus.SessionOpened }) _session = input.Reply.Session;
-        }
+        var lifetime = _cluster.Options.MaxSessionLifetime;
+        var expiry = _cluster.Time.Now.Plus(_random.Pick(-lifetime, TimeSpan.FromSeconds(1), lifetime / 2, lifetime, lifetime + TimeSpan.FromSeconds(1)));
+        (_session, _last) = (SessionId.Create(expiry, _acts), 0);
     }
 
     private void Equivocate()
@@ -114,7 +112,6 @@ internal sealed class FaultyClient
             1 => new SessionId(_random.Between(1, 1000)),
             _ => _session,
         };
-        if (session == SessionId.None) return;
         var number = _random.Between(0, 2) switch
         {
             0 => _last + 1_000_000,
@@ -126,7 +123,6 @@ internal sealed class FaultyClient
 
     private Request Seal(SessionId session, long number, ReadOnlyMemory<byte>[] operations)
     {
-        if (session == SessionId.None && operations.Length > 0) return Seal(session, Math.Max(1, number), []); // there is no session yet, so this opens one more
         var request = _cluster.Wire.SealRequest(_number, session, number, operations);
         if (_sent.Count < ActsMax) _sent.Add(request);
         _cluster.Observer.OnMadeUp(request);
@@ -138,7 +134,7 @@ internal sealed class FaultyClient
         var envelope = request.Envelope;
         if (SpoiledRequest.HasMacs(envelope.Span) && _random.Chance(600))
         {
-            // The "big MAC attack": the MACs are good for some replicas and bad for others. Sometimes the signature is bad, too (LESSONS B47).
+            // The "big MAC attack": the MACs are good for some replicas and bad for others. Sometimes the signature is bad, too.
             envelope = SpoiledRequest.Of(envelope.Span, _cluster.Options.Cluster.Replicas, _random.Next(), spoilSignature: _random.Chance(300));
             _cluster.Report.Count(Occurrence.ClientSpoiledMacs);
         }

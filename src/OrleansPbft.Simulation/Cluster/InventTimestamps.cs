@@ -103,6 +103,6 @@ internal sealed class InventTimestamps : Behaviour
         ];
         return _claimed[truth.View] = entries.IsEmpty
             ? truth
-            : new(truth.View, low, truth.Checkpoints, entries, entries, truth.Sender);
+            : new(truth.View, truth.Certificate, entries, entries, truth.Sender);
     }
 }

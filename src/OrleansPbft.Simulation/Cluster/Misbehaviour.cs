@@ -24,7 +24,7 @@ internal static class Misbehaviour
             FaultKind.ProposeAsBackup => new ProposeAsBackup(context),
             FaultKind.WrongNewViews => new WrongNewViews(context),
             FaultKind.SpoilRequests => new SpoilRequests(context),
-            FaultKind.ReplayOpenings => new ReplayOpenings(context, cluster.Options.BatchMax),
+            FaultKind.ReplayRequests => new ReplayRequests(context, cluster.Options.BatchMax),
             FaultKind.InventTimestamps => new InventTimestamps(context, cluster.Options),
             FaultKind.Censor => Behaviour.Of(Fault.Censor(wire.ClientOf(0)), context),
             FaultKind.Slow => Behaviour.Of(Fault.Of(FaultMode.Slow), context with { Timeout = random.Between(SlowMin, SlowMax) }),
@@ -51,7 +51,7 @@ internal static class Misbehaviour
         FaultKind.Equivocate => Occurrence.ActedEquivocate,
         FaultKind.Slow => Occurrence.ActedSlow,
         FaultKind.SpoilRequests => Occurrence.ActedSpoilRequests,
-        FaultKind.ReplayOpenings => Occurrence.OpeningsReplayed,
+        FaultKind.ReplayRequests => Occurrence.RequestsReplayed,
         FaultKind.InventTimestamps => Occurrence.ActedInventTimestamps,
         _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "This fault does not change what a replica sends."),
     };
@@ -105,10 +105,10 @@ internal static class Misbehaviour
             }
 
             Act();
-            var choices = decision.Choices.IsEmpty || Context.Random.Chance(500)
-                ? decision.Choices.Add(Falsehood.Of(BatchEncoding.Null.Digest))
-                : decision.Choices.RemoveAt(decision.Choices.Length - 1);
-            var wrong = Context.Seals.Seal(new NewView(newView.View, newView.ViewChanges, new(decision.Base, choices), Context.Self));
+            var choices = decision.Reproposals.IsEmpty || Context.Random.Chance(500)
+                ? decision.Reproposals.Add(Falsehood.Of(BatchEncoding.Null.Digest))
+                : decision.Reproposals.RemoveAt(decision.Reproposals.Length - 1);
+            var wrong = Context.Seals.Seal(new NewView(newView.View, newView.ViewChanges, new(decision.Start, choices), Context.Self));
             foreach (var peer in to) Post(peer, wrong, envelopes);
         }
     }

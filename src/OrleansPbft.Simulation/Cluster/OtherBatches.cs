@@ -52,10 +52,10 @@ internal sealed class SpoilRequests(BehaviourContext context) : OtherBatches(con
     }
 }
 
-/// <summary>Remembers all requests that ever opened a session, and orders some of them again.</summary>
-internal sealed class ReplayOpenings(BehaviourContext context, int batchMax) : OtherBatches(context)
+/// <summary>Remembers all requests that it ever saw, and orders some of them again.</summary>
+internal sealed class ReplayRequests(BehaviourContext context, int batchMax) : OtherBatches(context)
 {
-    private readonly Dictionary<RequestId, Request> _openings = [];
+    private readonly Dictionary<RequestId, Request> _requests = [];
 
     public override bool Takes(in Input input)
     {
@@ -70,12 +70,9 @@ internal sealed class ReplayOpenings(BehaviourContext context, int batchMax) : O
 
     protected override Batch? Change(Batch batch)
     {
-        if (_openings.Count == 0 || batch.Requests.Length >= batchMax || !Context.Random.Chance(SomePerMille)) return null;
-        return BatchEncoding.Encode(batch.Timestamp, batch.Requests.Add(Context.Random.Pick<Request>([.. _openings.Values])));
+        if (_requests.Count == 0 || batch.Requests.Length >= batchMax || !Context.Random.Chance(SomePerMille)) return null;
+        return BatchEncoding.Encode(batch.Timestamp, batch.Requests.Add(Context.Random.Pick<Request>([.. _requests.Values])));
     }
 
-    private void Remember(Request request)
-    {
-        if (request.OpensSession) _openings.TryAdd(request.Id, request);
-    }
+    private void Remember(Request request) => _requests.TryAdd(request.Id, request);
 }

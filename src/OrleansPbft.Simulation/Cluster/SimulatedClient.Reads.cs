@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Cluster;
 
-/// <content>Reads without ordering (rule C-7).</content>
+/// <content>Reads without ordering.</content>
 internal sealed partial class SimulatedClient
 {
     private readonly Dictionary<long, (Read Message, QuorumRead Machine)> _reads = [];
@@ -61,7 +61,7 @@ internal sealed partial class SimulatedClient
         var due = _reads[number].Machine.Due;
         _cluster.Time.At(due, () =>
         {
-            if (_isRetired || !_reads.TryGetValue(number, out var read) || read.Machine.Due > _cluster.Time.Now) return;
+            if (!_reads.TryGetValue(number, out var read) || read.Machine.Due > _cluster.Time.Now) return;
             Advance(read.Message, read.Machine, read.Machine.Tick(_cluster.Time.Now));
         });
     }

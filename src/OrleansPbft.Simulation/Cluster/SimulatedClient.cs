@@ -8,23 +8,25 @@ internal sealed partial class SimulatedClient
     private readonly SimulatedCluster _cluster;
     private readonly ClientSessionOptions _options;
     private readonly int _inFlightMax;
-    private readonly Queue<ReadOnlyMemory<byte>[]> _waiting = [];
+    private readonly LinkedList<ReadOnlyMemory<byte>[]> _waiting = [];
     private readonly Dictionary<long, Request> _requests = [];
     private readonly List<ClientEffect> _effects = [];
     private readonly int _address;
     private readonly List<Input> _inputs = [];
+    private readonly SessionIdSource _sessionIds;
+    private readonly TimeSpan _clockError;
     private ClientSession _session;
     private long _timer;
-    private bool _isRetired;
     private int _sessions;
-    private TimeSpan _ahead; // how much earlier than now it draws its nonces
+    private ReplicaSet _lost;
 
-    /// <summary>Makes a client. It does nothing until <see cref="Open"/>.</summary>
+    /// <summary>Makes a client.</summary>
     /// <param name="cluster">The cluster that it uses.</param>
     /// <param name="number">Its number among the clients, from 0.</param>
     /// <param name="options">The options of its session.</param>
     /// <param name="inFlightMax">The most requests in flight. It must not exceed the window.</param>
-    public SimulatedClient(SimulatedCluster cluster, int number, ClientSessionOptions options, int inFlightMax)
+    /// <param name="clockError">How far its wall clock is ahead.</param>
+    public SimulatedClient(SimulatedCluster cluster, int number, ClientSessionOptions options, int inFlightMax, TimeSpan clockError = default)
     {
         _cluster = cluster;
         _options = options;
@@ -32,8 +34,9 @@ internal sealed partial class SimulatedClient
         Number = number;
         Id = cluster.Wire.ClientOf(number);
         _address = cluster.Options.Cluster.Replicas + number;
-        _ahead = TimeSpan.FromHours((number % 4) switch { 1 => 1, 3 => -1, _ => 0 }); // some clocks are wrong, until the cluster says so
-        _session = NewSession();
+        _clockError = clockError;
+        _sessionIds = new(cluster.Options.MaxSessionLifetime);
+        _session = NewSession(previous: null);
         cluster.Network.Attach(_address, Receive);
     }
 
@@ -51,57 +54,39 @@ internal sealed partial class SimulatedClient
 
     public int Outstanding => _waiting.Count + _requests.Count + _reads.Count;
 
-    /// <summary>Opens the session. Requests follow once it is open.</summary>
-    public void Open()
-    {
-        Begin(_cluster.Wire.SealRequest(Number, SessionId.None, _session.Nonce, []));
-        _session.Open(_cluster.Time.Now, _effects);
-        Perform();
-    }
-
     /// <summary>Submits <paramref name="operations"/> as one request. It is sent as soon as its turn comes.</summary>
     public void Submit(params ReadOnlyMemory<byte>[] operations)
     {
-        _waiting.Enqueue(operations);
+        _waiting.AddLast(operations);
         Pump();
-    }
-
-    /// <summary>Stops the client. It sends nothing more and waits for nothing.</summary>
-    public void Retire()
-    {
-        _isRetired = true;
-        _waiting.Clear();
-        _requests.Clear();
-        _reads.Clear();
     }
 
     /// <summary>Tells the client which replicas refuse its connections.</summary>
     public void OnLost(ReplicaSet lost)
     {
-        if (_isRetired) return;
-        _session.OnLost(_cluster.Time.Now, lost, _effects);
+        _session.OnLost(_cluster.Time.Now, _lost = lost, _effects);
         Perform();
     }
 
+    private Instant WallTime => _cluster.Time.Now.Plus(_clockError);
+
+    private bool NeedsNewSession => _session.IsLost || _sessionIds.IsAboutToExpire(_session.Id, WallTime);
+
+    /// <summary>Sends what waits, as far as there is room. A new session begins once the last one has nothing in flight.</summary>
     private void Pump()
     {
-        while (_waiting.Count > 0 && _session.CanBegin && _session.InFlight < _inFlightMax)
-        {
-            Begin(_cluster.Wire.SealRequest(Number, _session.Id, _session.NextNumber, _waiting.Dequeue()));
-            _session.Begin(_cluster.Time.Now, _effects);
-            Perform();
-        }
-    }
-
-    private void Begin(Request request)
-    {
+        if (_waiting.Count > 0 && _requests.Count == 0 && NeedsNewSession) _session = NewSession(_session);
+        if (_waiting.First is not { Value: var operations } || NeedsNewSession || !_session.CanBegin || _session.InFlight >= _inFlightMax) return;
+        _waiting.RemoveFirst();
+        var request = _cluster.Wire.SealRequest(Number, _session.Id, _session.NextNumber, operations);
         _requests.Add(request.Id.Number, request);
         _cluster.Observer.OnSubmitted(this, request);
+        _session.Begin(_cluster.Time.Now, _effects);
+        Perform();
     }
 
     private void Receive(int from, ReadOnlyMemory<byte> envelope)
     {
-        if (_isRetired) return;
         _inputs.Clear();
         if (_cluster.Wire.TryOpenAtClient(Number, envelope, _inputs) != RejectReason.None)
         {
@@ -155,36 +140,31 @@ internal sealed partial class SimulatedClient
         }
 
         _effects.Clear();
-        if (_session.IsLost) OpenAnother();
-        else if (_waiting.Count > 0 && _session.CanBegin && _session.InFlight < _inFlightMax) Pump();
+        Pump();
     }
 
     private void Complete(in ClientEffect effect)
     {
         if (!_requests.Remove(effect.Number, out var request)) return;
-        if (!request.OpensSession) Completed++;
-        _cluster.Observer.OnAccepted(this, request, effect.Accepted!);
+        _sessionIds.Learn(effect.Accepted!.Reply, WallTime);
+        if (effect.Accepted.Reply.Status == ReplyStatus.SessionExpired) _waiting.AddFirst([.. request.Operations]);
+        else Completed++;
+        _cluster.Observer.OnAccepted(this, request, effect.Accepted);
     }
 
-    /// <summary>Opens a new session, because the old one was evicted. For the requests in flight that is the
-    /// final answer, whether they were executed or not.</summary>
-    private void OpenAnother()
+    private ClientSession NewSession(ClientSession? previous)
     {
-        Completed += _requests.Count;
-        _requests.Clear();
-        if (_session.AgreedTime is { } agreed) _ahead = _cluster.Time.Now.Since(agreed);
-        _session = NewSession();
-        Open();
+        var session = new ClientSession(Id, _options, _sessionIds.Next(WallTime, ++_sessions), previous);
+        session.OnLost(_cluster.Time.Now, _lost, _effects);
+        return session;
     }
-
-    private ClientSession NewSession() => new(Id, _options, SessionNonce.Draw(_cluster.Time.Now.Plus(-_ahead), ++_sessions));
 
     private void WakeAt(Instant instant)
     {
         var timer = ++_timer;
         _cluster.Time.At(instant, () =>
         {
-            if (timer != _timer || _isRetired) return;
+            if (timer != _timer) return;
             _session.Tick(_cluster.Time.Now, _effects);
             Perform();
         });

@@ -54,7 +54,7 @@ internal sealed class SimulatedCluster : IDisposable
 
     public IList<SimulatedReplica> Replicas { get; }
 
-    /// <summary>True if a replica that starts with an empty disk joins as a learner (D-5). Otherwise it takes part at once.</summary>
+    /// <summary>True if a replica that starts with an empty disk joins as a learner. Otherwise it takes part at once.</summary>
     public bool HasIncarnations { get; init; }
 
     /// <summary>Returns a new number for an incarnation.</summary>

@@ -14,7 +14,7 @@ internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing =
     private int _underWay; // how many states are being written
     private int _crashes;
 
-    public Action<SequenceNumber> OnStateKept { get; set; } = static _ => { };
+    public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
     public override IReplicaJournal Open(out IEnumerable<JournalRecord> records)
     {
@@ -48,8 +48,9 @@ internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing =
             return;
         }
 
-        _appended.Add(_underWay > 0 && record.Kind == JournalRecordKind.StableCheckpoint ? record with { Subject = null } : record);
-        if (_underWay == 0 && record.Subject is StateSnapshot state) OnStateKept(state.Sequence); // the replica sees this only after the current flush
+        if (_underWay > 0 && record.Kind == JournalRecordKind.StableState) return;
+        _appended.Add(record);
+        if (_underWay == 0 && record.Subject is StateSnapshot state) OnStateSaved(state.Sequence); // the replica sees this only after the current flush
     }
 
     private void Write(JournalRecord state)
@@ -61,38 +62,26 @@ internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing =
             if (crashes != _crashes) return;
             _underWay--;
             _records.Add(state);
-            OnStateKept(state.Sequence);
+            OnStateSaved(state.Sequence);
         });
     }
 
     public ValueTask FlushAsync(CancellationToken cancellationToken)
     {
         _records.AddRange(_appended);
-        if (_appended.Exists(static one => one.Kind is JournalRecordKind.StableCheckpoint or JournalRecordKind.StateFetched)) DropCovered();
+        if (_appended.Exists(static one => one.Subject is StateSnapshot)) DropCovered();
         _appended.Clear();
         return default;
     }
 
-    /// <summary>Drops records as a journal drops segments. It keeps the newest state up to the last
-    /// stable checkpoint, and everything after that state.</summary>
+    /// <summary>Drops records as a journal drops segments. It keeps the newest state, and everything after it.</summary>
     private void DropCovered()
     {
-        var (stable, covered) = (SequenceNumber.Zero, SequenceNumber.Zero);
-        foreach (var record in _records)
-        {
-            if (record.Kind == JournalRecordKind.StableCheckpoint && record.Sequence > stable) stable = record.Sequence;
-        }
-
-        foreach (var record in _records)
-        {
-            if (record.Subject is StateSnapshot && record.Sequence > covered && record.Sequence <= stable) covered = record.Sequence;
-        }
-
+        var covered = _records.Where(static one => one.Subject is StateSnapshot).Max(static one => one.Sequence);
         _records.RemoveAll(one => one.Kind switch
         {
-            JournalRecordKind.StateFetched or JournalRecordKind.StableCheckpoint => one.Sequence < covered,
-            JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered or JournalRecordKind.Incarnations or JournalRecordKind.BaseAdopted
-                or JournalRecordKind.ViewsGivenUp => false,
+            JournalRecordKind.StateFetched or JournalRecordKind.StableState or JournalRecordKind.Certificate => one.Sequence < covered,
+            JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered or JournalRecordKind.Incarnations or JournalRecordKind.ViewsGivenUp => false,
             _ => one.Sequence <= covered,
         });
     }

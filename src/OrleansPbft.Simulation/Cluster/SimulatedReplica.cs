@@ -140,12 +140,12 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         else _replicaLoop.Deliver(new(envelope, from < _cluster.Options.Cluster.Replicas ? from : IncomingEnvelope.FromClients));
     }
 
-    void ILeaderLink.Order(Request request, ReplicaId askedBy, string? traceParent)
+    void ILeaderLink.Order(Request request, string? traceParent)
     {
-        Order(request, askedBy);
+        Order(request);
         if (OrdersAgain is not { } random || !random.Chance(300)) return;
         _cluster.Report.Count(Occurrence.ActedOrderTwice);
-        _time.After(TimeSpan.FromMilliseconds(random.Between(1, 200)), () => Order(request, askedBy));
+        _time.After(TimeSpan.FromMilliseconds(random.Between(1, 200)), () => Order(request));
     }
 
     void ILeaderLink.Inform(LeaderUpdate update) => _leaderLoop.Update(update);
@@ -162,7 +162,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         if (inputs.Count > 1) _cluster.Report.Count(Occurrence.PacksOpened);
         foreach (var input in inputs)
         {
-            if (input is { Kind: InputKind.PrePrepare, PrePrepare.IsDoubtful: true }) _cluster.Report.Count(Occurrence.ProposalsDoubted);
+            if (input is { Kind: InputKind.PrePrepare, PrePrepare.IsUnauthenticated: true }) _cluster.Report.Count(Occurrence.ProposalsDoubted);
             _cluster.Observer.OnReceived(Id.Index, AddressOf(origin, input), input);
         }
     }
@@ -247,7 +247,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
             InputsPerDrain = _options.InputsPerDrain,
         };
 
-    private void Order(Request request, ReplicaId askedBy) => _leaderLoop.Deliver(new(request.Envelope, askedBy.Index, Opened: request));
+    private void Order(Request request) => _leaderLoop.Deliver(new(request.Envelope, Id.Index, Opened: request));
 
     private void Send(int to, ReadOnlyMemory<byte> envelope)
     {

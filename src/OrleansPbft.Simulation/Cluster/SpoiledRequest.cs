@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Cluster;
 
-/// <summary>Makes requests whose MACs are good for some replicas and bad for others (LESSONS B47).</summary>
+/// <summary>Makes requests whose MACs are good for some replicas and bad for others.</summary>
 internal static class SpoiledRequest
 {
     private const int SealFixedBytes = EnvelopeEncoding.SignatureBytes + sizeof(long) + sizeof(byte); // from the type of the seal to the first MAC

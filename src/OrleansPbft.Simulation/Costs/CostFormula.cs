@@ -2,8 +2,8 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Costs;
 
-/// <summary>What PBFT needs if there are no faults, in this project's wire format (PBFT 4.2 and 4.3; rules N-1 to N-4, K-1, A-2;
-/// docs/wire-format.md).</summary>
+/// <summary>What PBFT needs if there are no faults, in this project's wire format (PBFT 4.2 and 4.3;
+/// docs/reference/wire-format.md).</summary>
 /// <remarks>
 /// A batch of b requests in a cluster of n takes b requests to the primary, n - 1 PRE-PREPAREs, (n - 1)² PREPAREs from the backups to all others, n(n
 /// - 1) COMMITs, and b·n replies. A replica needs no message to itself. A checkpoint takes n(n - 1) CHECKPOINTs. In mode Signatures, each broadcast
@@ -27,13 +27,13 @@ internal sealed class CostFormula(CostPlan plan, int operationBytes, int results
     {
         [MessageKind.Request] = new KindCost(1, RequestBytes, 1, _hasMacs ? _n : 0) * plan.Batch,
         [MessageKind.PrePrepare] = new(_n - 1, (_n - 1) * PrePrepareBytes, 1, 0),
-        [MessageKind.Prepare] = Broadcasts(MessageKind.Prepare, MessageEncoding.ProposalBodyBytes, senders: _n - 1),
-        [MessageKind.Commit] = Broadcasts(MessageKind.Commit, MessageEncoding.ProposalBodyBytes, senders: _n),
+        [MessageKind.Prepare] = Broadcasts(MessageKind.Prepare, MessageEncoding.ProposalBodyBytes, senders: _n - 1, _hasMacs),
+        [MessageKind.Commit] = Broadcasts(MessageKind.Commit, MessageEncoding.ProposalBodyBytes, senders: _n, _hasMacs),
         [MessageKind.Reply] = new(plan.Batch * _n, _n * ReplyBytesOfOneReplica, _hasMacs ? 0 : _n, _hasMacs ? plan.Batch * _n : 0),
     };
 
     /// <summary>The cost of one checkpoint.</summary>
-    public KindCost OfCheckpoint() => Broadcasts(MessageKind.Checkpoint, MessageEncoding.CheckpointBodyBytes, senders: _n);
+    public KindCost OfCheckpoint() => Broadcasts(MessageKind.Checkpoint, MessageEncoding.CheckpointBodyBytes, senders: _n, hasMacs: false);
 
     private long RequestBytes =>
         MessageEncoding.RequestEnvelopeBytes(1, operationBytes) + (_hasMacs ? EnvelopeEncoding.AuthenticatorBytes(plan.Replicas) : 0);
@@ -57,9 +57,10 @@ internal sealed class CostFormula(CostPlan plan, int operationBytes, int results
         }
     }
 
-    private KindCost Broadcasts(MessageKind kind, int bodyBytes, long senders)
+    private KindCost Broadcasts(MessageKind kind, int bodyBytes, long senders, bool hasMacs)
     {
         var messages = senders * (_n - 1);
-        return new(messages, messages * (EnvelopeEncoding.HeaderBytes(kind) + bodyBytes + SealBytes), _hasMacs ? 0 : senders, _hasMacs ? messages : 0);
+        var bytes = EnvelopeEncoding.HeaderBytes(kind) + bodyBytes + (hasMacs ? EnvelopeEncoding.MacSealBytes : EnvelopeEncoding.SignatureSealBytes);
+        return new(messages, messages * bytes, hasMacs ? 0 : senders, hasMacs ? messages : 0);
     }
 }

@@ -18,7 +18,7 @@ internal sealed record CostPlan
     /// <value>1 to <see cref="BatchMax"/>.</value>
     public required int Batch { get; init; }
 
-    /// <summary>The mode of authentication (rule A-2).</summary>
+    /// <summary>The mode of authentication.</summary>
     public required AuthenticationMode Authentication { get; init; }
 
     /// <summary>How many requests are measured, rounded up to whole batches.</summary>

@@ -31,7 +31,6 @@ internal sealed class CostRun : IDisposable
     private readonly SimulatedCluster _cluster;
     private readonly SimulatedClient[] _clients;
     private readonly Dictionary<int, Instant> _submitted = [];
-    private int _opened;
     private bool _isMeasuring;
     private long _answered;
     private TimeSpan _latencySum;
@@ -79,8 +78,6 @@ internal sealed class CostRun : IDisposable
     private CostPoint Measure()
     {
         _cluster.Start();
-        foreach (var client in _clients) client.Open();
-        RunUntil(() => _opened == _clients.Length);
         foreach (var client in _clients) Submit(client);
         RunUntilExecuted(Executed.Plus(WarmUpBatches));
 
@@ -120,14 +117,8 @@ internal sealed class CostRun : IDisposable
         client.Submit(KeyValueOperation.Put(key, value));
     }
 
-    private void OnAccepted(SimulatedClient client, Request request)
+    private void OnAccepted(SimulatedClient client)
     {
-        if (request.OpensSession)
-        {
-            _opened++;
-            return;
-        }
-
         if (_isMeasuring)
         {
             var latency = _time.Now.Since(_submitted[client.Number]);
@@ -169,7 +160,7 @@ internal sealed class CostRun : IDisposable
     {
         public override void OnSubmitted(SimulatedClient client, Request request) => run._submitted[client.Number] = run._time.Now;
 
-        public override void OnAccepted(SimulatedClient client, Request request, AcceptedReply accepted) => run.OnAccepted(client, request);
+        public override void OnAccepted(SimulatedClient client, Request request, AcceptedReply accepted) => run.OnAccepted(client);
 
         public override void OnReplied(SimulatedReplica replica, Reply reply) => run.OnReplied(reply);
     }

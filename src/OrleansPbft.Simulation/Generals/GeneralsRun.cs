@@ -62,7 +62,6 @@ internal sealed class GeneralsRun : IDisposable
         _cluster.Start();
         foreach (var general in _loyal.Values)
         {
-            general.Client.Open();
             general.Client.Submit(KeyValueOperation.Put(Entry, Encoding.UTF8.GetBytes(general.Order), ifVersion: 0));
         }
 
@@ -101,7 +100,7 @@ internal sealed class GeneralsRun : IDisposable
     private void OnAccepted(SimulatedClient client, Request request, Reply reply)
     {
         var general = _loyal[client.Number];
-        if (request.OpensSession || reply.Status != ReplyStatus.Executed || general.HasDecided) return;
+        if (reply.Status != ReplyStatus.Executed || general.HasDecided) return;
         if (general.AsksFor == request.Id.Number)
         {
             general.HasDecided = true;

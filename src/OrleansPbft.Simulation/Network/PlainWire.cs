@@ -32,7 +32,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
 
     public override byte[] Seal(IPeerMessage message)
     {
-        if (message is NewView newView) message = newView.WithSealed(Sealed);
+        message = message.SignNested(Seal);
         var payload = message.Payload;
         var hasPayload = EnvelopeFrame.HasPayload(message.Kind);
         var envelope = Start(message.Kind, message.Sender, message.BodyBytes, hasPayload ? sizeof(uint) + payload.Length : 0, out var writer);
@@ -116,8 +116,8 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
                 return TryOpenProposal(frame, out input);
             case MessageKind.Batch:
                 return TryOpenFetchedBatch(frame, out input);
-            case MessageKind.NewView:
-                return TryOpenNewView(frame, out input);
+            case var kind when ProofEncoding.Handles(kind):
+                return ProofEncoding.TryRead(frame, Limits, static (in _) => true, out input);
             default:
                 return MessageEncoding.TryRead(frame, Limits, out input);
         }
@@ -168,30 +168,6 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         return RejectReason.None;
     }
 
-    private RejectReason TryOpenNewView(in EnvelopeFrame frame, out Input input)
-    {
-        input = default;
-        var reason = MessageEncoding.TryReadNewView(frame, Limits, out var view, out var decision, out var envelopes);
-        if (reason != RejectReason.None) return reason;
-        var viewChanges = new ViewChange[envelopes.Length];
-        for (var i = 0; i < viewChanges.Length; i++)
-        {
-            if (TryOpen(envelopes[i], out var nested) != RejectReason.None || nested.Kind != InputKind.ViewChange || nested.ViewChange.View != view
-                || (i > 0 && viewChanges[i - 1].Sender.Index >= nested.ViewChange.Sender.Index))
-            {
-                return RejectReason.BadViewChangeInNewView;
-            }
-
-            viewChanges[i] = nested.ViewChange;
-        }
-
-        input = Input.Of(new NewView(view, ImmutableCollectionsMarshal.AsImmutableArray(viewChanges), decision!, frame.Replica, frame.Envelope));
-        return RejectReason.None;
-    }
-
-    private ViewChange Sealed(ViewChange own) =>
-        new(own.View, own.StableCheckpoint, own.Checkpoints, own.Prepared, own.PrePrepared, own.Sender, Seal(own));
-
     private byte[] Start(MessageKind kind, ReplicaId sender, int bodyBytes, int payloadBytes, out WireWriter writer)
     {
         var envelope = new byte[EnvelopeEncoding.HeaderBytes(kind) + bodyBytes + SealBytes + payloadBytes]; // the byte of the seal stays 0, which is SealType.None
@@ -234,7 +210,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
             if (reason != RejectReason.None) return reason;
             if (input is { Kind: InputKind.PrePrepare, PrePrepare: var own } && !own.Batch.Requests.All(request => SpoiledRequest.Convinces(request.Envelope.Span, replica)))
             {
-                input = Input.Of(new PrePrepare(own.View, own.Sequence, own.Batch, own.Sender, own.Envelope) { IsDoubtful = true });
+                input = Input.Of(new PrePrepare(own.View, own.Sequence, own.Batch, own.Sender, own.Envelope) { IsUnauthenticated = true });
             }
 
             inputs.Add(input);

@@ -49,7 +49,7 @@ internal class SignedWire : SimulatedWire
     public override Read SealRead(int client, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations) => Client(client).SealRead(number, operations);
 
     public override Request SealRequest(int client, SessionId session, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations) =>
-        session == SessionId.None ? Client(client).SealOpenSession(number) : Client(client).SealRequest(session, number, operations);
+        Client(client).SealRequest(session, number, operations);
 
     public override byte[] Forge(ReplicaId forger, in Vote vote) => new ReplicaSealer(Cluster, vote.Sender, _keys[forger.Index]).Seal(vote);
 

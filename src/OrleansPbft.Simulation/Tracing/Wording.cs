@@ -25,6 +25,7 @@ internal sealed class Wording
         InputKind.NewView => $"NEW-VIEW {message.NewView.View} of {string.Join(',', message.NewView.ViewChanges.Select(static one => one.Sender.Index))}: " +
             $"{Describe(message.NewView.Decision)}",
         InputKind.FetchBatch => $"FETCH-BATCH {message.FetchBatch.Sequence} d:{message.FetchBatch.Digest}",
+        InputKind.StableCheckpoint => $"STABLE-CHECKPOINT {message.StableCheckpoint.Certificate}",
         InputKind.FetchChunks => Without(message.FetchChunks.Sender, $"{message.FetchChunks}"),
         InputKind.Chunks => Without(message.Chunks.Sender, $"{message.Chunks}"),
         InputKind.Batch => $"BATCH {message.Batch.Sequence} d:{message.Batch.Batch.Digest}",
@@ -40,16 +41,14 @@ internal sealed class Wording
         ProtocolEventKind.Executed => $"executed {what.Sequence} ({what.Amount} requests)",
         ProtocolEventKind.CheckpointStable => $"checkpoint {what.Sequence} d:{what.Digest} is stable",
         ProtocolEventKind.RefusedBusy => $"refuses: {what.Amount} requests wait",
-        ProtocolEventKind.PutOff => $"puts off {what.Amount} requests",
-        ProtocolEventKind.RequestOverdue => $"a request is overdue after {what.Amount / 1000} ms",
+        ProtocolEventKind.Deferred => $"defers {what.Amount} requests",
         ProtocolEventKind.TransferStarted => $"fetches the state at {what.Sequence}",
         ProtocolEventKind.TransferCompleted => $"has the state at {what.Sequence}",
-        ProtocolEventKind.TransferOvertaken => $"needs the state at {what.Sequence} no more: its log led there",
         ProtocolEventKind.StatesDiffer => $"ALARM: more than f replicas have different states at {what.Sequence}",
         ProtocolEventKind.StateDiverged => $"ALARM: own state d:{what.Digest} at {what.Sequence} is not what a quorum certified",
         ProtocolEventKind.Suspected => $"suspects {what.View}: {(SuspicionCause)what.Amount}",
         ProtocolEventKind.ViewChangeStarted => $"leaves all views before {what.View}",
-        ProtocolEventKind.ViewEntered => $"enters {what.View} from {what.Sequence} with {what.Amount} choices",
+        ProtocolEventKind.ViewEntered => $"enters {what.View} from {what.Sequence} with {what.Amount} re-proposals",
         ProtocolEventKind.Ignored => $"ignores {(IgnoreReason)what.Amount}",
         _ => null,
     };
@@ -59,21 +58,20 @@ internal sealed class Wording
 
     private static string Describe(ViewChange left)
     {
-        var checkpoints = string.Join(' ', left.Checkpoints.Select(static one => $"{one.Sequence}:{one.Digest}"));
         var prepared = string.Join(' ', left.Prepared.Select(static one => $"{one.Sequence}:{one.Digest}@{one.View}"));
         var prePrepared = string.Join(' ', left.PrePrepared.Select(static one => $"{one.Sequence}:{one.Digest}@{one.View}"));
-        return $"{left.View} h:{left.StableCheckpoint} C[{checkpoints}] P[{prepared}] Q[{prePrepared}]";
+        return $"{left.View} h:{left.StableCheckpoint} P[{prepared}] Q[{prePrepared}]";
     }
 
     private static string Describe(ViewChangeDecision decision) => $"{decision}";
 
     public string Describe(RequestId id) =>
-        id.Session == SessionId.None ? $"{NameOf(id.Client)}/open" : $"{NameOf(id.Client)}/{id.Session}/{id.Number}";
+        $"{NameOf(id.Client)}/{id.Session}/{id.Number}";
 
     private string NameOf(ClientId client) => _clients.TryGetValue(client, out var number) ? $"c{number}" : client.ToString()[..8];
 
     private static string Operations(Request request) =>
-        request.OpensSession ? "" : $"[{string.Join("; ", request.Operations.Select(operation => Operation(operation.Span)))}]";
+        $"[{string.Join("; ", request.Operations.Select(operation => Operation(operation.Span)))}]";
 
     private static string Operation(ReadOnlySpan<byte> bytes)
     {
@@ -92,7 +90,6 @@ internal sealed class Wording
 
     public static string Results(Reply reply)
     {
-        if (reply.Status == ReplyStatus.SessionOpened) return $"SessionOpened {reply.Session}";
         if (reply.Status == ReplyStatus.Busy) return $"Busy, retry in {RetryHint.Decode(reply.Results.Span, default).TotalMilliseconds} ms";
         return reply.Status == ReplyStatus.Executed ? Results(reply.Results) : $"{reply.Status}";
     }
@@ -113,6 +110,7 @@ internal sealed class Wording
         MessageKind.PrePrepare => "PRE-PREPARE",
         MessageKind.ViewChange => "VIEW-CHANGE",
         MessageKind.NewView => "NEW-VIEW",
+        MessageKind.StableCheckpoint => "STABLE-CHECKPOINT",
         MessageKind.FetchBatch => "FETCH-BATCH",
         MessageKind.FetchChunks => "FETCH-CHUNKS",
         _ => kind.ToString().ToUpperInvariant(),

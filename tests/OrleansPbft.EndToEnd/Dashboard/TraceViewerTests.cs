@@ -35,16 +35,13 @@ public sealed class TraceViewerTests(BrowserFixture browser)
         await using var console = ProgramProcess.Start(
             "Client",
             ["put", "greeting", "again"],
-            ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://localhost:15081"), // as docs/telemetry.md says
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://localhost:15081"), // as docs/reference/telemetry.md says
             ("OTEL_EXPORTER_OTLP_HEADERS", "x-otlp-api-key=local"),
             ("Pbft__Telemetry__SampleRatio", "1"));
         Assert.Equal(0, await console.ExitAsync());
         await Expect(page.GetByText("orleanspbft-client: client")).ToBeVisibleAsync();
         await put.ClickAsync();
 
-        // The trace begins with the opening of the session, which has the same phases. Collapsed, it leaves those of the put.
-        await Span("put: open-session").GetByLabel("Toggle nesting").ClickAsync();
-        await Expect(Span("put: open-session").Locator(".main-grid-collapsed")).ToBeVisibleAsync();
         await Expect(Span(@"replica-\d: order")).ToHaveCountAsync(1);
         foreach (var phase in Phases) await Expect(Span($@"replica-\d: {phase}").First).ToBeVisibleAsync();
         for (var i = 0; i < 4; i++) await Expect(Span($"replica-{i}: .*").First).ToBeVisibleAsync();

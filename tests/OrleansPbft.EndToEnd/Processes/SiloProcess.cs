@@ -12,6 +12,9 @@ internal sealed class SiloProcess : IAsyncDisposable
 {
     private readonly ProgramProcess _process;
 
+    /// <summary>Keeps a working primary in place, however long a test takes. A later setting replaces it.</summary>
+    public const string NoRotation = "--Pbft:PrimaryTerm=01:00:00";
+
     private SiloProcess(ProgramProcess process, Uri address)
     {
         _process = process;
@@ -33,7 +36,7 @@ internal sealed class SiloProcess : IAsyncDisposable
 
     public static async Task<SiloProcess> StartAsync(string[] settings, (string Name, string Value)[] environment, string program = "Silo")
     {
-        var process = ProgramProcess.Start(program, ["--Urls=http://127.0.0.1:0", .. settings], environment);
+        var process = ProgramProcess.Start(program, ["--Urls=http://127.0.0.1:0", NoRotation, .. settings], environment);
         await process.LineAsync("Serving.");
         var line = await process.LineAsync("  HTTP API");
         return new(process, new(new Uri(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[^1]).GetLeftPart(UriPartial.Authority)));

@@ -15,7 +15,7 @@ internal sealed class Federation : IAsyncDisposable
     /// <summary>Short time-outs, so that view changes happen within a test's time.</summary>
     public static readonly string[] Quick =
     [
-        "--Pbft:RequestTimeout=00:00:01", "--Pbft:OrderingDelayMax=00:00:00.800", "--Pbft:ViewChangeTimeout=00:00:01", "--Pbft:ViewChangeTimeoutMax=00:00:05",
+        "--Pbft:RequestTimeout=00:00:01", "--Pbft:ViewChangeTimeout=00:00:01", "--Pbft:ViewChangeTimeoutMax=00:00:05",
         "--Pbft:Links:ReconnectAfterMax=00:00:01", "--Pbft:Links:SilenceMax=00:00:02",
     ];
 

@@ -7,7 +7,7 @@ public sealed partial class PageTests
     [Fact]
     public async Task The_page_has_an_example_for_each_rule()
     {
-        var rows = Row().Matches(await File.ReadAllTextAsync(Source.InRepository("docs/determinism.md"), TestContext.Current.CancellationToken));
+        var rows = Row().Matches(await File.ReadAllTextAsync(Source.InRepository("docs/guides/determinism.md"), TestContext.Current.CancellationToken));
         Assert.Equal(new DeterminismAnalyzer().SupportedDiagnostics.Select(static rule => rule.Id).Order(), rows.Select(static row => row.Groups["rule"].Value));
         var wrong = await Source.WarningsAsync([Service("wrong")]);
         Assert.Equal(rows.Select(static row => row.Groups["rule"].Value), wrong.OrderBy(static warning => warning.Location.SourceSpan.Start).Select(static warning => warning.Id));

@@ -4,7 +4,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>The cost of a request, from the command line: the measured numbers match the formula, and the plot and docs/cost.md show them.</summary>
+/// <summary>The cost of a request, from the command line: the measured numbers match the formula, and the plot and docs/internals/cost.md show them.</summary>
 public sealed class CostVerbTests : IDisposable
 {
     private static readonly XNamespace Svg = "http://www.w3.org/2000/svg";
@@ -73,13 +73,13 @@ public sealed class CostVerbTests : IDisposable
         Assert.Contains($"plot: {path}\n", run.Output, StringComparison.Ordinal);
     }
 
-    /// <summary>The command that docs/cost.md names made that page. This test measures its rows for 4 and 7 replicas again.</summary>
+    /// <summary>The command that docs/internals/cost.md names made that page. This test measures its rows for 4 and 7 replicas again.</summary>
     [Fact]
     [Trait("Category", "Long")]
     public async Task The_cost_page_matches_the_measurements()
     {
         var run = await ConsoleRun.OfAsync("cost", "--from", "4", "--to", "7");
-        var page = Rows(await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "cost.md"), TestContext.Current.CancellationToken)).ToHashSet();
+        var page = Rows(await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "internals", "cost.md"), TestContext.Current.CancellationToken)).ToHashSet();
 
         var rows = Rows(run.Output).ToArray();
         Assert.Equal(2 * 3 * 2, rows.Length);

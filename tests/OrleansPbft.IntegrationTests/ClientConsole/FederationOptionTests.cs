@@ -35,7 +35,7 @@ public sealed class FederationOptionTests : IDisposable
         Assert.Contains("client.pem", keyless.Errors, StringComparison.Ordinal);
     }
 
-    /// <summary>Rule A-5: the console refuses to use its key if others can read the file.</summary>
+    /// <summary>The console refuses to use its key if others can read the file.</summary>
     [Fact]
     public async Task A_key_that_others_can_read_is_not_used()
     {

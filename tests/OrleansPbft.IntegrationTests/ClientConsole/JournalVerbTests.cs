@@ -4,7 +4,7 @@ using OrleansPbft.Journal;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>A journal from the command line: its records, and whether it is intact (D-2).</summary>
+/// <summary>A journal from the command line: its records, and whether it is intact.</summary>
 public sealed class JournalVerbTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-console-");

@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>The JSON of every verb has exactly the members that docs/console.md lists, because programs depend on them.</summary>
+/// <summary>The JSON of every verb has exactly the members that docs/reference/console.md lists, because programs depend on them.</summary>
 public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestCluster>, IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-fields-");

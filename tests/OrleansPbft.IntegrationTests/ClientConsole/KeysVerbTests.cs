@@ -3,7 +3,7 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>The keys of a federation, from the command line: who gets which key, who can read it, and what is never shown (A-5, C-1).</summary>
+/// <summary>The keys of a federation, from the command line: who gets which key, who can read it, and what is never shown.</summary>
 public sealed class KeysVerbTests : IDisposable
 {
     private static readonly UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -42,7 +42,7 @@ public sealed class KeysVerbTests : IDisposable
         AssertSameAsPublic(Path.Combine(Out, "client"), "cluster.json");
     }
 
-    /// <summary>Rule A-5: from the first moment, only the owner can read a private file. Each secret is in one file only.</summary>
+    /// <summary>From the first moment, only the owner can read a private file. Each secret is in one file only.</summary>
     [Fact]
     public async Task Only_the_owner_can_read_a_private_file_and_no_secret_is_in_two_files()
     {

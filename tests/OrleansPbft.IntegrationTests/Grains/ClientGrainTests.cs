@@ -5,7 +5,7 @@ using OrleansPbft.Grains.Tests.Support;
 
 namespace OrleansPbft.Grains.Tests;
 
-/// <summary>The client inside the silo (rule C-4) accepts a result of f + 1 replicas, and serves many callers at a time.</summary>
+/// <summary>The client inside the silo accepts a result of f + 1 replicas, and serves many callers at a time.</summary>
 public sealed class ClientGrainTests
 {
     private static readonly ReadOnlyMemory<byte> Operation = new byte[] { 1 };
@@ -22,7 +22,7 @@ public sealed class ClientGrainTests
 
         Assert.Equal([1L, 2L, 3L], outcome.Results.Select(static result => BinaryPrimitives.ReadInt64LittleEndian(result.Data.Span)));
         Assert.All(outcome.Results, static result => Assert.Equal(OperationStatus.Done, result.Status));
-        Assert.Equal(2, outcome.Sequence.Value); // the session was opened at 1
+        Assert.Equal(1, outcome.Sequence.Value);
         Assert.True(outcome.Replicas.Count >= 2);
     }
 

@@ -97,7 +97,7 @@ public sealed class DiagramTests
         await SubmitAsync(silo);
         await MakeFaultyAsync(silo, 0, "silent");
         var client = silo.Connect(TimeSpan.FromMilliseconds(50));
-        await client.OpenAsync();
+        await client.SubmitAsync([0]); // waits for the view change
         var accepted = await client.SubmitAsync([1]);
 
         var change = await DrawnAsync(silo, "v1", static trace => trace.Complete
@@ -125,7 +125,8 @@ public sealed class DiagramTests
     public async Task A_checkpoint_is_drawn()
     {
         await using var silo = await StartAsync(4, static options => options.Protocol = options.Protocol with { CheckpointInterval = 2, LogWindow = 8 });
-        await SubmitAsync(silo); // this and the request that opens the session make two
+        await SubmitAsync(silo);
+        await SubmitAsync(silo);
 
         var trace = await DrawnAsync(silo, "c2", static trace => Arrived(trace) == 12 && trace.Phases.All(static phase => phase.EndedUs is not null) && trace.Phases.Length == 4);
 
@@ -141,10 +142,10 @@ public sealed class DiagramTests
         await using var silo = await StartAsync(4);
         var id = await SubmitAsync(silo);
         await DrawnAsync(silo, id, static trace => IsWhole(trace));
-        var own = silo.History.TimelinesOf(new(2)).CopySlot(2)!;
+        var own = silo.History.TimelinesOf(new(2)).CopySlot(1)!;
 
         var scope = new DiagramScope(new(4), ReplicaSet.Empty.With(new(2)), own.ExecutedAt + (10 * DiagramScope.GraceUs));
-        var trace = SlotDiagram.Draw(scope, 2, [null, null, own, null], (_, _) => default, static _ => []).ToDocument([]);
+        var trace = SlotDiagram.Draw(scope, 1, [null, null, own, null], (_, _) => default, static _ => []).ToDocument([]);
 
         Assert.Equal([2], trace.Hosted);
         Assert.True(trace.Complete);
@@ -161,7 +162,6 @@ public sealed class DiagramTests
     {
         await using var silo = await StartAsync(4);
         var client = silo.Connect(Long);
-        await client.OpenAsync();
         using var over = new CancellationTokenSource();
         var drawn = 0;
         var reading = Task.Run(
@@ -190,8 +190,8 @@ public sealed class DiagramTests
 
         Assert.True(drawn > 0);
         Assert.InRange(silo.History.List(1000, TraceDocument.RequestKind).Items.Length, 200, 256);
-        Assert.Null(silo.History.Find("n1")); // 301 requests came after it
-        Assert.NotNull(silo.History.Find("n301"));
+        Assert.Null(silo.History.Find("n1")); // 299 requests came after it
+        Assert.NotNull(silo.History.Find("n300"));
         var live = silo.History.Measure();
         Assert.NotNull(live.Latency);
         Assert.Equal(120, live.History.Length);
@@ -212,11 +212,11 @@ public sealed class DiagramTests
     {
         await using var silo = await StartAsync(1);
         await SubmitAsync(silo);
+        await SubmitAsync(silo);
 
         Assert.Null(silo.History.Find(id));
         Assert.Equal("n2", silo.History.Find("last")?.Id);
         Assert.Equal(["n2", "n1"], silo.History.List(10).Items.Select(static item => item.Id));
-        Assert.Contains("opens a session", silo.History.Find("n1")!.Title, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -240,11 +240,10 @@ public sealed class DiagramTests
         configure?.Invoke(options);
     });
 
-    /// <summary>Opens a session, submits one request, and returns the id of its trace.</summary>
+    /// <summary>Submits one request, and returns the id of its trace.</summary>
     private static async Task<string> SubmitAsync(TestSilo silo)
     {
         var client = silo.Connect(Long);
-        await client.OpenAsync();
         return $"n{(await client.SubmitAsync([1])).Reply.Sequence.Value}";
     }
 

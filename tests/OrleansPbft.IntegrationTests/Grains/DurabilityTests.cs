@@ -8,7 +8,7 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Grains.Tests;
 
-/// <summary>Rules D-1, D-3, D-4 in a silo: everything acknowledged is there after a restart, and only one silo at a time can use a journal.</summary>
+/// <summary>In a silo: everything acknowledged is there after a restart, and only one silo at a time can use a journal.</summary>
 public sealed class DurabilityTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-durability-");
@@ -29,8 +29,7 @@ public sealed class DurabilityTests : IDisposable
             Assert.True(start == 0 || cluster == silo.Cluster.Id);
 
             var client = silo.Connect();
-            await client.OpenAsync();
-            for (var i = 0; i < 23; i++) Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([(byte)i])).Reply.Status); // up to a checkpoint, so the stop adds nothing
+            for (var i = 0; i < 24; i++) Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([(byte)i])).Reply.Status); // up to a checkpoint, so the stop adds nothing
             var after = await silo.Converge(silo.Cluster.Options.Cluster.All);
 
             (executed, digest, cluster) = (after[0].LastExecuted, after[0].StateDigest, silo.Cluster.Id);
@@ -63,15 +62,15 @@ public sealed class DurabilityTests : IDisposable
         await (await StartAsync()).DisposeAsync();
     }
 
-    /// <summary>A replica without its journal could contradict its own votes. It joins as a learner, says so, and takes part again after more requests (D-5).</summary>
+    /// <summary>A replica without its journal could contradict its own votes. It joins as a recovering replica, says so, and takes part again after more requests.</summary>
     [Trait("Category", "Long")]
     [Fact]
-    public async Task A_replica_that_lost_its_journal_is_a_learner_until_it_cannot_contradict_itself()
+    public async Task A_replica_that_lost_its_journal_is_recovering_until_it_cannot_contradict_itself()
     {
         await using (var silo = await StartAsync())
         {
             var client = silo.Connect();
-            await client.OpenAsync();
+            await client.SubmitAsync([0]);
             await silo.Converge(silo.Cluster.Options.Cluster.All);
         }
 
@@ -79,17 +78,16 @@ public sealed class DurabilityTests : IDisposable
         var bound = 0L;
         for (var start = 0; start < 2; start++)
         {
-            await using var silo = await StartAsync(); // it is still a learner after the next start
+            await using var silo = await StartAsync(); // it is still recovering after the next start
             await TestSilo.Eventually(async () => (await silo.StatusOf(2)).SilentUpTo is not null);
-            var learner = await silo.StatusOf(2);
-            Assert.Equal("Learner", learner.State);
+            var recovering = await silo.StatusOf(2);
+            Assert.Equal("Recovering", recovering.State);
             Assert.All(await silo.Converge(silo.Cluster.Options.Cluster.All.Without(new(2))), static status => Assert.Equal(("Normal", null), (status.State, status.SilentUpTo)));
-            bound = learner.SilentUpTo!.Value;
+            bound = recovering.SilentUpTo!.Value;
             Assert.Equal(24, bound); // the checkpoint of the clean stop, plus L
             if (start == 0) continue;
 
             var client = silo.Connect();
-            await client.OpenAsync();
             await TestSilo.Eventually(async () =>
             {
                 Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([1])).Reply.Status);
@@ -109,7 +107,7 @@ public sealed class DurabilityTests : IDisposable
         await using (var silo = await StartAsync())
         {
             var client = silo.Connect();
-            await client.OpenAsync();
+            await client.SubmitAsync([0]);
         }
 
         Directory.Delete(Path.Combine(_directory.FullName, "replica-2"), recursive: true);
@@ -125,7 +123,7 @@ public sealed class DurabilityTests : IDisposable
         await using (var silo = await StartAsync())
         {
             var client = silo.Connect();
-            await client.OpenAsync();
+            await client.SubmitAsync([0]);
             await silo.Converge(silo.Cluster.Options.Cluster.All);
         }
 
@@ -149,7 +147,7 @@ public sealed class DurabilityTests : IDisposable
         var disks = Enumerable.Range(0, 4).Select(i => new SimulatedStorage(Path.Combine(_directory.FullName, $"replica-{i}"))).ToArray();
         await using var silo = await StartAsync(path => disks.Single(disk => disk.Name == path));
         var client = silo.Connect();
-        await client.OpenAsync();
+        await client.SubmitAsync([0]);
         disks[2].BytesMax = 0;
         var large = new byte[200 << 10];
 

@@ -20,7 +20,6 @@ public sealed class FaultTests
     {
         await using var silo = await StartAsync(replicas: 4);
         var client = silo.Connect();
-        await client.OpenAsync();
         await client.SubmitAsync([0]);
 
         var made = await silo.Grains.GetGrain<IReplicaGrain>(Faulty).SetFault(mode);
@@ -48,7 +47,6 @@ public sealed class FaultTests
         await using var silo = await StartAsync(replicas: 4);
         await silo.Grains.GetGrain<IReplicaGrain>(Faulty).SetFault(mode);
         var client = silo.Connect();
-        await client.OpenAsync();
         for (byte i = 0; i < 5; i++) await client.SubmitAsync([i]);
 
         await TestSilo.Eventually(async () => (await silo.Grains.GetGrain<IReplicaGrain>(Faulty).GetFault()).Acts > 0);
@@ -60,7 +58,6 @@ public sealed class FaultTests
     {
         await using var silo = await StartAsync(replicas: 4);
         var client = silo.Connect();
-        await client.OpenAsync();
         foreach (var id in (int[])[2, 3]) await silo.Grains.GetGrain<IReplicaGrain>(id).SetFault("silent");
 
         var answer = client.SubmitAsync([1]);
@@ -76,7 +73,7 @@ public sealed class FaultTests
     {
         await using var silo = await StartAsync(replicas: 4);
         var client = silo.Connect();
-        await client.OpenAsync();
+        await client.SubmitAsync([0]);
         await silo.Converge(silo.Cluster.Options.Cluster.All);
         var crashed = silo.Grains.GetGrain<IReplicaGrain>(Faulty);
 
@@ -110,7 +107,7 @@ public sealed class FaultTests
         var client = silo.Connect();
         var replica = silo.Grains.GetGrain<IReplicaGrain>(Faulty);
         await replica.SetFault("crash");
-        await client.OpenAsync();
+        await client.SubmitAsync([0]);
         await replica.SetFault("wrong"); // it runs again, and gives wrong results
 
         await client.SubmitAsync([1]);
@@ -125,7 +122,6 @@ public sealed class FaultTests
         await using var silo = await StartAsync(replicas: 4);
         await silo.Grains.GetGrain<IReplicaGrain>(Faulty).SetFault("forge");
         var client = silo.Connect();
-        await client.OpenAsync();
         for (byte i = 0; i < 20; i++) await client.SubmitAsync([i]);
 
         await TestSilo.Eventually(async () =>
@@ -159,7 +155,7 @@ public sealed class FaultTests
         TestSilo.StartAsync(replicas, static options =>
         {
             options.FaultInjection.Enabled = true;
-            options.Protocol = options.Protocol with { RequestTimeout = TimeSpan.FromSeconds(1), OrderingDelayMax = TimeSpan.FromSeconds(1) }; // above a slow replica's delay
+            options.Protocol = options.Protocol with { RequestTimeout = TimeSpan.FromSeconds(1) }; // above a slow replica's delay
         });
 
     /// <summary>How many operations the register has executed, this one included, as f + 1 replicas say.</summary>

@@ -4,7 +4,7 @@ using OrleansPbft.Grains.Tests.Support;
 
 namespace OrleansPbft.Grains.Tests;
 
-/// <summary>Bytes from anywhere, repeated requests, and more requests than there is room for (rules A-4, C-3, C-6; LESSONS B18, B21, B37, B51).</summary>
+/// <summary>Bytes from anywhere, repeated requests, and more requests than there is room for.</summary>
 public sealed class HostileInputTests
 {
     [Fact]
@@ -12,7 +12,6 @@ public sealed class HostileInputTests
     {
         await using var silo = await TestSilo.StartAsync();
         var client = silo.Connect();
-        await client.OpenAsync();
         await client.SubmitAsync([1]);
         var before = (await silo.StatusOf(1)).Rejected.Values.Sum();
         var garbage = Garbage(client.RequestOf(1).Envelope.ToArray()).ToArray();
@@ -44,7 +43,6 @@ public sealed class HostileInputTests
     {
         await using var silo = await TestSilo.StartAsync();
         var client = silo.Connect();
-        await client.OpenAsync();
         var first = await client.SubmitAsync([1]);
         var replayed = client.RequestOf(1).Envelope;
 
@@ -68,7 +66,6 @@ public sealed class HostileInputTests
     {
         await using var silo = await TestSilo.StartAsync(configure: static options => options.Protocol = options.Protocol with { PendingMax = 2 });
         var client = silo.Connect();
-        await client.OpenAsync();
 
         silo.Peers.Silent = ReplicaSet.Empty.With(new(1)).With(new(2)).With(new(3)); // too many, so nothing is executed
         var answers = Enumerable.Range(0, 10).Select(i => client.SubmitAsync([(byte)i])).ToArray();
@@ -90,15 +87,13 @@ public sealed class HostileInputTests
         await using var silo = await TestSilo.StartAsync();
         var one = silo.Connect();
         var other = silo.Connect();
-        await Task.WhenAll(one.OpenAsync(), other.OpenAsync());
 
-        await one.SubmitAsync([1]);
+        await Task.WhenAll(one.SubmitAsync([1]), other.SubmitAsync([2])); // with the same session id and number
 
-        Assert.NotEqual(one.Session, other.Session);
         Assert.All(one.Received, reply => Assert.Equal(one.Id, reply.Request.Client));
         Assert.All(other.Received, reply => Assert.Equal(other.Id, reply.Request.Client));
         Assert.Contains(one.Received, static reply => reply.Status == ReplyStatus.Executed);
-        Assert.DoesNotContain(other.Received, static reply => reply.Status == ReplyStatus.Executed);
+        Assert.Contains(other.Received, static reply => reply.Status == ReplyStatus.Executed);
     }
 
     private static long CountIn(Reply reply)

@@ -8,7 +8,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Grains.Tests;
 
-/// <summary>The trace of a request that the primary does not order, and the traces of view changes and other maintenance (docs/telemetry.md).</summary>
+/// <summary>The trace of a request that the primary does not order, and the traces of view changes and other maintenance (docs/reference/telemetry.md).</summary>
 [Collection(nameof(TelemetryTests))]
 public sealed class MaintenanceTraceTests : IDisposable
 {
@@ -27,8 +27,6 @@ public sealed class MaintenanceTraceTests : IDisposable
     {
         await using var silo = await TestSilo.StartAsync();
         var session = silo.Connect();
-        await session.OpenAsync();
-        await silo.Converge(silo.Cluster.Options.Cluster.All); // a backup passes on no request of a session that it does not know yet
         var client = RecordedContext();
         session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-01";
 
@@ -53,7 +51,7 @@ public sealed class MaintenanceTraceTests : IDisposable
         });
         using var meters = Count(silo, counted);
         var session = silo.Connect();
-        await session.OpenAsync();
+        await session.SubmitAsync([0]);
         await silo.Converge(silo.Cluster.Options.Cluster.All);
         var client = RecordedContext();
         session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-01";
@@ -70,12 +68,11 @@ public sealed class MaintenanceTraceTests : IDisposable
             Assert.Equal((1L, 1), (span.GetTagItem("pbft.view"), span.GetTagItem("pbft.primary")));
             Assert.Contains(span.Links, link => link.Context.TraceId == client.TraceId);
         });
-        Assert.Contains(changes, static span => span.GetTagItem("pbft.cause") is "RequestOverdue" && span.Events.Single().Name == "suspected");
+        Assert.Contains(changes, static span => span.GetTagItem("pbft.cause") is "NoProgress" && span.Events.Single().Name == "suspected");
         var order = Assert.Single(Others("order"));
         Assert.Equal((client.TraceId, 1), (order.TraceId, (int)order.GetTagItem("pbft.replica")!));
         Assert.True(counted["pbft.suspicions"] >= 2);
         Assert.True(counted["pbft.view_changes"] >= 3);
-        Assert.True(counted["pbft.requests.overdue"] >= 2);
     }
 
     [Fact]
@@ -83,9 +80,8 @@ public sealed class MaintenanceTraceTests : IDisposable
     {
         await using var silo = await TestSilo.StartAsync(configure: static options => options.Protocol = options.Protocol with { CheckpointInterval = 4, LogWindow = 8 });
         var session = silo.Connect();
-        await session.OpenAsync();
 
-        for (byte i = 0; i < 3; i++) await session.SubmitAsync([i]);
+        for (byte i = 0; i < 4; i++) await session.SubmitAsync([i]);
         await TestSilo.Eventually(() => Task.FromResult(Named("checkpoint").Length == 4));
 
         var checkpoints = Named("checkpoint");

@@ -65,7 +65,7 @@ public sealed class OptionsTests
             ["Pbft:HeartbeatInterval"] = "00:00:06",
             ["Pbft:ViewChangeTimeout"] = "00:00:07",
             ["Pbft:ViewChangeTimeoutMax"] = "00:00:08",
-            ["Pbft:OrderingDelayMax"] = "00:00:02",
+            ["Pbft:PrimaryTerm"] = "00:00:02",
             ["Pbft:TimestampSkewMax"] = "00:00:05",
             ["Pbft:Telemetry:Console"] = "true",
             ["Pbft:Telemetry:SampleRatio"] = "0.5",
@@ -94,7 +94,7 @@ public sealed class OptionsTests
             HeartbeatInterval = TimeSpan.FromSeconds(6),
             ViewChangeTimeout = TimeSpan.FromSeconds(7),
             ViewChangeTimeoutMax = TimeSpan.FromSeconds(8),
-            OrderingDelayMax = TimeSpan.FromSeconds(2),
+            PrimaryTerm = TimeSpan.FromSeconds(2),
             TimestampSkewMax = TimeSpan.FromSeconds(5),
         };
 

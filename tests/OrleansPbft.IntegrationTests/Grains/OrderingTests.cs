@@ -4,7 +4,7 @@ using OrleansPbft.Grains.Tests.Support;
 
 namespace OrleansPbft.Grains.Tests;
 
-/// <summary>The way of one request through the grains, also with silent replicas (PBFT 4.2; LESSONS B9).</summary>
+/// <summary>The way of one request through the grains, also with silent replicas (PBFT 4.2).</summary>
 public sealed class OrderingTests
 {
     public static TheoryData<int, int[]> SilentBackups()
@@ -30,12 +30,10 @@ public sealed class OrderingTests
         await using var silo = await TestSilo.StartAsync(replicas);
         var client = silo.Connect();
 
-        var opened = await client.OpenAsync();
         var accepted = await client.SubmitAsync("one"u8.ToArray(), "two"u8.ToArray());
 
-        Assert.Equal(ReplyStatus.SessionOpened, opened.Reply.Status);
         Assert.Equal(ReplyStatus.Executed, accepted.Reply.Status);
-        Assert.Equal(opened.Reply.Sequence.Next, accepted.Reply.Sequence);
+        Assert.Equal(1, accepted.Reply.Sequence.Value);
         Assert.True(accepted.Agreed.Count >= silo.Cluster.Options.Cluster.WeakQuorum);
     }
 
@@ -46,7 +44,7 @@ public sealed class OrderingTests
         await using var silo = await TestSilo.StartAsync();
         var sent = new ConcurrentBag<(ReplicaId From, ReplicaId To)>();
         silo.Peers.OnSent = (from, to, _) => sent.Add((from, to));
-        await silo.Connect().OpenAsync();
+        await silo.Connect().SubmitAsync([1]);
 
         await silo.Converge(silo.Cluster.Options.Cluster.All);
         Assert.Contains((new(0), new(1)), sent);
@@ -61,7 +59,6 @@ public sealed class OrderingTests
         Assert.Equal(silo.Cluster.Options.Cluster.MaxFaulty, silent.Length);
         foreach (var id in silent) silo.Peers.Silent = silo.Peers.Silent.With(new(id));
         var client = silo.Connect();
-        await client.OpenAsync();
 
         for (var i = 0; i < 10; i++)
         {
@@ -82,7 +79,6 @@ public sealed class OrderingTests
         await using var silo = await TestSilo.StartAsync(
             configure: options => options.Protocol = options.Protocol with { CheckpointInterval = 4, LogWindow = 8, Authentication = mode });
         var clients = Enumerable.Range(0, 16).Select(_ => silo.Connect()).ToArray();
-        await Task.WhenAll(clients.Select(static client => client.OpenAsync()));
 
         var answers = new List<Task<AcceptedReply>>();
         for (byte i = 0; i < 32; i++) answers.AddRange(clients.Select(client => client.SubmitAsync([i])));

@@ -24,7 +24,7 @@ public sealed class SerializerTests : IDisposable
         var status = new ReplicaStatusDocument
         {
             Id = 2,
-            State = "Learner",
+            State = "Recovering",
             View = 3,
             LastExecuted = 5,
             StableCheckpoint = 4,

@@ -4,7 +4,7 @@ using OrleansPbft.Grains.Tests.Support;
 
 namespace OrleansPbft.Grains.Tests;
 
-/// <summary>Mode Macs in a silo: which messages have a MAC, how keys are replaced under load, and that a client's MACs decide nothing (rules; LESSONS B47).</summary>
+/// <summary>Mode Macs in a silo: which messages have a MAC, how keys are replaced under load, and that a client's MACs decide nothing.</summary>
 public sealed class SessionTests
 {
     [Fact]
@@ -19,7 +19,6 @@ public sealed class SessionTests
             seals.AddOrUpdate((frame.Kind, (byte)frame.SealType), 1, static (_, count) => count + 1);
         };
         var client = silo.Connect();
-        await client.OpenAsync();
 
         // Until two replicas know each other's keys, they sign.
         await TestSilo.Eventually(async () =>
@@ -50,7 +49,6 @@ public sealed class SessionTests
             if (envelope.Bytes.Span[1] == (byte)MessageKind.SessionKey) Interlocked.Increment(ref keys);
         };
         var client = silo.Connect();
-        await client.OpenAsync();
 
         while (Volatile.Read(ref keys) < 24) Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([1])).Reply.Status); // each replica replaces its keys twice
 
@@ -65,8 +63,6 @@ public sealed class SessionTests
     {
         await using var silo = await TestSilo.StartAsync();
         var (client, honest) = (silo.Connect(), silo.Connect());
-        await client.OpenAsync();
-        await honest.OpenAsync();
         for (var i = 0; i < 3; i++) await client.SubmitAsync([1]); // by now it shares session keys with all replicas
         var number = 100L;
 

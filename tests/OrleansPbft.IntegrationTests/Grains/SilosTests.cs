@@ -30,7 +30,11 @@ public sealed class SilosTests : IAsyncLifetime
         {
             var replica = next++ % Replicas;
             silo.Services.AddSingleton(_ => MemberOf(_keys, replica));
-            silo.AddPbft(static options => options.FaultInjection.Enabled = true);
+            silo.AddPbft(static options =>
+            {
+                options.FaultInjection.Enabled = true;
+                options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };
+            });
             silo.Services.AddPlacementDirector<OnItsSilo>(services => new Misplacing(ActivatorUtilities.CreateInstance<ReplicaPlacement>(services), this));
         });
         _orleans = builder.Build();

@@ -12,8 +12,8 @@ public sealed class StatusRaceTests
     public async Task A_replica_reports_its_status_while_it_accuses_a_liar()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options => options.Protocol = options.Protocol with { Authentication = AuthenticationMode.Signatures });
-        var liar = silo.Cluster.SealerOf(new(0)); // the primary of view 0, which must not send a PREPARE in that view
-        var bytes = liar.Seal(new Vote(VotePhase.Prepare, new(0), new(1), default, new(0)));
+        var byzantine = silo.Cluster.SealerOf(new(0)); // the primary of view 0, which must not send a PREPARE in that view
+        var bytes = byzantine.Seal(new Vote(VotePhase.Prepare, new(0), new(1), default, new(0)));
         using var isOver = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
         var lying = Task.Run(async () =>
         {

@@ -25,7 +25,6 @@ public sealed class TelemetryTests
         using var listener = Listen(client.TraceId, spans);
         await using var silo = await TestSilo.StartAsync();
         var session = silo.Connect();
-        await session.OpenAsync();
 
         session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-01";
         var accepted = await session.SubmitAsync([1], [2]);
@@ -61,7 +60,6 @@ public sealed class TelemetryTests
         using var listener = Listen(client.TraceId, spans);
         await using var silo = await TestSilo.StartAsync();
         var session = silo.Connect();
-        await session.OpenAsync();
 
         session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-00";
         await session.SubmitAsync([1]);
@@ -82,7 +80,7 @@ public sealed class TelemetryTests
         };
         await using var silo = await TestSilo.StartAsync();
         var session = silo.Connect();
-        await session.OpenAsync();
+        await session.SubmitAsync([0]);
         await silo.Converge(silo.Cluster.Options.Cluster.All);
         ActivitySource.AddActivityListener(listener);
 
@@ -102,7 +100,6 @@ public sealed class TelemetryTests
         using var listener = new MeterListener();
         await using var silo = await TestSilo.StartAsync(replicas: 1);
         var client = silo.Connect();
-        await client.OpenAsync();
         var own = silo.Metrics.Meter;
         listener.InstrumentPublished = (instrument, self) =>
         {
@@ -117,7 +114,7 @@ public sealed class TelemetryTests
         await TestSilo.Eventually(() => Task.FromResult(measured.ContainsKey(("pbft.envelopes.rejected", 0))));
         listener.RecordObservableInstruments();
 
-        Assert.Equal(2, measured[("pbft.last_executed", 0)]);
+        Assert.Equal(1, measured[("pbft.last_executed", 0)]);
         Assert.Equal(0, measured[("pbft.view", 0)]);
         Assert.Equal(0, measured[("pbft.pending", 0)]);
         Assert.Equal(1, measured[("pbft.sessions", 0)]);

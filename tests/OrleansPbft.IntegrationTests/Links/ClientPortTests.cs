@@ -74,7 +74,7 @@ public sealed class ClientPortTests
         Assert.Equal(1, port.Counted["connections.refused/OtherCluster"]);
     }
 
-    /// <summary>Rule C-1: in access mode Listed, a client that is not listed is told so at once, not by a time-out. It does not disturb the others.</summary>
+    /// <summary>In access mode Listed, a client that is not listed is told so at once, not by a time-out. It does not disturb the others.</summary>
     [Fact]
     public async Task A_client_that_is_not_listed_is_told_so()
     {
@@ -167,7 +167,7 @@ public sealed class ClientPortTests
     {
         await using var port = await PortUnderTest.StartAsync();
         using var socket = await port.ConnectAsync();
-        await PortUnderTest.SendAsync(socket, port.OpenFrame(1));
+        await PortUnderTest.SendAsync(socket, port.RequestFrame(1));
         await port.Counted.Reach("requests", 1);
 
         var stop = port.StopAsync();

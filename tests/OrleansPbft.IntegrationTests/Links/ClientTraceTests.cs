@@ -21,9 +21,9 @@ public sealed class ClientTraceTests
         await using var transport = new WebSocketClusterTransport(port.Endpoint, port.Replicas.Cluster);
         await ConnectAsync(transport);
 
-        Assert.True(transport.Send(ReplicaSet.Empty.With(new(0)).With(new(2)), port.Sealer.SealOpenSession(1).Envelope, Trace));
-        Assert.True(transport.Send(ReplicaSet.Empty.With(new(1)), port.Sealer.SealOpenSession(2).Envelope, traceParent: null));
-        Assert.True(transport.Send(ReplicaSet.Empty.With(new(1)), port.Sealer.SealOpenSession(3).Envelope, "not a trace context"));
+        Assert.True(transport.Send(ReplicaSet.Empty.With(new(0)).With(new(2)), port.Sealer.SealSmall(1).Envelope, Trace));
+        Assert.True(transport.Send(ReplicaSet.Empty.With(new(1)), port.Sealer.SealSmall(2).Envelope, traceParent: null));
+        Assert.True(transport.Send(ReplicaSet.Empty.With(new(1)), port.Sealer.SealSmall(3).Envelope, "not a trace context"));
 
         await port.Counted.Reach("requests", 4);
         Assert.Equal([Trace, Trace, null, null], port.Node.Traces);
@@ -39,7 +39,7 @@ public sealed class ClientTraceTests
         await using var port = await PortUnderTest.StartAsync();
         using var socket = await ConnectRawAsync(port);
 
-        await PortUnderTest.SendAsync(socket, (byte[])[.. Notice(text), .. port.OpenFrame(1)]);
+        await PortUnderTest.SendAsync(socket, (byte[])[.. Notice(text), .. port.RequestFrame(1)]);
 
         await port.Counted.Reach("requests", 1);
         Assert.Equal([text], port.Node.Traces);
@@ -58,11 +58,11 @@ public sealed class ClientTraceTests
         using var socket = await ConnectRawAsync(port);
         byte[] message = what switch
         {
-            "a notice of another length" => [.. Notice(Trace + "0"), .. port.OpenFrame(1)],
-            "a notice that steers a terminal" => [.. Notice("\u001b" + Trace[1..]), .. port.OpenFrame(1)],
-            "a notice behind a notice" => [.. Notice(Trace), .. Notice(Trace), .. port.OpenFrame(1)],
+            "a notice of another length" => [.. Notice(Trace + "0"), .. port.RequestFrame(1)],
+            "a notice that steers a terminal" => [.. Notice("\u001b" + Trace[1..]), .. port.RequestFrame(1)],
+            "a notice behind a notice" => [.. Notice(Trace), .. Notice(Trace), .. port.RequestFrame(1)],
             "a notice and nothing behind it" => Notice(Trace),
-            _ => [.. Frame(LinkNotice.OfNotListed(new(7))), .. port.OpenFrame(1)],
+            _ => [.. Frame(LinkNotice.OfNotListed(new(7))), .. port.RequestFrame(1)],
         };
 
         await PortUnderTest.SendAsync(socket, message);

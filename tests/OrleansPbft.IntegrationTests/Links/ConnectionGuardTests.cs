@@ -7,7 +7,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>N-8: strangers can use up their own connections, but not those of peers.</summary>
+/// <summary>Strangers can use up their own connections, but not those of peers.</summary>
 public sealed class ConnectionGuardTests : IDisposable
 {
     private readonly LinkedCluster _cluster = new();

@@ -2,7 +2,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>N-8: owners share the places, and the least useful connection makes room for a new one.</summary>
+/// <summary>Owners share the places, and the least useful connection makes room for a new one.</summary>
 public sealed class ConnectionPlacesTests
 {
     private const int Max = 8;

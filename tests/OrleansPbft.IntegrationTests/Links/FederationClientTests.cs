@@ -5,7 +5,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>A client of a federation talks to each replica at its own silo, over TLS that only its key opens. It trusts no single replica (C-4).</summary>
+/// <summary>A client of a federation talks to each replica at its own silo, over TLS that only its key opens. It trusts no single replica.</summary>
 public sealed class FederationClientTests : IAsyncDisposable
 {
     private readonly LinkedCluster _cluster = new();
@@ -117,19 +117,19 @@ public sealed class FederationClientTests : IAsyncDisposable
     }
 
     /// <summary>A faulty replica has every client's signed messages. If it repeats them over its own connection, it does not get the replies. Nor does a replica take
-    /// them for the client's own: it accepts less of what a peer passes on (C-2, C-6).</summary>
+    /// them for the client's own: it accepts less of what a peer forwards.</summary>
     [Theory]
     [InlineData(true, true)]
     [InlineData(true, false)]
     [InlineData(false, true)]
-    public async Task Only_a_client_itself_brings_its_messages(bool hasCertificate, bool isOpening)
+    public async Task Only_a_client_itself_brings_its_messages(bool hasCertificate, bool isRequest)
     {
         await StartAsync(0);
         var sealer = new ClientSealer(_cluster.Membership.Id, _keys, new(_cluster.Replicas.Options));
 
         using var thief = await LinkedSilo.DialAsync(
             _cluster.IdentityOf(0), hasCertificate ? _cluster.IdentityOf(3).Certificate : null, query: "", subprotocol: LinkFrame.Subprotocol, path: LinkFrame.ClientPath);
-        await PortUnderTest.SendAsync(thief, PortUnderTest.Frame(isOpening ? sealer.SealOpenSession(nonce: 7).Envelope : sealer.SealRead(7, ["get"u8.ToArray()]).Envelope));
+        await PortUnderTest.SendAsync(thief, PortUnderTest.Frame(isRequest ? sealer.SealSmall(7).Envelope : sealer.SealRead(7, ["get"u8.ToArray()]).Envelope));
         await _ports[0].Counted.Reach("envelopes.rejected/WrongSender", 1);
 
         Assert.Equal(0, _ports[0].Counted["requests"]);

@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>Rules C-6, N-8 at the client port: a client that floods is slowed down, and only it pays for that (ADR 0015).</summary>
+/// <summary>At the client port: a client that floods is slowed down, and only it pays for that (ADR 0015).</summary>
 public sealed class FloodTests
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
@@ -33,62 +33,47 @@ public sealed class FloodTests
     public void A_client_that_is_refused_too_often_is_held_back()
     {
         var time = new ManualTime();
-        var pace = new ClientPace(refusalsPerSecond: 10, openingsPerSecond: 1, clientsMax: 4, time);
+        var pace = new ClientPace(refusalsPerSecond: 10, clientsMax: 4, time);
         ClientId greedy = new(1);
 
         for (var i = 0; i < 10; i++)
         {
             pace.Charge(greedy);
-            Assert.False(pace.IsHeldBack(greedy, opensSession: false));
+            Assert.False(pace.IsHeldBack(greedy));
         }
 
         pace.Charge(greedy);
-        Assert.True(pace.IsHeldBack(greedy, opensSession: false));
-        Assert.False(pace.IsHeldBack(new(2), opensSession: false));
+        Assert.True(pace.IsHeldBack(greedy));
+        Assert.False(pace.IsHeldBack(new(2)));
         time.Advance(Second / 10);
-        Assert.False(pace.IsHeldBack(greedy, opensSession: false));
+        Assert.False(pace.IsHeldBack(greedy));
     }
 
-    /// <summary>A client that opens sessions too often can open no more for a while. Its other requests are handled.</summary>
-    [Fact]
-    public void A_client_that_opens_sessions_too_often_must_wait_for_the_next_one()
-    {
-        var time = new ManualTime();
-        var pace = new ClientPace(refusalsPerSecond: 1, openingsPerSecond: 10, clientsMax: 4, time);
-        for (var i = 0; i <= 10; i++) pace.ChargeOpening(new(1));
-
-        Assert.True(pace.IsHeldBack(new(1), opensSession: true));
-        Assert.False(pace.IsHeldBack(new(1), opensSession: false));
-        Assert.False(pace.IsHeldBack(new(2), opensSession: true));
-        time.Advance(Second / 10);
-        Assert.False(pace.IsHeldBack(new(1), opensSession: true));
-    }
-
-    /// <summary>N-8: the memory for clients is bounded. Clients that no longer have to wait are forgotten first.</summary>
+    /// <summary>The memory for clients is bounded. Clients that no longer have to wait are forgotten first.</summary>
     [Fact]
     public void The_memory_for_clients_is_bounded()
     {
         var time = new ManualTime();
-        var pace = new ClientPace(refusalsPerSecond: 1, openingsPerSecond: 1, clientsMax: 4, time);
+        var pace = new ClientPace(refusalsPerSecond: 1, clientsMax: 4, time);
         for (var i = 0; i < 3; i++) pace.Charge(new(1));
         for (var client = 2; client <= 4; client++) pace.Charge(new((UInt128)client));
 
         pace.Charge(new(5));
-        Assert.True(pace.IsHeldBack(new(1), opensSession: false));
+        Assert.True(pace.IsHeldBack(new(1)));
 
         for (var client = 100; client < 1000; client++)
         {
             for (var i = 0; i < 3; i++) pace.Charge(new((UInt128)client));
         }
 
-        Assert.False(pace.IsHeldBack(new(1), opensSession: false)); // forgotten too: there is no room for a thousand that must wait
+        Assert.False(pace.IsHeldBack(new(1))); // forgotten too: there is no room for a thousand that must wait
     }
 
     /// <summary>A repeated signature is recognised. One that was seen long ago may be forgotten.</summary>
     [Fact]
     public void A_repeated_signature_is_recognised()
     {
-        var pace = new ClientPace(1, 1, 1, new ManualTime());
+        var pace = new ClientPace(1, 1, new ManualTime());
         byte[] one = [.. Enumerable.Range(1, 64).Select(static i => (byte)i)], other = [.. Enumerable.Range(9, 64).Select(static i => (byte)i)];
 
         Assert.False(pace.IsRepeated(one));
@@ -185,7 +170,7 @@ public sealed class FloodTests
         foreach (var socket in sockets) socket.Dispose();
     }
 
-    /// <summary>N-8: a disconnected client that goes on sending instead of answering the good-bye is cut off before its time for the answer is over.</summary>
+    /// <summary>A disconnected client that goes on sending instead of answering the good-bye is cut off before its time for the answer is over.</summary>
     [Fact]
     public async Task A_disconnected_client_that_keeps_sending_is_cut_off()
     {
@@ -205,7 +190,7 @@ public sealed class FloodTests
         await port.Counted.Reach("connections.closed/BadFrame", 1); // although the test's clock stands still
     }
 
-    /// <summary>C-6: a client that keeps sending requests that are refused is ignored for a while. After it has waited, it is served again.</summary>
+    /// <summary>A client that keeps sending requests that are refused is ignored for a while. After it has waited, it is served again.</summary>
     [Fact]
     public async Task A_client_whose_requests_are_refused_too_often_is_ignored_for_a_while()
     {
@@ -214,35 +199,35 @@ public sealed class FloodTests
         using var socket = await port.ConnectAsync();
         for (var i = 1; i <= 6; i++)
         {
-            await PortUnderTest.SendAsync(socket, port.OpenFrame(i));
+            await PortUnderTest.SendAsync(socket, port.RequestFrame(i));
             await port.Counted.Reach("requests", i);
             await socket.ReceiveAsync(new byte[4096], TestContext.Current.CancellationToken).InTime();
         }
 
-        await PortUnderTest.SendAsync(socket, port.OpenFrame(7));
+        await PortUnderTest.SendAsync(socket, port.RequestFrame(7));
         await port.Counted.Reach("requests.held_back", 1);
 
         port.Time.Advance(Second);
-        await PortUnderTest.SendAsync(socket, port.OpenFrame(8));
+        await PortUnderTest.SendAsync(socket, port.RequestFrame(8));
         await port.Counted.Reach("requests", 7);
     }
 
-    /// <summary>C-6: refusals reach all connections of a client, and a faulty replica can send any number. A connection pays only for those of its own requests.</summary>
+    /// <summary>Refusals reach all connections of a client, and a faulty replica can send any number. A connection pays only for those of its own requests.</summary>
     [Fact]
     public async Task Refusals_of_requests_that_a_connection_did_not_send_do_not_hold_it_back()
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
         using var socket = await port.ConnectAsync();
-        await PortUnderTest.SendAsync(socket, port.OpenFrame(1));
+        await PortUnderTest.SendAsync(socket, port.RequestFrame(1));
         await port.Counted.Reach("requests", 1);
 
-        for (var i = 2; i < 50; i++) port.Node.Send(port.Sealer.Client, from: 3, port.Replicas.Seal(3, new(port.Sealer.Client, SessionId.None, i), ReplyStatus.Busy));
+        for (var i = 2; i < 50; i++) port.Node.Send(port.Sealer.Client, from: 3, port.Replicas.Seal(3, new(port.Sealer.Client, SmallRequests.Session, i), ReplyStatus.Busy));
 
-        await PortUnderTest.SendAsync(socket, port.OpenFrame(50));
+        await PortUnderTest.SendAsync(socket, port.RequestFrame(50));
         await port.Counted.Reach("requests", 2);
     }
 
-    /// <summary>C-6: a read goes to all replicas. One that refuses every read may lie, but f + 1 do not.</summary>
+    /// <summary>A read goes to all replicas. One that refuses every read may lie, but f + 1 do not.</summary>
     [Fact]
     public void A_read_counts_as_refused_once_f_plus_1_replicas_refuse_it()
     {
@@ -261,7 +246,7 @@ public sealed class FloodTests
         Assert.True(asked.Refuse(request, new(0)));
     }
 
-    /// <summary>N-8: the memory for requests is bounded.</summary>
+    /// <summary>The memory for requests is bounded.</summary>
     [Fact]
     public void Only_the_latest_requests_are_remembered()
     {
@@ -272,13 +257,13 @@ public sealed class FloodTests
         Assert.True(asked.Refuse(new(new(1), new(1), 1), new(0)));
     }
 
-    /// <summary>C-6: the same holds for a client that repeats one request.</summary>
+    /// <summary>The same holds for a client that repeats one request.</summary>
     [Fact]
     public async Task A_request_that_is_repeated_too_often_is_ignored()
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
         using var socket = await port.ConnectAsync();
-        var frame = port.OpenFrame(1);
+        var frame = port.RequestFrame(1);
         for (var i = 1; i <= 20; i++) await PortUnderTest.SendAsync(socket, frame);
 
         await port.Counted.Reach("requests.held_back", 13); // the first is no repetition, and six repetitions are handled
@@ -286,14 +271,14 @@ public sealed class FloodTests
         await port.AssertServesAsync();
     }
 
-    /// <summary>C-6: it makes no difference whether the repetitions come in one message or over many connections. Each replica may have a request once.</summary>
+    /// <summary>It makes no difference whether the repetitions come in one message or over many connections. Each replica may have a request once.</summary>
     [Theory]
     [InlineData(1, 20)]
     [InlineData(20, 1)]
     public async Task A_request_that_is_repeated_too_often_in_other_ways_is_ignored_too(int connections, int copies)
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
-        var message = Enumerable.Repeat(port.OpenFrame(1), copies).SelectMany(static one => one).ToArray();
+        var message = Enumerable.Repeat(port.RequestFrame(1), copies).SelectMany(static one => one).ToArray();
         for (var i = 0; i < connections; i++)
         {
             var socket = await port.ConnectAsync();
@@ -310,44 +295,25 @@ public sealed class FloodTests
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
         using var key = KeyPair.Create();
-        var forged = new ClientSealer(port.Node.Cluster, key, new WireLimits(port.Replicas.Options)).SealOpenSession(7).Envelope.ToArray();
+        var forged = new ClientSealer(port.Node.Cluster, key, new WireLimits(port.Replicas.Options)).SealSmall(7).Envelope.ToArray();
         const int keyAt = 3 + ClusterId.Bytes;
-        port.Sealer.SealOpenSession(2).Envelope.Span.Slice(keyAt, EnvelopeEncoding.KeyBytes).CopyTo(forged.AsSpan(keyAt));
-        using var liar = await port.ConnectAsync();
-        await PortUnderTest.SendAsync(liar, Enumerable.Repeat(PortUnderTest.Frame(forged), 20).SelectMany(static one => one).ToArray());
+        port.Sealer.SealSmall(2).Envelope.Span.Slice(keyAt, EnvelopeEncoding.KeyBytes).CopyTo(forged.AsSpan(keyAt));
+        using var forger = await port.ConnectAsync();
+        await PortUnderTest.SendAsync(forger, Enumerable.Repeat(PortUnderTest.Frame(forged), 20).SelectMany(static one => one).ToArray());
         await port.Counted.Reach("envelopes.rejected/BadSignature", 20);
 
         using var client = await port.ConnectAsync();
-        await PortUnderTest.SendAsync(client, port.OpenFrame(1));
+        await PortUnderTest.SendAsync(client, port.RequestFrame(1));
         await port.Counted.Reach("requests", 1);
     }
 
-    /// <summary>C-6: a session costs more than a request. A client that opens many must wait for the next one, but not for requests in those it has.</summary>
-    [Fact]
-    public async Task A_client_that_opens_too_many_sessions_can_still_use_those_it_has()
-    {
-        await using var port = await PortUnderTest.StartAsync(static options => options.SessionsPerSecondMax = 5);
-        using var socket = await port.ConnectAsync();
-        for (var i = 1; i <= 20; i++) await PortUnderTest.SendAsync(socket, port.OpenFrame(i));
-        await port.Counted.Reach("requests.held_back", 14);
-        Assert.Equal(6, port.Counted["requests"]);
-
-        await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(port.Sealer.SealRequest(new(1), 1, [new byte[1]]).Envelope));
-        await port.Counted.Reach("requests", 7);
-
-        port.Time.Advance(Second);
-        await PortUnderTest.SendAsync(socket, port.OpenFrame(21));
-        await port.Counted.Reach("requests", 8);
-        Assert.Equal(14, port.Counted["requests.held_back"]);
-    }
-
-    /// <summary>C-6: if such a client does not stop, its connection is not read for a while, because reading costs time too.</summary>
+    /// <summary>If such a client does not stop, its connection is not read for a while, because reading costs time too.</summary>
     [Fact]
     public async Task A_client_that_ignores_pauses_is_not_read_for_a_while()
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
         using var socket = await port.ConnectAsync();
-        var frame = port.OpenFrame(1);
+        var frame = port.RequestFrame(1);
         for (var i = 1; i <= 7 + 32 + 8; i++) await PortUnderTest.SendAsync(socket, frame);
 
         await port.Counted.Reach("requests.held_back", 32);
@@ -358,7 +324,7 @@ public sealed class FloodTests
         await port.Counted.Reach("requests.held_back", 40);
     }
 
-    /// <summary>C-6: a connection is still read if other requests on it are handled. When everything is overloaded, a wait would only make those clients ask again.</summary>
+    /// <summary>A connection is still read if other requests on it are handled. When everything is overloaded, a wait would only make those clients ask again.</summary>
     [Fact]
     public async Task A_connection_is_still_read_if_other_requests_on_it_are_handled()
     {
@@ -366,13 +332,13 @@ public sealed class FloodTests
         using var socket = await port.ConnectAsync();
         using var key = SealedReplicas.KeyOf(102);
         var other = new ClientSealer(port.Replicas.Cluster.Id, key, new WireLimits(port.Replicas.Options));
-        var frame = port.OpenFrame(1);
+        var frame = port.RequestFrame(1);
         for (var i = 1; i <= 7; i++) await PortUnderTest.SendAsync(socket, frame);
 
         for (var i = 1; i <= 80; i++)
         {
             await PortUnderTest.SendAsync(socket, frame);
-            if (i % 8 == 0) await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(other.SealOpenSession(i).Envelope));
+            if (i % 8 == 0) await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(other.SealSmall(i).Envelope));
         }
 
         await port.Counted.Reach("requests.held_back", 80);
@@ -381,7 +347,7 @@ public sealed class FloodTests
 
     private static byte[] Forged(PortUnderTest port, int count) => [.. Enumerable.Range(1, count).SelectMany(i =>
     {
-        var envelope = port.Sealer.SealOpenSession(i).Envelope.ToArray();
+        var envelope = port.Sealer.SealSmall(i).Envelope.ToArray();
         envelope[^1] ^= 1;
         return PortUnderTest.Frame(envelope);
     })];

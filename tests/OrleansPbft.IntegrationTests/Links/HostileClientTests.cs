@@ -5,7 +5,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>Rules A-4, N-8; LESSONS B37: a hostile client loses its connection, is counted, and costs the others nothing.</summary>
+/// <summary>A hostile client loses its connection, is counted, and costs the others nothing.</summary>
 public sealed class HostileClientTests
 {
     /// <summary>Bytes that are not frames end the connection, because nothing after them can be understood.</summary>
@@ -53,7 +53,7 @@ public sealed class HostileClientTests
         await AssertOnlyOthersAreServedAsync(port);
     }
 
-    /// <summary>LESSONS B37: only a client's REQUEST passes. Everything else is counted by its reason, and never reaches a replica.</summary>
+    /// <summary>Only a client's REQUEST passes. Everything else is counted by its reason, and never reaches a replica.</summary>
     [Fact]
     public async Task Only_authentic_requests_pass()
     {
@@ -62,7 +62,7 @@ public sealed class HostileClientTests
         using var others = new SealedReplicas(firstSecret: 11);
         using var key = KeyPair.Create();
         var limits = new WireLimits(port.Replicas.Options);
-        var honest = port.Sealer.SealOpenSession(5).Envelope.ToArray();
+        var honest = port.Sealer.SealSmall(5).Envelope.ToArray();
         var unsigned = honest[..^64];
         unsigned[^1] = 0;
         var altered = (byte[])honest.Clone();
@@ -72,7 +72,7 @@ public sealed class HostileClientTests
         byte[][] envelopes =
         [
             port.Replicas.Seal(0, new(new(1), new(1), 1), ReplyStatus.Executed, SealedReplicas.Results("lie")), // a REPLY of a real replica
-            new ClientSealer(others.Cluster.Id, key, limits).SealOpenSession(5).Envelope.ToArray(), // for another cluster
+            new ClientSealer(others.Cluster.Id, key, limits).SealSmall(5).Envelope.ToArray(), // for another cluster
             unsigned,
             altered,
             unknownKind,
@@ -101,7 +101,7 @@ public sealed class HostileClientTests
     {
         await using var port = await PortUnderTest.StartAsync(only: 2);
         using var socket = await port.ConnectAsync();
-        var request = port.Sealer.SealOpenSession(5).Envelope;
+        var request = port.Sealer.SealSmall(5).Envelope;
 
         await PortUnderTest.SendAsync(socket, Enumerable.Range(0, 4).SelectMany(i => PortUnderTest.Frame(request, to: i)).ToArray());
 
@@ -154,7 +154,7 @@ public sealed class HostileClientTests
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.RejectsMax = 10);
         using var socket = await port.ConnectAsync();
-        var forged = port.Sealer.SealOpenSession(5).Envelope.ToArray();
+        var forged = port.Sealer.SealSmall(5).Envelope.ToArray();
         forged[^1] ^= 1;
 
         await PortUnderTest.SendAsync(socket, Enumerable.Repeat(PortUnderTest.Frame(forged), 20).SelectMany(static frame => frame).ToArray());
@@ -171,7 +171,7 @@ public sealed class HostileClientTests
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.OffencesPerSecondMax = 1_000_000);
         var random = new Random(20260101);
-        var honest = port.Sealer.SealOpenSession(5).Envelope.ToArray();
+        var honest = port.Sealer.SealSmall(5).Envelope.ToArray();
         for (var i = 0; i < 30; i++)
         {
             using var socket = await port.ConnectAsync();
@@ -195,7 +195,7 @@ public sealed class HostileClientTests
     {
         await using var port = await PortUnderTest.StartAsync();
         using var socket = await port.ConnectAsync();
-        var frame = port.OpenFrame(9);
+        var frame = port.RequestFrame(9);
 
         for (var i = 0; i < 10; i++)
         {
@@ -213,7 +213,7 @@ public sealed class HostileClientTests
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.ReplyBytesMax = 64 << 10);
         using var socket = await port.ConnectAsync();
-        await PortUnderTest.SendAsync(socket, port.OpenFrame(9));
+        await PortUnderTest.SendAsync(socket, port.RequestFrame(9));
         await port.Counted.Reach("requests", 1);
         var client = port.Sealer.Client;
 
@@ -239,7 +239,7 @@ public sealed class HostileClientTests
         await using var port = await PortUnderTest.StartAsync();
         using var silent = await port.ConnectAsync();
         using var half = await port.ConnectAsync();
-        await PortUnderTest.SendAsync(half, port.OpenFrame(9).AsMemory(0, 20), end: false);
+        await PortUnderTest.SendAsync(half, port.RequestFrame(9).AsMemory(0, 20), end: false);
         await port.Counted.Reach("connections", 2);
 
         port.Time.Advance(TimeSpan.FromSeconds(11));
@@ -260,9 +260,9 @@ public sealed class HostileClientTests
             options.IdleTimeout = options.FirstRequestTimeout = options.CloseTimeout = options.SilenceMax = TimeSpan.FromDays(1);
         });
         using var socket = await port.ConnectAsync();
-        await PortUnderTest.SendAsync(socket, port.OpenFrame(9));
+        await PortUnderTest.SendAsync(socket, port.RequestFrame(9));
         await port.Counted.Reach("requests", 1);
-        await PortUnderTest.SendAsync(socket, port.OpenFrame(10).AsMemory(0, 20), end: false);
+        await PortUnderTest.SendAsync(socket, port.RequestFrame(10).AsMemory(0, 20), end: false);
         var closing = PortUnderTest.ReadToCloseAsync(socket);
 
         // The port receives the half message at an unknown time, so the clock moves until the port reacts.
@@ -282,14 +282,14 @@ public sealed class HostileClientTests
     {
         await using var port = await PortUnderTest.StartAsync(connectionsMax: 8);
         using var busy = await port.ConnectAsync();
-        await PortUnderTest.SendAsync(busy, port.OpenFrame(1));
+        await PortUnderTest.SendAsync(busy, port.RequestFrame(1));
         await port.Counted.Reach("requests", 1);
 
         var flood = new List<ClientWebSocket>();
         for (var i = 0; i < 40; i++) flood.Add(await port.ConnectAsync(from: 2));
         await port.Counted.Reach("connections.closed/Lost", 33);
         await port.AssertServesAsync();
-        await PortUnderTest.SendAsync(busy, port.OpenFrame(2));
+        await PortUnderTest.SendAsync(busy, port.RequestFrame(2));
 
         await port.Counted.Reach("requests", 3); // two from the client above, one from the check
         Assert.Equal(WebSocketState.Open, busy.State);
@@ -325,8 +325,8 @@ public sealed class HostileClientTests
         for (var i = 1; i <= 10; i++)
         {
             using var socket = await port.ConnectAsync();
-            await PortUnderTest.SendAsync(socket, port.OpenFrame(i));
-            await PortUnderTest.SendAsync(socket, port.OpenFrame(100 + i).AsMemory(0, 30), end: false);
+            await PortUnderTest.SendAsync(socket, port.RequestFrame(i));
+            await PortUnderTest.SendAsync(socket, port.RequestFrame(100 + i).AsMemory(0, 30), end: false);
             socket.Abort();
         }
 
@@ -336,7 +336,7 @@ public sealed class HostileClientTests
         await port.AssertServesAsync();
     }
 
-    /// <summary>N-8: one connection registers a limited number of clients. The oldest make room until their next request.</summary>
+    /// <summary>One connection registers a limited number of clients. The oldest make room until their next request.</summary>
     [Fact]
     public async Task A_connection_registers_a_limited_number_of_clients()
     {
@@ -346,7 +346,7 @@ public sealed class HostileClientTests
         var keys = Enumerable.Range(0, 6).Select(static _ => KeyPair.Create()).ToArray();
         foreach (var key in keys)
         {
-            await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(new ClientSealer(port.Node.Cluster, key, limits).SealOpenSession(1).Envelope));
+            await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(new ClientSealer(port.Node.Cluster, key, limits).SealSmall(1).Envelope));
         }
 
         await port.Counted.Reach("requests", 6);

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>A peer has its correct key, but sends garbage or too much. It loses its link, and may not come back at once (N-8, A-4).</summary>
+/// <summary>A peer has its correct key, but sends garbage or too much. It loses its link, and may not come back at once.</summary>
 public sealed class HostilePeerTests : IDisposable
 {
     private readonly LinkedCluster _cluster = new();

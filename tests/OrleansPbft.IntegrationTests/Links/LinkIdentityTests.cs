@@ -8,7 +8,7 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>A peer is refused if it has a wrong key, another cluster, another version or an expired certificate. Both sides log why .</summary>
+/// <summary>A peer is refused if it has a wrong key, another cluster, another version or an expired certificate. Both sides log why.</summary>
 public sealed class LinkIdentityTests : IDisposable
 {
     private readonly LinkedCluster _cluster = new();

@@ -57,7 +57,7 @@ public sealed class ReplicaLinkTests : IDisposable
         Assert.Equal([3], (await zero.NextAsync()).Envelope);
     }
 
-    /// <summary>VC-12. Replicas 2 and 3 refuse too, but they never ran.</summary>
+    /// <summary>Replicas 2 and 3 refuse too, but they never ran.</summary>
     [Fact]
     public async Task A_peer_is_gone_when_its_link_is_lost_and_a_new_one_is_refused()
     {
@@ -145,7 +145,7 @@ public sealed class ReplicaLinkTests : IDisposable
         for (byte i = 1; i < 200; i++) Assert.Equal([i], (await one.NextAsync()).Envelope);
     }
 
-    /// <summary>One message can hold 200,000 tiny envelopes. A replica without room gets only the first of them (N-8).</summary>
+    /// <summary>One message can hold 200,000 tiny envelopes. A replica without room gets only the first of them.</summary>
     [Fact]
     public async Task A_full_replica_is_given_no_whole_message_of_tiny_envelopes()
     {
@@ -153,9 +153,9 @@ public sealed class ReplicaLinkTests : IDisposable
         var self = _cluster.IdentityOf(0);
         await using var zero = await LinkedSilo.StartAsync(self);
         zero.IsFull = true;
-        using var liar = await LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate);
+        using var byzantine = await LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate);
 
-        await PortUnderTest.SendAsync(liar, new byte[All * LinkFrame.BytesOf(0)]); // frames for replica 0 with nothing in them
+        await PortUnderTest.SendAsync(byzantine, new byte[All * LinkFrame.BytesOf(0)]); // frames for replica 0 with nothing in them
         await zero.NextAsync();
         Assert.False(zero.TryNext(out _));
         zero.IsFull = false;

@@ -12,11 +12,11 @@ public sealed class VerificationTurnsTests
         var cancelled = TestContext.Current.CancellationToken;
         await using var port = await PortUnderTest.StartAsync();
         using var socket = await port.ConnectAsync();
-        await PortUnderTest.SendAsync(socket, port.OpenFrame(1));
+        await PortUnderTest.SendAsync(socket, port.RequestFrame(1));
         await port.Node.Delivered.Reader.ReadAsync(cancelled).AsTask().InTime();
         for (var i = 0; i < Environment.ProcessorCount; i++) await port.Port.Turns.WaitAsync(cancelled).InTime();
 
-        for (var nonce = 2; nonce <= 3; nonce++) await PortUnderTest.SendAsync(socket, port.OpenFrame(nonce));
+        for (var nonce = 2; nonce <= 3; nonce++) await PortUnderTest.SendAsync(socket, port.RequestFrame(nonce));
         using var later = await port.ConnectAsync(); // the port goes on with what needs no turn
         await PortUnderTest.SendAsync(later, new byte[1], WebSocketMessageType.Text);
         await PortUnderTest.ReadToCloseAsync(later);

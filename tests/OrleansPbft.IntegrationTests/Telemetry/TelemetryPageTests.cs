@@ -10,14 +10,14 @@ using OrleansPbft.Links;
 
 namespace OrleansPbft.Telemetry.Tests;
 
-/// <summary>Checks what docs/telemetry.md and the dashboard say about spans and metrics.</summary>
+/// <summary>Checks what docs/reference/telemetry.md and the dashboard say about spans and metrics.</summary>
 public sealed partial class TelemetryPageTests
 {
     // Labels that no table lists. Prometheus makes them from histogram buckets and from the resource.
     private static readonly HashSet<string> OtherLabels = ["le", "instance", "job"];
 
     private static readonly string Root = FindRoot();
-    private static readonly string[] Page = File.ReadAllLines(Path.Combine(Root, "docs", "telemetry.md"));
+    private static readonly string[] Page = File.ReadAllLines(Path.Combine(Root, "docs", "reference", "telemetry.md"));
 
     [Fact]
     public void The_page_lists_exactly_the_instruments_that_exist()

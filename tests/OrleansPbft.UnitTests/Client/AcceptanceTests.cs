@@ -3,34 +3,30 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>What a client believes: rule C-4, at n = 4 with one faulty replica.</summary>
+/// <summary>What a client believes, at n = 4 with one faulty replica.</summary>
 public sealed class AcceptanceTests : IAsyncDisposable
 {
     private readonly ClientUnderTest _test = new();
 
-    /// <summary>C-2, C-4: a request opens the session. The requests after it go only to the primary.</summary>
+    /// <summary>The first request creates its session, so the first write takes one ordering.</summary>
     [Fact]
-    public async Task The_first_request_opens_a_session_and_then_goes_to_the_primary()
+    public async Task The_first_request_carries_the_operation_and_goes_to_the_primary()
     {
         var task = _test.Submit();
 
-        var open = await _test.Transport.NextAsync();
-        Assert.Equal((SessionId.None, "{0}"), (open.Request.Session, open.To.ToString()));
-        Assert.InRange(open.Request.Number, 1, long.MaxValue);
-        _test.Reply(open, ReplyStatus.SessionOpened, replicas: [2, 3], session: 5);
         var sent = await _test.Transport.NextAsync();
-        Assert.Equal((new SessionId(5), 1L, "{0}"), (sent.Request.Session, sent.Request.Number, sent.To.ToString()));
+        Assert.Equal(("op", 1L, "{0}"), (Assert.Single(sent.Operations), sent.Request.Number, sent.To.ToString()));
         _test.Reply(sent, ReplyStatus.Executed, replicas: [1, 3], sequence: 9);
 
         var outcome = await task.InTime();
         Assert.Equal(("r", new SequenceNumber(9), "{1,3}"), (ClientUnderTest.Text(outcome), outcome.Sequence, outcome.Replicas.ToString()));
     }
 
-    /// <summary>C-4, LESSONS B12: one replica counts once, however many replies it sends.</summary>
+    /// <summary>One replica counts once, however many replies it sends.</summary>
     [Fact]
-    public async Task A_liar_that_repeats_itself_convinces_nobody()
+    public async Task A_Byzantine_replica_that_repeats_itself_convinces_nobody()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
 
         for (var i = 0; i < 10; i++) _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SealedReplicas.Results("lie"));
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0]);
@@ -41,11 +37,11 @@ public sealed class AcceptanceTests : IAsyncDisposable
         Assert.Equal(("r", "{0,1}"), (ClientUnderTest.Text(outcome), outcome.Replicas.ToString()));
     }
 
-    /// <summary>C-4: equal means equal in sequence number, status and results.</summary>
+    /// <summary>Equal means equal in sequence number, status and results.</summary>
     [Fact]
     public async Task Replies_that_differ_do_not_add_up()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
 
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0], sequence: 5);
         _test.Reply(sent, ReplyStatus.Executed, replicas: [1], sequence: 6);
@@ -55,11 +51,11 @@ public sealed class AcceptanceTests : IAsyncDisposable
         Assert.False(task.IsCompleted);
     }
 
-    /// <summary>A-1: a reply does not count if its replica signs in another's name.</summary>
+    /// <summary>A reply does not count if its replica signs in another's name.</summary>
     [Fact]
     public async Task A_reply_that_another_key_signed_does_not_count()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
         _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SealedReplicas.Results("lie"));
 
         _test.Transport.Deliver(_test.Replicas.Seal(2, sent.Request, ReplyStatus.Executed, SealedReplicas.Results("lie"), key: 3));
@@ -73,7 +69,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
     [Fact]
     public async Task Only_replies_that_are_waited_for_are_verified()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
         await task.InTime();
         var verified = _test.Verifier.Signatures.Count;
@@ -90,7 +86,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
     [Fact]
     public async Task One_signature_under_many_replies_is_verified_once()
     {
-        var (first, sentFirst) = await _test.SubmitFirstAsync();
+        var (first, sentFirst) = await _test.SubmitNextAsync();
         var (second, sentSecond) = await _test.SubmitNextAsync();
         var verified = _test.Verifier.Signatures.Count;
 
@@ -101,11 +97,11 @@ public sealed class AcceptanceTests : IAsyncDisposable
         Assert.Equal(verified + 2, _test.Verifier.Signatures.Count);
     }
 
-    /// <summary>C-4, LESSONS B52: the client believes in a newer view if f + 1 replicas name it, not if one does.</summary>
+    /// <summary>The client believes in a newer view if f + 1 replicas name it, not if one does.</summary>
     [Fact]
     public async Task The_client_moves_to_a_newer_view_once_f_plus_1_replicas_report_it()
     {
-        var (first, sentFirst) = await _test.SubmitFirstAsync();
+        var (first, sentFirst) = await _test.SubmitNextAsync();
         _test.Reply(sentFirst, ReplyStatus.Executed, replicas: [0], view: 9);
         _test.Reply(sentFirst, ReplyStatus.Executed, replicas: [1], view: 0);
         await first.InTime();
@@ -119,12 +115,11 @@ public sealed class AcceptanceTests : IAsyncDisposable
         Assert.Equal((new View(2), "{2}"), (outcome.View, sentThird.To.ToString()));
     }
 
-    /// <summary>N-1: a bundle's results come back in the order of its operations.</summary>
+    /// <summary>A bundle's results come back in the order of its operations.</summary>
     [Fact]
     public async Task A_bundle_has_one_result_for_each_operation_in_order()
     {
         var task = _test.Client.SubmitAsync([ClientUnderTest.Bytes("a"), ClientUnderTest.Bytes("b"), ClientUnderTest.Bytes("c")], TestContext.Current.CancellationToken);
-        await _test.OpenAsync();
         var sent = await _test.Transport.NextAsync();
 
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1], SealedReplicas.Results("1", "2", "3"));
@@ -137,7 +132,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
     [Fact]
     public async Task A_wrong_number_of_results_is_reported_as_a_faulty_cluster()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
 
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1], SealedReplicas.Results("1", "2"));
 
@@ -146,11 +141,11 @@ public sealed class AcceptanceTests : IAsyncDisposable
         Assert.Equal(2, next.Request.Number);
     }
 
-    /// <summary>A-4: whatever bytes arrive, nothing is thrown and no reply is lost.</summary>
+    /// <summary>Whatever bytes arrive, nothing is thrown and no reply is lost.</summary>
     [Fact]
     public async Task Invalid_replies_are_dropped_without_an_error()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
         var honest = _test.Replicas.Seal(0, sent.Request, ReplyStatus.Executed, SealedReplicas.Results("r"));
         var random = new Random(4711);
 

@@ -23,7 +23,7 @@ public sealed class ClusterInfoTests : IDisposable
         Assert.Equal("KeyValueStore", read.Service);
     }
 
-    /// <summary>A-1: the id is computed from the keys, so a silo can not present the keys of one cluster under the id of another.</summary>
+    /// <summary>The id is computed from the keys, so a silo can not present the keys of one cluster under the id of another.</summary>
     [Theory]
     [InlineData("\"n\": 4", "\"n\": 7", "7")]
     [InlineData("\"clusterId\": \"", "\"clusterId\": \"0", "cluster")]

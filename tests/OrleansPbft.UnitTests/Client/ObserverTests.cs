@@ -14,7 +14,7 @@ public sealed class ObserverTests : IAsyncDisposable
     [Fact]
     public async Task An_observer_sees_every_reply_including_wrong_and_late_ones()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
         _notes.Seen.Clear();
 
         _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SealedReplicas.Results("lie"));
@@ -28,19 +28,18 @@ public sealed class ObserverTests : IAsyncDisposable
     [Fact]
     public async Task An_observer_sees_where_a_request_is_sent_and_sent_again()
     {
-        var (_, sent) = await _test.SubmitFirstAsync();
+        var (_, sent) = await _test.SubmitNextAsync();
 
         _test.Time.Advance(TimeSpan.FromSeconds(1));
         await _test.Transport.NextAsync();
 
-        Assert.Equal((SessionId.None, "{0}"), (_notes.Sent[0].Request.Session, _notes.Sent[0].To.ToString()));
-        Assert.Equal([(sent.Request, "{0}"), (sent.Request, "{0,1,2,3}")], _notes.Sent.Skip(1).Select(static one => (one.Request, one.To.ToString())));
+        Assert.Equal([(sent.Request, "{0}"), (sent.Request, "{0,1,2,3}")], _notes.Sent.Select(static one => (one.Request, one.To.ToString())));
     }
 
     [Fact]
     public async Task An_observer_sees_that_a_reply_signed_with_the_wrong_key_is_rejected()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
         _notes.Seen.Clear();
 
         _test.Transport.Deliver(_test.Replicas.Seal(2, sent.Request, ReplyStatus.Executed, SealedReplicas.Results("lie"), key: 3));

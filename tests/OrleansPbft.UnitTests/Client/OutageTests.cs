@@ -10,31 +10,31 @@ public sealed class OutageTests : IAsyncDisposable
 
     private readonly ClientUnderTest _test = new(new() { RequestTimeout = 10 * Second }, window: 4);
 
-    /// <summary>C-3: calls that time out use up their numbers. If the cluster executed none of them, it would refuse the next request, so that one gets a new session.</summary>
+    /// <summary>Calls that time out use up their numbers. If the cluster executed none of them, it would refuse the next request, so that one gets a new session.</summary>
     [Fact]
     public async Task The_client_opens_a_new_session_after_a_whole_window_of_requests_timed_out()
     {
-        var (first, _) = await _test.SubmitFirstAsync();
+        var (first, sentFirst) = await _test.SubmitNextAsync();
         Task[] lost = [first, .. await Task.WhenAll(Enumerable.Range(0, 3).Select(async _ => (await _test.SubmitNextAsync()).Task))];
         _test.Time.Advance(11 * Second);
         foreach (var task in lost) await Assert.ThrowsAsync<PbftTimeoutException>(() => task.InTime());
         while (_test.Transport.TryNext(out _)) { }
 
         var next = _test.Submit();
-        await _test.OpenAsync(session: 2);
         var sent = await _test.Transport.NextAsync();
 
-        Assert.Equal((new SessionId(2), 1L), (sent.Request.Session, sent.Request.Number));
-        _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1], session: 2);
+        Assert.NotEqual(sentFirst.Request.Session, sent.Request.Session);
+        Assert.Equal(1, sent.Request.Number);
+        _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
         await next.InTime();
     }
 
-    /// <summary>C-3: while the lowest number of the window may still be answered, a request beyond the window waits.</summary>
+    /// <summary>While the lowest number of the window may still be answered, a request beyond the window waits.</summary>
     [Fact]
     public async Task A_request_beyond_the_replicas_window_waits()
     {
         using var cancel = new CancellationTokenSource();
-        var (_, _) = await _test.SubmitFirstAsync();
+        var (_, _) = await _test.SubmitNextAsync();
         for (var i = 0; i < 2; i++) _ = _test.Submit(cancel.Token);
         for (var i = 0; i < 2; i++) await _test.Transport.NextAsync();
         var (fourth, sentFourth) = await _test.SubmitNextAsync();
@@ -48,11 +48,11 @@ public sealed class OutageTests : IAsyncDisposable
         Assert.False(fifth.IsCompleted);
     }
 
-    /// <summary>C-2, C-3: a request keeps its session and its number over a restart of the whole cluster, so it is executed once.</summary>
+    /// <summary>A request keeps its session and its number over a restart of the whole cluster, so it is executed once.</summary>
     [Fact]
     public async Task A_request_keeps_its_session_and_number_over_every_new_connection()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
         for (var restart = 0; restart < 3; restart++)
         {
             _test.Transport.State = TransportState.Disconnected;
@@ -72,7 +72,7 @@ public sealed class OutageTests : IAsyncDisposable
     [Fact]
     public async Task A_call_times_out_at_its_own_time_limit()
     {
-        var (_, _) = await _test.SubmitFirstAsync();
+        var (_, _) = await _test.SubmitNextAsync();
         var short1 = _test.Client.SubmitAsync(ClientUnderTest.Bytes("op"), 2 * Second, TestContext.Current.CancellationToken);
 
         _test.Time.Advance(1.9 * Second);
@@ -90,7 +90,7 @@ public sealed class OutageTests : IAsyncDisposable
     public async Task A_call_without_a_time_limit_never_times_out()
     {
         await using var test = new ClientUnderTest(new() { RequestTimeout = Timeout.InfiniteTimeSpan });
-        var (task, sent) = await test.SubmitFirstAsync();
+        var (task, sent) = await test.SubmitNextAsync();
         var own = test.Client.SubmitAsync(ClientUnderTest.Bytes("op"), Timeout.InfiniteTimeSpan, TestContext.Current.CancellationToken);
         var sentOwn = await test.Transport.NextAsync();
 
@@ -114,7 +114,7 @@ public sealed class OutageTests : IAsyncDisposable
         Assert.False(_test.Client.IsWaiting);
     }
 
-    /// <summary>C-7: a read that has to be ordered in the end still has its time limit.</summary>
+    /// <summary>A read that has to be ordered in the end still has its time limit.</summary>
     [Fact]
     public async Task A_read_that_has_to_be_ordered_still_times_out()
     {
@@ -131,11 +131,11 @@ public sealed class OutageTests : IAsyncDisposable
         await Assert.ThrowsAsync<PbftTimeoutException>(() => task);
     }
 
-    /// <summary>C-6: if the primary is busy, the client asks only the primary again.</summary>
+    /// <summary>If the primary is busy, the client asks only the primary again.</summary>
     [Fact]
     public async Task A_refused_request_is_sent_again_to_the_busy_primary_only()
     {
-        var (_, sent) = await _test.SubmitFirstAsync();
+        var (_, sent) = await _test.SubmitNextAsync();
 
         _test.Reply(sent, ReplyStatus.Busy, replicas: [0], RetryHint.Encode(TimeSpan.FromMilliseconds(50)));
         _test.Time.Advance(TimeSpan.FromMilliseconds(50));
@@ -144,26 +144,53 @@ public sealed class OutageTests : IAsyncDisposable
         Assert.Equal((sent.Request, "{0}"), (again.Request, again.To.ToString()));
     }
 
-    /// <summary>C-6: the same holds for the request that opens the session.</summary>
+    /// <summary>Primaries take turns, and no request should wait for its retransmission because of that.</summary>
     [Fact]
-    public async Task A_refused_request_for_a_session_is_sent_to_the_primary_again()
+    public async Task A_request_goes_to_the_new_primary_at_once_when_the_old_one_names_it()
     {
-        _ = _test.Submit();
-        var open = await _test.Transport.NextAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
 
-        _test.Reply(open, ReplyStatus.Busy, replicas: [0], RetryHint.Encode(TimeSpan.FromMilliseconds(50)));
-        _test.Time.Advance(TimeSpan.FromMilliseconds(50));
+        _test.Reply(sent, ReplyStatus.NotPrimary, replicas: [0], view: 1, sequence: 0);
+        _test.Time.Advance(TimeSpan.Zero);
 
-        var again = await _test.Transport.NextAsync();
-        Assert.Equal((open.Request, "{0}"), (again.Request, again.To.ToString()));
+        Assert.True(_test.Transport.TryNext(out var again));
+        Assert.Equal((sent.Request, "{1}"), (again!.Request, again.To.ToString()));
+        _test.Reply(again, ReplyStatus.Executed, replicas: [1, 2], view: 1);
+        await task.InTime();
+        Assert.Equal("{1}", (await _test.SubmitNextAsync()).Sent.To.ToString());
     }
 
-    /// <summary>C-6: if the primary was busy to the end, the error says so. It has the primary's advice, and says that the outcome is unknown.</summary>
+    [Fact]
+    public async Task Backups_that_say_that_they_are_not_the_primary_neither_redirect_nor_end_a_request()
+    {
+        var (task, sent) = await _test.SubmitNextAsync();
+
+        _test.Reply(sent, ReplyStatus.NotPrimary, replicas: [1, 2], sequence: 0);
+        _test.Reply(sent, ReplyStatus.NotPrimary, replicas: [3], view: 3, sequence: 0);
+        _test.Time.Advance(TimeSpan.Zero);
+
+        Assert.False(task.IsCompleted || _test.Transport.TryNext(out _));
+    }
+
+    [Fact]
+    public async Task A_Byzantine_primary_that_names_a_false_successor_does_not_delay_the_retransmission()
+    {
+        var (_, sent) = await _test.SubmitNextAsync();
+        _test.Time.Advance(TimeSpan.FromMilliseconds(499));
+        _test.Reply(sent, ReplyStatus.NotPrimary, replicas: [0], view: 4, sequence: 0);
+
+        _test.Time.Advance(TimeSpan.FromMilliseconds(1));
+
+        Assert.Equal("{0}", (await _test.Transport.NextAsync()).To.ToString());
+        Assert.Equal("{0,1,2,3}", (await _test.Transport.NextAsync()).To.ToString());
+    }
+
+    /// <summary>If the primary was busy to the end, the error says so. It has the primary's advice, and says that the outcome is unknown.</summary>
     [Fact]
     public async Task A_primary_that_stays_busy_is_reported_as_busy()
     {
         await using var test = new ClientUnderTest(new() { RequestTimeout = Second });
-        var (task, sent) = await test.SubmitFirstAsync();
+        var (task, sent) = await test.SubmitNextAsync();
 
         test.Reply(sent, ReplyStatus.Busy, replicas: [0], RetryHint.Encode(TimeSpan.FromMilliseconds(750)));
         test.Time.Advance(Second);
@@ -177,7 +204,7 @@ public sealed class OutageTests : IAsyncDisposable
     [Fact]
     public async Task Disposing_ends_every_call()
     {
-        var (sent, _) = await _test.SubmitFirstAsync();
+        var (sent, _) = await _test.SubmitNextAsync();
         for (var i = 0; i < 3; i++) _ = await _test.SubmitNextAsync();
         var waits = _test.Submit();
         var (read, _) = await _test.QueryAsync();

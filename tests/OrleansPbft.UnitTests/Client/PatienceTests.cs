@@ -10,7 +10,7 @@ public sealed class PatienceTests : IAsyncDisposable
 
     private readonly ClientUnderTest _test = new();
 
-    /// <summary>C-4: the request goes to all replicas after a wait that doubles up to a maximum.</summary>
+    /// <summary>The request goes to all replicas after a wait that doubles up to a maximum.</summary>
     [Fact]
     public async Task An_unanswered_request_goes_to_all_replicas_after_waits_that_double()
     {
@@ -20,7 +20,7 @@ public sealed class PatienceTests : IAsyncDisposable
             RetransmitAfter = Second,
             RetransmitAfterMax = 4 * Second,
         });
-        var (_, first) = await test.SubmitFirstAsync();
+        var (_, first) = await test.SubmitNextAsync();
 
         var waits = new List<int>();
         for (var (second, last) = (1, 0); second <= 19; second++)
@@ -38,27 +38,11 @@ public sealed class PatienceTests : IAsyncDisposable
         Assert.Equal([1, 2, 4, 4, 4, 4], waits);
     }
 
-    /// <summary>The request that opens the session is also sent again.</summary>
-    [Fact]
-    public async Task A_lost_request_for_a_session_is_sent_again()
-    {
-        var task = _test.Submit();
-        var open = await _test.Transport.NextAsync();
-
-        _test.Time.Advance(Second);
-
-        var again = await _test.Transport.NextAsync();
-        Assert.Equal((open.Request, "{0,1,2,3}"), (again.Request, again.To.ToString()));
-        _test.Reply(again, ReplyStatus.SessionOpened, replicas: [1, 2]);
-        _test.Reply(await _test.Transport.NextAsync(), ReplyStatus.Executed, replicas: [1, 2]);
-        await task.InTime();
-    }
-
     /// <summary>The time-out error says that the operation may still be executed.</summary>
     [Fact]
     public async Task The_error_of_a_timed_out_request_says_that_it_may_have_been_executed()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
 
         _test.Time.Advance(TimeSpan.FromSeconds(9.9));
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0]);
@@ -74,7 +58,7 @@ public sealed class PatienceTests : IAsyncDisposable
     [Fact]
     public async Task A_client_keeps_working_after_a_request_timed_out()
     {
-        var (late, sentLate) = await _test.SubmitFirstAsync();
+        var (late, sentLate) = await _test.SubmitNextAsync();
         _test.Time.Advance(TimeSpan.FromSeconds(11));
         await Assert.ThrowsAsync<PbftTimeoutException>(() => late.InTime());
         while (_test.Transport.TryNext(out _)) { }
@@ -87,11 +71,11 @@ public sealed class PatienceTests : IAsyncDisposable
         Assert.Equal(2, sentNext.Request.Number);
     }
 
-    /// <summary>C-6: the client waits as long as a busy cluster advises.</summary>
+    /// <summary>The client waits as long as a busy cluster advises.</summary>
     [Fact]
     public async Task A_request_to_a_busy_cluster_is_sent_again_after_the_advised_wait()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
 
         _test.Reply(sent, ReplyStatus.Busy, replicas: [0], RetryHint.Encode(TimeSpan.FromMilliseconds(50)));
         _test.Time.Advance(TimeSpan.FromMilliseconds(49));
@@ -104,11 +88,11 @@ public sealed class PatienceTests : IAsyncDisposable
         await task.InTime();
     }
 
-    /// <summary>C-6: if f + 1 replicas were busy to the end, the error says so, and has their advice.</summary>
+    /// <summary>If f + 1 replicas were busy to the end, the error says so, and has their advice.</summary>
     [Fact]
     public async Task A_cluster_that_stays_busy_is_reported_as_busy_with_the_advised_wait()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
 
         for (var i = 0; i < 11; i++)
         {
@@ -120,15 +104,14 @@ public sealed class PatienceTests : IAsyncDisposable
         Assert.Equal(TimeSpan.FromMilliseconds(750), failure.RetryAfter);
     }
 
-    /// <summary>The cluster was busy when the session was opened. A later call that times out in the queue must not report the cluster as busy.</summary>
+    /// <summary>The cluster was busy for an earlier request. A later call that times out in the queue must not report the cluster as busy.</summary>
     [Fact]
     public async Task A_cluster_that_was_busy_once_is_not_reported_as_busy_for_ever()
     {
-        _ = _test.Submit();
-        var open = await _test.Transport.NextAsync();
-        _test.Reply(open, ReplyStatus.Busy, replicas: [0], RetryHint.Encode(Second));
-        _test.Reply(open, ReplyStatus.SessionOpened, replicas: [0, 1]);
-        for (var i = 0; i < 3; i++) _ = _test.Submit(); // the window is full
+        var (_, first) = await _test.SubmitNextAsync();
+        _test.Reply(first, ReplyStatus.Busy, replicas: [0], RetryHint.Encode(Second));
+        _test.Reply(first, ReplyStatus.Executed, replicas: [0, 1]);
+        for (var i = 0; i < 4; i++) _ = _test.Submit(); // the window is full
         var waits = _test.Submit();
 
         _test.Time.Advance(TimeSpan.FromSeconds(10));
@@ -140,7 +123,7 @@ public sealed class PatienceTests : IAsyncDisposable
     [Fact]
     public async Task One_busy_replica_does_not_make_the_cluster_busy()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
 
         _test.Reply(sent, ReplyStatus.Busy, replicas: [3], RetryHint.Encode(Second));
         _test.Time.Advance(TimeSpan.FromSeconds(11));
@@ -166,7 +149,7 @@ public sealed class PatienceTests : IAsyncDisposable
     [Fact]
     public async Task A_request_whose_time_runs_out_while_it_is_sent_may_have_been_executed()
     {
-        await _test.SubmitFirstAsync();
+        await _test.SubmitNextAsync();
         _test.Transport.Answer = _ =>
         {
             _test.Time.Advance(TimeSpan.FromSeconds(10));
@@ -182,7 +165,7 @@ public sealed class PatienceTests : IAsyncDisposable
     [Fact]
     public async Task A_request_that_timed_out_unsent_is_not_sent_over_a_new_connection()
     {
-        var (_, first) = await _test.SubmitFirstAsync();
+        var (_, first) = await _test.SubmitNextAsync();
         _test.Reply(first, ReplyStatus.Executed, replicas: [0, 1]);
         _test.Transport.State = TransportState.Disconnected;
         Task<OperationOutcome>[] calls = [_test.Submit(), _test.Submit()];
@@ -202,13 +185,12 @@ public sealed class PatienceTests : IAsyncDisposable
         Assert.Equal([true, false], failures.Select(static failure => failure.MayHaveExecuted));
     }
 
-    /// <summary>C-3: when a caller cancels its request, the request's place becomes free as soon as the client knows that the replicas' window has moved.</summary>
+    /// <summary>When a caller cancels its request, the request's place becomes free as soon as the client knows that the replicas' window has moved.</summary>
     [Fact]
     public async Task A_cancelled_request_ends_at_once_and_makes_room()
     {
         using var cancel = new CancellationTokenSource();
         var cancelled = _test.Submit(cancel.Token);
-        await _test.OpenAsync();
         var sent = await _test.Transport.NextAsync();
         var (_, second) = await _test.SubmitNextAsync();
         for (var i = 0; i < 2; i++) await _test.SubmitNextAsync();
@@ -232,7 +214,7 @@ public sealed class PatienceTests : IAsyncDisposable
     public async Task A_request_cancelled_while_it_waits_is_never_sent()
     {
         using var cancel = new CancellationTokenSource();
-        var (first, sentFirst) = await _test.SubmitFirstAsync();
+        var (first, sentFirst) = await _test.SubmitNextAsync();
         for (var i = 0; i < 3; i++) await _test.SubmitNextAsync();
         var cancelled = _test.Submit(cancel.Token);
         var next = _test.Submit();

@@ -3,8 +3,8 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>Reads without ordering (C-7): what is sent, what is believed, and when the read is ordered instead.</summary>
-public sealed class ReadTests : IAsyncLifetime
+/// <summary>Reads without ordering: what is sent, what is believed, and when the read is ordered instead.</summary>
+public sealed class ReadTests : IAsyncDisposable
 {
     private readonly ClientUnderTest _test = new();
 
@@ -69,7 +69,6 @@ public sealed class ReadTests : IAsyncLifetime
 
         for (var i = 0; i < 4; i++) _test.ReplyToRead(sent, [i], $"r{i}");
 
-        await _test.OpenAsync();
         var request = await _test.Transport.NextAsync();
         Assert.False(request.IsRead);
         _test.Reply(request, ReplyStatus.Executed, [0, 1], SealedReplicas.Results("ordered"));
@@ -87,7 +86,6 @@ public sealed class ReadTests : IAsyncLifetime
         Assert.False(_test.Transport.TryNext(out _));
         _test.Time.Advance(TimeSpan.FromMilliseconds(1));
 
-        await _test.OpenAsync();
         _test.Reply(await _test.Transport.NextAsync(), ReplyStatus.Executed, [0, 1]);
         Assert.Equal(AnswerPath.Ordered, (await task.InTime()).Path);
     }
@@ -97,7 +95,7 @@ public sealed class ReadTests : IAsyncLifetime
     {
         var (task, _) = await _test.QueryAsync();
         _test.Time.Advance(TimeSpan.FromSeconds(1));
-        await _test.Transport.NextAsync(); // opens the session
+        await _test.Transport.NextAsync(); // the ordered request
 
         _test.Time.Advance(TimeSpan.FromSeconds(8.9));
         Assert.False(task.IsCompleted);
@@ -113,7 +111,6 @@ public sealed class ReadTests : IAsyncLifetime
         byte[] rejected = [1, 0, 0, 0, (byte)OperationStatus.Rejected, 0, 0, 0, 0];
         for (var i = 0; i < 3; i++) _test.Transport.Deliver(_test.Replicas.SealRead(i, sent.Request.Client, sent.Request.Number, rejected));
 
-        await _test.OpenAsync();
         _test.Reply(await _test.Transport.NextAsync(), ReplyStatus.Executed, [0, 1]);
         Assert.Equal(AnswerPath.Ordered, (await task.InTime()).Path);
     }
@@ -182,8 +179,6 @@ public sealed class ReadTests : IAsyncLifetime
         Assert.False(test.Transport.TryNext(out _));
     }
 
-    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
-
     /// <summary>A read that used all its time without an answer is not ordered any more. The error names the time limit that the caller gave.</summary>
     [Fact]
     public async Task A_read_that_timed_out_is_not_ordered()
@@ -195,7 +190,7 @@ public sealed class ReadTests : IAsyncLifetime
         var failure = await Assert.ThrowsAsync<PbftTimeoutException>(() => task.InTime());
 
         Assert.False(failure.MayHaveExecuted);
-        Assert.Contains("within 0.3 s", failure.Message, StringComparison.Ordinal);
+        Assert.Contains(" 0.3 s", failure.Message, StringComparison.Ordinal);
         Assert.False(_test.Transport.TryNext(out _));
     }
 

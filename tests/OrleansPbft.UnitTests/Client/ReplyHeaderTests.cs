@@ -6,7 +6,7 @@ namespace OrleansPbft.Client.Tests;
 /// <summary>What is read from replies before any part of them is verified.</summary>
 public sealed class ReplyHeaderTests
 {
-    /// <summary>C-6: a client port sees which replies are refusals, and to which request or read.</summary>
+    /// <summary>A client port sees which replies are refusals, and to which request or read.</summary>
     [Fact]
     public void A_refusal_is_known_by_its_status()
     {
@@ -23,7 +23,7 @@ public sealed class ReplyHeaderTests
         byte[][] others =
         [
             replicas.Seal(0, new(client, new(1), 1), ReplyStatus.Executed, SealedReplicas.Results("r")),
-            replicas.Seal(0, new(client, SessionId.None, 1), ReplyStatus.SessionOpened),
+            replicas.Seal(0, new(client, new(1), 1), ReplyStatus.NotPrimary),
             replicas.SealRead(0, client, 5, SealedReplicas.Results("r")),
             refusals[0][..^1],
             [],
@@ -38,7 +38,7 @@ public sealed class ReplyHeaderTests
         Assert.All(others, other => Assert.False(ReplyHeader.IsRefusal(other, limits, out _)));
     }
 
-    /// <summary>C-4: the client opens a PACK of replies only if somebody waits for one of them.</summary>
+    /// <summary>The client opens a PACK of replies only if somebody waits for one of them.</summary>
     [Fact]
     public void A_pack_is_needed_if_a_client_waits_for_any_reply_in_it()
     {

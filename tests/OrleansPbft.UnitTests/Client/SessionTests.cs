@@ -3,16 +3,16 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>Windows, lost sessions and lost connections: rules C-2 and C-3 from the client's side.</summary>
+/// <summary>Windows, lost sessions and lost connections, from the client's side.</summary>
 public sealed class SessionTests : IAsyncDisposable
 {
     private readonly ClientUnderTest _test = new();
 
-    /// <summary>C-3: at most W requests are in flight. Further requests wait for their turn, first come, first served.</summary>
+    /// <summary>At most W requests are in flight. Further requests wait for their turn, first come, first served.</summary>
     [Fact]
     public async Task Requests_beyond_the_window_wait_for_their_turn()
     {
-        var (first, sentFirst) = await _test.SubmitFirstAsync();
+        var (first, sentFirst) = await _test.SubmitNextAsync();
         for (var i = 0; i < 3; i++) await _test.SubmitNextAsync();
         var fifth = _test.Submit("fifth");
         var sixth = _test.Submit("sixth");
@@ -33,7 +33,7 @@ public sealed class SessionTests : IAsyncDisposable
     [Fact]
     public async Task A_request_that_never_got_its_turn_was_not_executed()
     {
-        await _test.SubmitFirstAsync();
+        await _test.SubmitNextAsync();
         for (var i = 0; i < 3; i++) await _test.SubmitNextAsync();
         var waits = _test.Submit();
 
@@ -47,13 +47,12 @@ public sealed class SessionTests : IAsyncDisposable
     [Fact]
     public async Task A_request_beyond_the_queue_limit_is_refused_at_once()
     {
-        await using var test = new ClientUnderTest(new() { WaitingMax = 2 });
-        var waiting = new[] { test.Submit(), test.Submit() };
+        await using var test = new ClientUnderTest(new() { WaitingMax = 2 }, window: 1);
+        var waiting = new[] { test.Submit(), test.Submit(), test.Submit() }; // the first is in flight
 
         var failure = await Assert.ThrowsAsync<PbftBusyException>(() => test.Submit());
 
         Assert.False(failure.MayHaveExecuted);
-        await test.OpenAsync();
         foreach (var task in waiting)
         {
             test.Reply(await test.Transport.NextAsync(), ReplyStatus.Executed, replicas: [0, 1]);
@@ -62,14 +61,13 @@ public sealed class SessionTests : IAsyncDisposable
         await Task.WhenAll(waiting).InTime();
     }
 
-    /// <summary>C-2: the outcome of this request is unknown, and the next one gets a new session. Other requests in flight may still be answered.</summary>
+    /// <summary>The outcome of this request is unknown, and the next one gets a new session. Other requests in flight may still be answered.</summary>
     [Theory]
-    [InlineData(ReplyStatus.SessionUnknown)]
     [InlineData(ReplyStatus.BelowWindow)]
     [InlineData(ReplyStatus.AboveWindow)]
-    internal async Task A_request_fails_if_its_session_is_lost_and_the_next_one_opens_a_new_session(ReplyStatus status)
+    internal async Task A_request_fails_if_its_session_is_lost_and_the_next_one_uses_a_new_session(ReplyStatus status)
     {
-        var (lost, sentLost) = await _test.SubmitFirstAsync();
+        var (lost, sentLost) = await _test.SubmitNextAsync();
         var (other, sentOther) = await _test.SubmitNextAsync();
 
         _test.Reply(sentLost, status, replicas: [1, 2], sequence: 0);
@@ -77,58 +75,42 @@ public sealed class SessionTests : IAsyncDisposable
         var failure = await Assert.ThrowsAsync<PbftSessionLostException>(() => lost.InTime());
         Assert.True(failure.MayHaveExecuted);
         Assert.Contains(status.ToString(), failure.Message, StringComparison.Ordinal);
-        var next = _test.Submit();
-        await _test.OpenAsync(session: 2);
-        var sentNext = await _test.Transport.NextAsync();
-        Assert.Equal((new SessionId(2), 1L), (sentNext.Request.Session, sentNext.Request.Number));
+        var (next, sentNext) = await _test.SubmitNextAsync();
+        Assert.NotEqual(sentLost.Request.Session, sentNext.Request.Session);
+        Assert.Equal(1, sentNext.Request.Number);
         _test.Reply(sentOther, ReplyStatus.Executed, replicas: [0, 3]);
         _test.Reply(sentNext, ReplyStatus.Executed, replicas: [0, 3]);
         await Task.WhenAll(other, next).InTime();
     }
 
-    /// <summary>C-2: f replicas can not take a session away from a client.</summary>
-    [Fact]
-    public async Task One_replica_that_denies_the_session_is_not_believed()
+    /// <summary>f replicas cannot take a session away from a client, nor make it send an operation in a second one.</summary>
+    [Theory]
+    [InlineData(ReplyStatus.SessionExpired)]
+    [InlineData(ReplyStatus.SessionUnknown)]
+    [InlineData(ReplyStatus.ExpiryTooFar)]
+    [InlineData(ReplyStatus.NotListed)]
+    internal async Task One_replica_that_denies_the_session_is_not_believed(ReplyStatus status)
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
 
-        _test.Reply(sent, ReplyStatus.SessionUnknown, replicas: [3], sequence: 0);
+        _test.Reply(sent, status, replicas: [3], sequence: 0);
         Assert.False(task.IsCompleted);
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
 
         await task.InTime();
+        Assert.Equal(sent.Request with { Number = 2 }, (await _test.SubmitNextAsync()).Sent.Request);
     }
 
-    /// <summary>C-3: executed, but the results are gone. The error says so.</summary>
+    /// <summary>Executed, but the results are gone. The error says so.</summary>
     [Fact]
     public async Task A_dropped_result_is_reported_as_executed()
     {
-        var (task, sent) = await _test.SubmitFirstAsync();
+        var (task, sent) = await _test.SubmitNextAsync();
 
         _test.Reply(sent, ReplyStatus.ResultDropped, replicas: [0, 2], sequence: 12);
 
         var failure = await Assert.ThrowsAsync<PbftResultDroppedException>(() => task.InTime());
         Assert.Equal((new SequenceNumber(12), true), (failure.Sequence, failure.MayHaveExecuted));
-    }
-
-    /// <summary>C-2: the cluster removes the session that was idle longest. So after a long pause, a client does not rely on its session.</summary>
-    [Fact]
-    public async Task After_a_long_pause_a_new_session_is_opened()
-    {
-        var (first, sent) = await _test.SubmitFirstAsync();
-        _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
-        await first.InTime();
-
-        _test.Time.Advance(TimeSpan.FromSeconds(59));
-        var (second, sentSecond) = await _test.SubmitNextAsync();
-        Assert.Equal(new SessionId(1), sentSecond.Request.Session);
-        _test.Reply(sentSecond, ReplyStatus.Executed, replicas: [0, 1]);
-        await second.InTime();
-
-        _test.Time.Advance(TimeSpan.FromSeconds(61));
-        _ = _test.Submit();
-        await _test.OpenAsync(session: 2);
-        Assert.Equal(new SessionId(2), (await _test.Transport.NextAsync()).Request.Session);
     }
 
     /// <summary>A client that makes a call only now and then opens a new session each time. The memory for its old sessions must not grow.</summary>
@@ -143,10 +125,9 @@ public sealed class SessionTests : IAsyncDisposable
         for (var session = 1; session <= 3; session++)
         {
             var call = client.SubmitAsync(ClientUnderTest.Bytes("op"), TestContext.Current.CancellationToken);
-            await _test.OpenAsync(session);
-            _test.Reply(await _test.Transport.NextAsync(), ReplyStatus.Executed, replicas: [0, 1], session: session);
+            _test.Reply(await _test.Transport.NextAsync(), ReplyStatus.Executed, replicas: [0, 1]);
             await call.InTime();
-            _test.Time.Advance(TimeSpan.FromSeconds(61));
+            _test.Time.Advance(TimeSpan.FromMinutes(2));
         }
 
         Assert.Equal(1, mailbox.OpenSessions);
@@ -156,7 +137,7 @@ public sealed class SessionTests : IAsyncDisposable
     [Fact]
     public async Task After_a_new_connection_everything_in_flight_is_sent_again_to_all()
     {
-        var (first, sentFirst) = await _test.SubmitFirstAsync();
+        var (first, sentFirst) = await _test.SubmitNextAsync();
         var (second, sentSecond) = await _test.SubmitNextAsync();
         _test.Transport.State = TransportState.Disconnected;
 
@@ -174,7 +155,7 @@ public sealed class SessionTests : IAsyncDisposable
     [Fact]
     public async Task After_a_new_connection_to_one_replica_only_that_one_is_asked_again()
     {
-        var (_, sent) = await _test.SubmitFirstAsync();
+        var (_, sent) = await _test.SubmitNextAsync();
         var (_, read) = await _test.QueryAsync();
 
         _test.Transport.Connect(ReplicaSet.Empty.With(new(3)));
@@ -188,7 +169,7 @@ public sealed class SessionTests : IAsyncDisposable
     [Fact]
     public async Task An_unsent_request_goes_only_to_the_primary_once_there_is_a_connection()
     {
-        var (first, sent) = await _test.SubmitFirstAsync();
+        var (first, sent) = await _test.SubmitNextAsync();
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
         await first.InTime();
         _test.Transport.State = TransportState.Disconnected;
@@ -203,7 +184,7 @@ public sealed class SessionTests : IAsyncDisposable
     [Fact]
     public async Task A_connection_closed_for_good_fails_all_requests()
     {
-        var (inFlight, _) = await _test.SubmitFirstAsync();
+        var (inFlight, _) = await _test.SubmitNextAsync();
 
         _test.Transport.Close("another cluster");
 
@@ -212,11 +193,11 @@ public sealed class SessionTests : IAsyncDisposable
         Assert.Equal(("another cluster", true, false), (sent.Message, sent.MayHaveExecuted, unsent.MayHaveExecuted));
     }
 
-    /// <summary>Rule C-1: a client that is told that it is not listed fails at once, without waiting for its time-out. It may be listed later, so it may ask again.</summary>
+    /// <summary>A client that is told that it is not listed fails at once, without waiting for its time-out. It may be listed later, so it may ask again.</summary>
     [Fact]
     public async Task A_client_that_is_not_listed_fails_at_once_and_may_ask_again()
     {
-        var (inFlight, _) = await _test.SubmitFirstAsync();
+        var (inFlight, _) = await _test.SubmitNextAsync();
         var read = _test.Client.QueryAsync("get"u8.ToArray(), TestContext.Current.CancellationToken);
         await _test.Transport.NextAsync();
 
@@ -230,11 +211,25 @@ public sealed class SessionTests : IAsyncDisposable
         Assert.Equal("{0}", (await _test.Transport.NextAsync()).To.ToString());
     }
 
+    /// <summary>The list may change while a request is being ordered. Then the replicas refuse it when they execute its batch.</summary>
+    [Fact]
+    public async Task A_request_that_the_replicated_list_refuses_fails_as_not_listed()
+    {
+        var (task, sent) = await _test.SubmitNextAsync();
+
+        _test.Reply(sent, ReplyStatus.NotListed, replicas: [1, 2], sequence: 0);
+
+        Assert.True((await Assert.ThrowsAsync<PbftNotListedException>(task.InTime)).MayHaveExecuted); // it could be replayed later
+        var (next, sentNext) = await _test.SubmitNextAsync();
+        _test.Reply(sentNext, ReplyStatus.Executed, replicas: [1, 2]);
+        await next.InTime();
+    }
+
     /// <summary>Disposing ends the requests in flight, and detaches the client from the transport.</summary>
     [Fact]
     public async Task A_disposed_client_fails_its_requests_and_takes_no_more()
     {
-        var (task, _) = await _test.SubmitFirstAsync();
+        var (task, _) = await _test.SubmitNextAsync();
 
         await _test.Client.DisposeAsync();
 
@@ -252,24 +247,19 @@ public sealed class SessionTests : IAsyncDisposable
         test.Transport.Answer = sent =>
         {
             executed.AddOrUpdate(sent.Request, 1, static (_, times) => times + 1);
-            var isOpening = sent.Request.Session == SessionId.None;
-            return new[] { 1, 2, 3 }.Select(i => test.Replicas.Seal(
-                i,
-                sent.Request,
-                isOpening ? ReplyStatus.SessionOpened : ReplyStatus.Executed,
-                isOpening ? null : SealedReplicas.Results($"{sent.Request.Number}")));
+            return new[] { 1, 2, 3 }.Select(i => test.Replicas.Seal(i, sent.Request, ReplyStatus.Executed, SealedReplicas.Results($"{sent.Request.Number}")));
         };
 
         var tasks = Enumerable.Range(0, 1000).Select(i => Task.Run(() => test.Submit($"op {i}"))).ToArray();
         var outcomes = await Task.WhenAll(tasks).InTime();
 
         Assert.Equal(Enumerable.Range(1, 1000), outcomes.Select(ClientUnderTest.Text).Select(int.Parse).Order());
-        Assert.Equal(1001, executed.Count);
+        Assert.Equal(1000, executed.Count);
         Assert.All(executed.Values, static times => Assert.Equal(1, times));
         Assert.False(test.Client.IsWaiting);
     }
 
-    /// <summary>N-1: a bundle that no replica would accept is refused before it is signed.</summary>
+    /// <summary>A bundle that no replica would accept is refused before it is signed.</summary>
     [Fact]
     public async Task A_bundle_beyond_the_limits_is_refused_at_once()
     {

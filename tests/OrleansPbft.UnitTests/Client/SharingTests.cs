@@ -4,7 +4,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>Rule C-10: concurrent calls share requests, and each keeps its own result, error, time-out and cancellation.</summary>
+/// <summary>Concurrent calls share requests, and each keeps its own result, error, time-out and cancellation.</summary>
 public sealed class SharingTests : IAsyncDisposable
 {
     private readonly ClientUnderTest _test = new(window: 64, sharesRequests: true);
@@ -30,7 +30,7 @@ public sealed class SharingTests : IAsyncDisposable
     [Fact]
     public async Task No_request_runs_two_ahead_of_an_unanswered_one()
     {
-        var (_, first) = await _test.SubmitFirstAsync();
+        var (_, first) = await _test.SubmitNextAsync();
         var (second, sent) = await _test.SubmitNextAsync();
         Answer(sent);
         await second.InTime();
@@ -98,8 +98,8 @@ public sealed class SharingTests : IAsyncDisposable
     [Fact]
     public void A_request_that_is_not_sealed_yet_leaves_without_the_calls_that_have_ended()
     {
-        PendingCall[] calls = [.. "abc".Select(name => new PendingCall(_test.Client, [ClientUnderTest.Bytes($"{name}")], default, Timeout.InfiniteTimeSpan, activity: null))];
-        var request = new OpenRequest(session: null!, number: 1, ReplicaSet.Empty, calls);
+        PendingCall[] calls = [.. "abc".Select(name => new PendingCall(dispatcher: null!, [ClientUnderTest.Bytes($"{name}")], default, Timeout.InfiniteTimeSpan, activity: null))];
+        var request = new OpenRequest(session: null!, number: 1, calls);
         calls[1].SetCanceled(TestContext.Current.CancellationToken);
         request.Waiting--;
 
@@ -116,8 +116,8 @@ public sealed class SharingTests : IAsyncDisposable
         var done = new System.Collections.Concurrent.ConcurrentQueue<string>();
         var most = _test.Replicas.Options.ResultBytesMax;
         string[] operations = [.. Enumerable.Range(0, 300).Select(i => i == 7 ? $"#{most}" : i % 10 == 3 ? $"#{most - 100 - i}" : $"op {i}")];
+        Sent[] blocking = [(await _test.SubmitNextAsync()).Sent, (await _test.SubmitNextAsync()).Sent];
         var calls = operations.Select(Submit).ToArray();
-        var opening = await _test.Transport.NextAsync();
         var largest = 0;
         _test.Transport.Answer = sent =>
         {
@@ -126,7 +126,7 @@ public sealed class SharingTests : IAsyncDisposable
             return Enumerable.Range(0, 2).Select(i => _test.Replicas.Seal(i, sent.Request, ReplyStatus.Executed, results));
         };
 
-        _test.Reply(opening, ReplyStatus.SessionOpened, [0, 1]);
+        foreach (var sent in blocking) Answer(sent);
         var outcomes = await Task.WhenAll(calls).InTime();
 
         Assert.Equal(_test.Replicas.Options.OperationsMax, largest);
@@ -146,11 +146,10 @@ public sealed class SharingTests : IAsyncDisposable
         Assert.Equal(2, (await _test.Transport.NextAsync()).Operations.Length);
     }
 
-    /// <summary>C-8.</summary>
     [Fact]
     public async Task Requests_go_to_all_replicas_while_the_connection_to_the_primary_is_lost()
     {
-        var (_, first) = await _test.SubmitFirstAsync();
+        var (_, first) = await _test.SubmitNextAsync();
 
         _test.Transport.Lose(0);
         var again = await _test.Transport.NextAsync();
@@ -168,7 +167,7 @@ public sealed class SharingTests : IAsyncDisposable
     /// <summary>Returns the first of the two requests.</summary>
     private async Task<Sent> TwoUnansweredAsync()
     {
-        var (_, first) = await _test.SubmitFirstAsync();
+        var (_, first) = await _test.SubmitNextAsync();
         await _test.SubmitNextAsync();
         return first;
     }

@@ -10,7 +10,7 @@ namespace OrleansPbft.Client.Tests;
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Naming", "CA1711", Justification = "It is one.")]
 public sealed class TracingTestCollection;
 
-/// <summary>The spans of clients (docs/telemetry.md).</summary>
+/// <summary>The spans of clients (docs/reference/telemetry.md).</summary>
 [Collection(nameof(TracingTests))]
 public sealed class TracingTests : IDisposable
 {
@@ -44,23 +44,18 @@ public sealed class TracingTests : IDisposable
     }
 
     [Fact]
-    public async Task A_request_and_its_session_opening_have_spans_and_send_their_trace_contexts()
+    public async Task A_request_has_a_span_and_sends_its_trace_context()
     {
         TraceSampling.Ratio = 1;
         await using var it = new ClientUnderTest();
         var task = it.Submit();
-        var open = await it.Transport.NextAsync();
-        it.Reply(open, ReplyStatus.SessionOpened, replicas: [0, 1], session: 1, sequence: 3);
         var sent = await it.Transport.NextAsync();
         it.Reply(sent, ReplyStatus.Executed, replicas: [0, 1], sequence: 7);
         await task.InTime();
 
-        var opening = Assert.Single(_spans, static span => span.OperationName == "open-session");
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
-        Assert.Equal((opening.Id, request.Id), (open.TraceParent, sent.TraceParent));
-        Assert.Equal((request.TraceId, request.SpanId), (opening.TraceId, opening.ParentSpanId));
+        Assert.Equal(request.Id, sent.TraceParent);
         Assert.Equal((default, 7L, 0L, 1), (request.ParentSpanId, request.GetTagItem("pbft.sequence"), request.GetTagItem("pbft.view"), request.GetTagItem("pbft.operations")));
-        Assert.Equal(3L, opening.GetTagItem("pbft.sequence"));
         Assert.Null(Activity.Current);
     }
 
@@ -70,7 +65,7 @@ public sealed class TracingTests : IDisposable
         TraceSampling.Ratio = 0;
         await using var it = new ClientUnderTest();
         using var outer = _app.StartActivity("caller")!;
-        var (task, sent) = await it.SubmitFirstAsync();
+        var (task, sent) = await it.SubmitNextAsync();
         Assert.Same(outer, Activity.Current);
         it.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
         await task.InTime();
@@ -86,7 +81,7 @@ public sealed class TracingTests : IDisposable
         TraceSampling.Ratio = 0;
         await using var it = new ClientUnderTest();
         using var inner = new Activity("HttpRequestIn").SetParentId("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01").Start();
-        var (task, sent) = await it.SubmitFirstAsync();
+        var (task, sent) = await it.SubmitNextAsync();
         it.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
         await task.InTime();
 
@@ -99,7 +94,7 @@ public sealed class TracingTests : IDisposable
     {
         TraceSampling.Ratio = 0;
         await using var it = new ClientUnderTest();
-        var (task, sent) = await it.SubmitFirstAsync();
+        var (task, sent) = await it.SubmitNextAsync();
         it.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
         await task.InTime();
 
@@ -112,7 +107,7 @@ public sealed class TracingTests : IDisposable
     {
         TraceSampling.Ratio = 1;
         await using var it = new ClientUnderTest();
-        var (task, sent) = await it.SubmitFirstAsync();
+        var (task, sent) = await it.SubmitNextAsync();
         it.Time.Advance(new PbftClientOptions().RetransmitAfter);
         var again = await it.Transport.NextAsync();
         it.Reply(again, ReplyStatus.Executed, replicas: [2, 3]);
@@ -132,7 +127,7 @@ public sealed class TracingTests : IDisposable
     {
         TraceSampling.Ratio = ratio;
         await using var it = new ClientUnderTest();
-        var (task, _) = await it.SubmitFirstAsync();
+        var (task, _) = await it.SubmitNextAsync();
 
         it.Time.Advance(TimeSpan.FromSeconds(11));
 

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>A client's MACs beside its signature save time and change nothing else (rule A-3, LESSONS B47).</summary>
+/// <summary>A client's MACs beside its signature save time and change nothing else.</summary>
 public sealed class AuthenticatorTests : IDisposable
 {
     private readonly MacCluster _cluster = new();
@@ -34,7 +34,7 @@ public sealed class AuthenticatorTests : IDisposable
         Assert.Equal(RejectReason.None, replica.Receive(Propose(Request())));
 
         Assert.Equal(known + 1, replica.Verifier.Signatures.Count); // the primary's signature
-        Assert.False(replica.Inputs[^1].PrePrepare.IsDoubtful);
+        Assert.False(replica.Inputs[^1].PrePrepare.IsUnauthenticated);
     }
 
     /// <summary>The big MAC attack: a good signature, and good MACs for any subset of the replicas. It only costs time.</summary>
@@ -47,14 +47,14 @@ public sealed class AuthenticatorTests : IDisposable
             foreach (var replica in _cluster.Replicas)
             {
                 Assert.Equal(RejectReason.None, replica.Receive(proposal));
-                Assert.False(replica.Inputs[^1].PrePrepare.IsDoubtful);
+                Assert.False(replica.Inputs[^1].PrePrepare.IsUnauthenticated);
             }
         }
     }
 
     /// <summary>Only a faulty primary proposes a bad signature. Replicas with a bad MAC keep the proposal without a vote. The others know that the client asked.</summary>
     [Fact]
-    public void A_proposed_request_is_doubtful_where_its_signature_and_mac_are_both_bad()
+    public void A_proposed_request_is_unauthenticated_where_its_signature_and_mac_are_both_bad()
     {
         for (var subset = 0; subset < 16; subset++)
         {
@@ -62,7 +62,7 @@ public sealed class AuthenticatorTests : IDisposable
             for (var i = 0; i < 4; i++)
             {
                 Assert.Equal(RejectReason.None, _cluster.Replicas[i].Receive(proposal));
-                Assert.Equal((subset >> i & 1) == 0, _cluster.Replicas[i].Inputs[^1].PrePrepare.IsDoubtful);
+                Assert.Equal((subset >> i & 1) == 0, _cluster.Replicas[i].Inputs[^1].PrePrepare.IsUnauthenticated);
             }
         }
     }
@@ -88,7 +88,7 @@ public sealed class AuthenticatorTests : IDisposable
         forged[body.Signed.Length - 1] ^= 1; // an operation that the client did not ask for
 
         Assert.Equal(RejectReason.None, _cluster.Replicas[1].Receive(Propose(forged)));
-        Assert.True(_cluster.Replicas[1].Inputs[^1].PrePrepare.IsDoubtful);
+        Assert.True(_cluster.Replicas[1].Inputs[^1].PrePrepare.IsUnauthenticated);
         Assert.Equal(RejectReason.BadSignature, _cluster.Replicas[1].Receive(forged));
     }
 
@@ -103,7 +103,7 @@ public sealed class AuthenticatorTests : IDisposable
 
         _cluster.Replicas[1].Receive(Propose(request));
 
-        Assert.True(_cluster.Replicas[1].Inputs[^1].PrePrepare.IsDoubtful);
+        Assert.True(_cluster.Replicas[1].Inputs[^1].PrePrepare.IsUnauthenticated);
     }
 
     [Fact]
@@ -115,7 +115,7 @@ public sealed class AuthenticatorTests : IDisposable
 
         Assert.Equal(RejectReason.None, replica.Receive(Propose(Request())));
 
-        Assert.False(replica.Inputs[^1].PrePrepare.IsDoubtful);
+        Assert.False(replica.Inputs[^1].PrePrepare.IsUnauthenticated);
         var asked = Assert.Single(_cluster.Log.Skip(before));
         Assert.Equal((MessageKind.SessionKey, _cluster.Client.Party), (asked.Kind, asked.To));
         _cluster.Deliver();

@@ -3,7 +3,7 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>One signature over many replies proves each of them and nothing else (A-1, docs/adr/0003).</summary>
+/// <summary>One signature over many replies proves each of them and nothing else (ADR 0003).</summary>
 public sealed class BatchSignatureTests : IDisposable
 {
     private readonly TestCluster _cluster = new();

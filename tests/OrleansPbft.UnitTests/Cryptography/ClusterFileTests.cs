@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>The public file of a federation. A file whose parts do not fit together is refused .</summary>
+/// <summary>The public file of a federation. A file whose parts do not fit together is refused.</summary>
 public sealed class ClusterFileTests : IDisposable
 {
     private readonly TestCluster _cluster = new();

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Rule A-2: "Two parties find each other without help." All replicas are correct. The clock of replica 1 was set back by 20 s, which is allowed,
+/// <summary>Two parties find each other without help. All replicas are correct. The clock of replica 1 was set back by 20 s, which is allowed,
 /// and it restarts twice in a row.</summary>
 public sealed class DeafReplicasTests
 {

@@ -6,7 +6,7 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Properties of the wire format over generated input. The seed is fixed, so every run is the same everywhere (A-4, LESSONS B37).</summary>
+/// <summary>Properties of the wire format over generated input. The seed is fixed, so every run is the same everywhere.</summary>
 public sealed class EnvelopeProperties : IDisposable
 {
     private readonly TestCluster _cluster = new();
@@ -49,27 +49,29 @@ public sealed class EnvelopeProperties : IDisposable
         var sample = from view in numbers
                      from sequence in numbers
                      from bytes in Gen.ArrayOf(AnyByte)
-                     from status in Gen.Choose(1, 7)
+                     from status in Gen.Choose(1, (int)ReplyStatus.NotListed)
                      select (view, sequence, bytes, status);
 
         Check(tests: 150, sample, s =>
         {
             var (view, sequence, digest) = (new View(s.view), new SequenceNumber(s.sequence), Digest.Of(s.bytes));
             var request = _cluster.Client.SealRequest(new(s.view), s.sequence, [s.bytes, s.bytes.AsMemory(s.bytes.Length / 2)]);
-            var reply = new Reply(view, request.Id, new(s.view), sequence, (ReplyStatus)s.status, s.bytes, R1);
+            var reply = new Reply(view, request.Id, sequence, (ReplyStatus)s.status, s.bytes, R1);
             var readReply = new ReadReply(view, request.Id.Client, s.sequence, sequence, new(s.view), (ReadStatus)(1 + (s.status % 2)), s.bytes, R1);
+            var certificate = PeerMessages.Certificate(_cluster, Checkpoint(s.sequence).Value);
             byte[][] envelopes =
             [
                 sealer.Seal(new Vote(VotePhase.Commit, view, sequence, digest, R1)),
                 sealer.Seal(new Checkpoint(sequence, digest, R1)),
                 sealer.Seal(new Status(view, s.status % 2 == 0, sequence, sequence, R1)
                 {
-                    HighestPrepared = new(s.view), Incarnation = s.status % 3 == 0 ? s.view : 0, Echo = s.sequence,
+                    HighestPrepared = new(s.view), HighestOpen = new(s.view / 2), Incarnation = s.status % 3 == 0 ? s.view : 0, Echo = s.sequence,
                     Vouches = s.status > 4, Incarnations = s.status > 5 ? [1, 0, s.view, 2] : [],
                 }),
+                sealer.Seal(new StableCheckpoint(certificate, R1)),
                 sealer.Seal(new Suspect(view, R1)),
-                sealer.Seal(ViewChange(s.view, s.sequence, s.bytes, R1)),
-                sealer.Seal(NewView(s.view, s.sequence, s.bytes)),
+                sealer.Seal(ViewChange(s.view, certificate, s.bytes, R1)),
+                sealer.Seal(NewView(s.view, certificate, s.bytes)),
                 sealer.Seal(new FetchBatch(sequence, digest, R1)),
                 sealer.Seal(new FetchedBatch(sequence, BatchEncoding.Encode(new(s.view % WireLimits.TimestampMax), [request]), R1)),
                 sealer.Seal(new FetchChunks(Checkpoint(s.sequence), [.. Ids(s.bytes)], R1)),
@@ -155,6 +157,7 @@ public sealed class EnvelopeProperties : IDisposable
     {
         InputKind.PrePrepare => input.PrePrepare,
         InputKind.Checkpoint => input.Checkpoint,
+        InputKind.StableCheckpoint => input.StableCheckpoint,
         InputKind.Status => input.Status,
         InputKind.Suspect => input.Suspect,
         InputKind.ViewChange => input.ViewChange,
@@ -173,10 +176,9 @@ public sealed class EnvelopeProperties : IDisposable
         PeerMessages.Id((byte)(1 + (b & 1)), (byte)((b >> 1) & 1), (byte)(2 + (b >> 3)), b)).Prepend(ChunkId.Header);
 
     /// <summary>A valid one. The bytes choose the positions in P and Q. Each has at most four digests, from earlier views.</summary>
-    private static ViewChange ViewChange(long view, long number, byte[] bytes, ReplicaId sender)
+    private static ViewChange ViewChange(long view, CheckpointCertificate certificate, byte[] bytes, ReplicaId sender)
     {
-        var stable = Checkpoint(number);
-        var places = bytes.Distinct().Order().Select(b => (At: stable.Plus(b + 1), Seed: b)).ToArray();
+        var places = bytes.Distinct().Order().Select(b => (At: certificate.Sequence.Plus(b + 1), Seed: b)).ToArray();
         var (prepared, prePrepared) = (new List<LogEntry>(), new List<LogEntry>());
         foreach (var (at, seed) in places)
         {
@@ -185,15 +187,14 @@ public sealed class EnvelopeProperties : IDisposable
             if (seed % 3 > 0) prepared.Add(new(at, digests[0], new((view - 1) >> (seed % 8))));
         }
 
-        HeldCheckpoint[] checkpoints = [new(stable, Digest.Of(bytes)), new(stable.Plus(128), Digest.Zero), new(stable.Plus(256), Digest.Of("s"u8))];
-        return new(new(view), stable, [.. checkpoints.Take(1 + (bytes.Length % 3))], [.. prepared], [.. prePrepared], sender);
+        return new(new(view), certificate, [.. prepared], [.. prePrepared], sender);
     }
 
-    private NewView NewView(long view, long number, byte[] bytes)
+    private NewView NewView(long view, CheckpointCertificate certificate, byte[] bytes)
     {
         ReplicaId[] senders = bytes.Length % 2 == 0 ? [R0, R1, new(3)] : [R0, R1, new(2), new(3)];
-        var set = senders.Select(sender => PeerMessages.Sealed(_cluster, ViewChange(view, number, bytes, sender)));
-        return new(new(view), [.. set], new(new(Checkpoint(number), Digest.Of(bytes)), [.. bytes.Select(b => Digest.Of([b]))]), R1);
+        var set = senders.Select(sender => PeerMessages.Sealed(_cluster, ViewChange(view, certificate, bytes, sender)));
+        return new(new(view), [.. set], new(certificate.Id, [.. bytes.Select(b => Digest.Of([b]))]), R1);
     }
 
     private byte[][] Envelopes()
@@ -205,7 +206,8 @@ public sealed class EnvelopeProperties : IDisposable
             sealer.Seal(new Checkpoint(new(128), Digest.Of("s"u8), R0)),
             sealer.Seal(new Status(new(0), true, new(128), new(130), R0)),
             sealer.Seal(new Suspect(new(1), R0)),
-            sealer.Seal(PeerMessages.ViewChange(R0)),
+            sealer.Seal(new StableCheckpoint(PeerMessages.Certificate(_cluster), R0)),
+            sealer.Seal(PeerMessages.ViewChange(_cluster, R0)),
             sealer.Seal(PeerMessages.NewView(_cluster, R0)),
             sealer.Seal(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
             sealer.Seal(new FetchedBatch(new(5), Proposal(_cluster.Request(1), _cluster.Request(2)).Batch, R0)),

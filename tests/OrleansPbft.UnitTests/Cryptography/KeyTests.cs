@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Keys: compared by value, one encoding each, in private files (A-2, A-5, C-1).</summary>
+/// <summary>Keys: compared by value, one encoding each, in private files.</summary>
 public sealed class KeyTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("orleanspbft-keys-").FullName;

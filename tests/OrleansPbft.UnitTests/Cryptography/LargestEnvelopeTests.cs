@@ -4,7 +4,7 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>The limits are wide enough for the largest message that a correct replica may send, and no wider where that is known (A-4, N-8).</summary>
+/// <summary>The limits are wide enough for the largest message that a correct replica may send, and no wider where that is known.</summary>
 public sealed class LargestEnvelopeTests : IDisposable
 {
     private readonly TestCluster _cluster = new();
@@ -20,15 +20,15 @@ public sealed class LargestEnvelopeTests : IDisposable
         Assert.Empty(options.Problems());
 
         var viewChanges = _cluster.Keys.Select((_, i) => PeerMessages.Sealed(_cluster, Largest(options, new(i)))).ToImmutableArray();
-        var choices = Enumerable.Repeat(Digest.Of("d"u8), logWindow).ToImmutableArray();
-        var newView = _cluster.Sealer(R1).Seal(new NewView(new(9), viewChanges, new(new(viewChanges[0].StableCheckpoint, PeerMessages.StateDigest), choices), R1));
+        var reproposals = Enumerable.Repeat(Digest.Of("d"u8), logWindow).ToImmutableArray();
+        var newView = _cluster.Sealer(R1).Seal(new NewView(new(9), viewChanges, new(new(viewChanges[0].StableCheckpoint, PeerMessages.StateDigest), reproposals), R1));
 
         var viewChange = Open(options, viewChanges[3].Envelope.ToArray());
         Assert.True(viewChange.ViewChange.SaysTheSame(viewChanges[3]));
         Assert.Equal(limits.ViewChangeBodyBytesMax, viewChange.ViewChange.BodyBytes);
         var opened = Open(options, newView);
         Assert.Equal(limits.NewViewBodyBytesMax, opened.NewView.BodyBytes);
-        Assert.Equal(logWindow, opened.NewView.Decision.Choices.Length);
+        Assert.Equal(logWindow, opened.NewView.Decision.Reproposals.Length);
     }
 
     [Fact]
@@ -65,15 +65,16 @@ public sealed class LargestEnvelopeTests : IDisposable
     {
         var limits = new WireLimits(new() { Cluster = new(4) });
 
+        Assert.Equal(403, limits.CertificateBytesMax);
         Assert.Equal(
-            (61_588, 254_972, 265_597, 530_249, 1_050_777),
+            (61_859, 256_056, 265_573, 530_225, 1_050_777),
             (limits.ViewChangeBodyBytesMax, limits.NewViewBodyBytesMax, limits.ChunkBytesMax, limits.ChunksBodyBytesMax, limits.EnvelopeBytesMax));
     }
 
     public void Dispose() => _cluster.Dispose();
 
-    /// <summary>Has every checkpoint of a window, P at each n of it, and in Q as many digests at each n as are allowed.</summary>
-    private static ViewChange Largest(ProtocolOptions options, ReplicaId sender)
+    /// <summary>Has a certificate, P at each n of the window, and in Q as many digests at each n as are allowed.</summary>
+    private ViewChange Largest(ProtocolOptions options, ReplicaId sender)
     {
         var (interval, window) = (options.CheckpointInterval, options.LogWindow);
         var stable = interval * 1000L;
@@ -81,8 +82,7 @@ public sealed class LargestEnvelopeTests : IDisposable
         var places = Enumerable.Range(1, window).Select(i => new SequenceNumber(stable + i)).ToArray();
         return new(
             new(9),
-            new(stable),
-            [.. Enumerable.Range(0, (window / interval) + 1).Select(i => new HeldCheckpoint(new(stable + ((long)i * interval)), PeerMessages.StateDigest))],
+            PeerMessages.Certificate(_cluster, stable),
             [.. places.Select(n => new LogEntry(n, digests[0], new(8)))],
             [.. places.SelectMany(n => digests.Select(digest => new LogEntry(n, digest, new(8))))],
             sender);

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>What a MAC proves: these bytes, from this sender, for this receiver, under these keys, in this cluster. It proves nothing else (rules ).</summary>
+/// <summary>What a MAC proves: these bytes, from this sender, for this receiver, under these keys, in this cluster. It proves nothing else.</summary>
 public sealed class MacTests : IDisposable
 {
     private readonly MacCluster _cluster = new();
@@ -11,7 +11,7 @@ public sealed class MacTests : IDisposable
     [Fact]
     public void No_byte_of_an_envelope_can_be_altered()
     {
-        var envelope = _cluster.Seal(0, 1, MacCluster.StatusOf(0), new Checkpoint(new(128), Digest.Of("s"u8), new(0)));
+        var envelope = _cluster.Seal(0, 1, MacCluster.StatusOf(0), new FetchBatch(new(128), Digest.Of("s"u8), new(0)));
 
         for (var i = 0; i < envelope.Length; i++)
         {
@@ -96,6 +96,8 @@ public sealed class MacTests : IDisposable
 
     [Theory]
     [InlineData(MessageKind.PrePrepare)]
+    [InlineData(MessageKind.Checkpoint)]
+    [InlineData(MessageKind.StableCheckpoint)]
     [InlineData(MessageKind.Suspect)]
     [InlineData(MessageKind.ViewChange)]
     [InlineData(MessageKind.NewView)]

@@ -3,7 +3,7 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>A faulty replica or client can sign anything, but what it signs must still keep to the format and its limits (A-4, LESSONS B37).</summary>
+/// <summary>A faulty replica or client can sign anything, but what it signs must still keep to the format and its limits.</summary>
 public sealed class MalformedBodyTests : IDisposable
 {
     private const long TooHigh = WireLimits.NumberMax + 1;
@@ -50,6 +50,13 @@ public sealed class MalformedBodyTests : IDisposable
             new Status(new(view), true, new(stable), new(executed), R0).WriteBody(ref w))));
 
     [Theory]
+    [InlineData(WireLimits.NumberMax, RejectReason.None)]
+    [InlineData(TooHigh, RejectReason.Malformed)]
+    [InlineData(-1, RejectReason.Malformed)]
+    internal void A_status_with_a_highest_open_number_out_of_range_is_refused(long open, RejectReason expected) =>
+        Expect(expected, Forge.ByReplica(_cluster, MessageKind.Status, Forge.Body(new Status(new(0), true, new(0), new(0), R0) { HighestOpen = new(open) }.WriteBody)));
+
+    [Theory]
     [InlineData(0, RejectReason.None)]
     [InlineData(1, RejectReason.None)]
     [InlineData(2, RejectReason.Malformed)]
@@ -85,7 +92,7 @@ public sealed class MalformedBodyTests : IDisposable
     [InlineData(0, 0, 0, false, RejectReason.None)]
     [InlineData(9, 5, 7, true, RejectReason.None)]
     [InlineData(9, 5, 7, false, RejectReason.None)]
-    [InlineData(0, 0, 0, true, RejectReason.Malformed)] // vouches, but answers no learner
+    [InlineData(0, 0, 0, true, RejectReason.Malformed)] // vouches, but answers no recovering replica
     [InlineData(-1, 0, 0, false, RejectReason.Malformed)]
     [InlineData(TooHigh, 0, 0, false, RejectReason.Malformed)]
     [InlineData(0, -1, 0, false, RejectReason.Malformed)]
@@ -99,7 +106,7 @@ public sealed class MalformedBodyTests : IDisposable
 
     [Theory]
     [InlineData(true, 4, 9, RejectReason.None)]
-    [InlineData(true, 0, 9, RejectReason.None)] // written by an older version
+    [InlineData(true, 0, 9, RejectReason.None)]
     [InlineData(true, 3, 9, RejectReason.Malformed)]
     [InlineData(true, 5, 9, RejectReason.TooLarge)]
     [InlineData(true, 4, -1, RejectReason.Malformed)]
@@ -122,22 +129,20 @@ public sealed class MalformedBodyTests : IDisposable
     }
 
     [Theory]
-    [InlineData(7, 3, 7, 1, RejectReason.None)]
-    [InlineData(0, long.MaxValue, 7, 2, RejectReason.None)]
-    [InlineData(0, -3, 7, 2, RejectReason.Malformed)]
-    [InlineData(7, 3, 0, 3, RejectReason.None)]
-    [InlineData(7, 3, 7, 0, RejectReason.Malformed)]
-    [InlineData(7, 3, 7, (byte)ReplyStatus.ResultDropped, RejectReason.None)]
-    [InlineData(7, 3, 7, (byte)ReplyStatus.ResultDropped + 1, RejectReason.Malformed)]
-    [InlineData(7, 0, 7, 1, RejectReason.Malformed)]
-    [InlineData(7, -3, 7, 1, RejectReason.Malformed)]
-    [InlineData(0, 0, 7, 1, RejectReason.Malformed)]
-    [InlineData(-7, 3, 7, 1, RejectReason.Malformed)]
-    [InlineData(7, 3, -1, 1, RejectReason.Malformed)]
-    internal void A_reply_with_an_invalid_field_is_refused(long requestSession, long number, long session, byte status, RejectReason expected)
+    [InlineData(7, 3, 1, RejectReason.None)]
+    [InlineData(long.MaxValue, WireLimits.NumberMax, 2, RejectReason.None)]
+    [InlineData(7, 3, 0, RejectReason.Malformed)]
+    [InlineData(7, 3, (byte)ReplyStatus.NotListed, RejectReason.None)]
+    [InlineData(7, 3, (byte)ReplyStatus.NotListed + 1, RejectReason.Malformed)]
+    [InlineData(7, 0, 1, RejectReason.Malformed)]
+    [InlineData(7, -3, 1, RejectReason.Malformed)]
+    [InlineData(7, TooHigh, 1, RejectReason.Malformed)]
+    [InlineData(0, 3, 1, RejectReason.Malformed)]
+    [InlineData(-7, 3, 1, RejectReason.Malformed)]
+    internal void A_reply_with_an_invalid_field_is_refused(long session, long number, byte status, RejectReason expected)
     {
-        var request = new RequestId(_cluster.Client.Client, new(requestSession), number);
-        var reply = new Reply(new(0), request, new(session), new(0), (ReplyStatus)status, default, R0);
+        var request = new RequestId(_cluster.Client.Client, new(session), number);
+        var reply = new Reply(new(0), request, new(0), (ReplyStatus)status, default, R0);
 
         Expect(expected, Forge.ByReplica(_cluster, MessageKind.Reply, Forge.Body((ref WireWriter w) => MessageEncoding.WriteReply(ref w, reply))));
     }
@@ -161,7 +166,6 @@ public sealed class MalformedBodyTests : IDisposable
     [InlineData(MessageKind.Commit)]
     [InlineData(MessageKind.Checkpoint)]
     [InlineData(MessageKind.Status)]
-    [InlineData(MessageKind.ViewChange)]
     [InlineData(MessageKind.NewView)]
     [InlineData(MessageKind.FetchBatch)]
     [InlineData(MessageKind.Batch)]
@@ -239,19 +243,16 @@ public sealed class MalformedBodyTests : IDisposable
     }
 
     [Fact]
-    public void A_request_has_operations_or_opens_a_session_and_not_both()
+    public void A_request_has_a_session_a_number_and_operations()
     {
         ExpectRequest(RejectReason.Malformed, session: 0, number: 1, "op");
         ExpectRequest(RejectReason.Malformed, session: 7, number: 1);
-        ExpectRequest(RejectReason.Malformed, session: 0, number: 0);
-        ExpectRequest(RejectReason.Malformed, session: 0, number: -1);
-        ExpectRequest(RejectReason.Malformed, session: 0, number: long.MinValue);
-        ExpectRequest(RejectReason.None, session: 0, number: long.MaxValue);
+        ExpectRequest(RejectReason.Malformed, session: 0, number: 1);
         ExpectRequest(RejectReason.Malformed, session: 7, number: 0, "op");
         ExpectRequest(RejectReason.Malformed, session: 7, number: -1, "op");
         ExpectRequest(RejectReason.Malformed, session: 7, number: TooHigh, "op");
         ExpectRequest(RejectReason.Malformed, session: -7, number: 1, "op");
-        ExpectRequest(RejectReason.Malformed, session: TooHigh, number: 1, "op");
+        ExpectRequest(RejectReason.None, session: long.MaxValue, number: 1, "op"); // expires in the year 2106
         ExpectRequest(RejectReason.None, session: 7, number: WireLimits.NumberMax, "op");
     }
 
@@ -297,8 +298,6 @@ public sealed class MalformedBodyTests : IDisposable
         Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(SessionId.None, 1, one));
         Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(OpenSession, 1, []));
         Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(OpenSession, 1, new ReadOnlyMemory<byte>[Options.OperationsMax + 1]));
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealOpenSession(0));
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealOpenSession(-1));
     }
 
     [Fact]
@@ -308,7 +307,7 @@ public sealed class MalformedBodyTests : IDisposable
         var vote = _cluster.Sealer(R0).Seal(new Vote(VotePhase.Prepare, new(0), new(5), default, R0));
         var foreign = Forge.ByClient(_cluster, RequestBody(7, 1, "op"), id: new(1));
         var malformed = Forge.ByClient(_cluster, RequestBody(7, 0, "op"));
-        var otherKind = Forge.ByClient(_cluster, RequestBody(0, 9), kind: MessageKind.Checkpoint); // signed as a CHECKPOINT, but readable as a request
+        var otherKind = Forge.ByClient(_cluster, RequestBody(7, 9, "op"), kind: MessageKind.Checkpoint); // signed as a CHECKPOINT, but readable as a request
         byte[] altered = [.. good[..^1], (byte)(good[^1] ^ 1)];
 
         ExpectBatch(RejectReason.None, good, good);

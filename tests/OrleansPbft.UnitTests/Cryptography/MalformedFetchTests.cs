@@ -3,7 +3,7 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Requests for batches and chunks, the answers to them, and suspicions: signed, but malformed (A-4, N-8). Here K = 128.</summary>
+/// <summary>Requests for batches and chunks, the answers to them, and suspicions: signed, but malformed. Here K = 128.</summary>
 public sealed class MalformedFetchTests : IDisposable
 {
     private const long TooHigh = WireLimits.NumberMax + 1;

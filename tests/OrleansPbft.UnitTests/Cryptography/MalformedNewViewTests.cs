@@ -1,9 +1,10 @@
 using OrleansPbft.Core;
+using OrleansPbft.Tests;
 using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>A NEW-VIEW is proved by its VIEW-CHANGEs. Each of them must be acceptable on its own (VC-5; LESSONS B5, B25). Here K = 128, L = 256, n = 4.</summary>
+/// <summary>A NEW-VIEW is proved by its VIEW-CHANGEs. Each of them must be acceptable on its own. Here K = 128, L = 256, n = 4.</summary>
 public sealed class MalformedNewViewTests : IDisposable
 {
     private const long TooHigh = WireLimits.NumberMax + 1;
@@ -22,18 +23,18 @@ public sealed class MalformedNewViewTests : IDisposable
     [InlineData(2, 192, RejectReason.Malformed)]
     [InlineData(2, TooHigh, RejectReason.Malformed)]
     [InlineData(2, long.MinValue, RejectReason.Malformed)]
-    internal void A_new_view_with_an_impossible_view_or_base_is_refused(long view, long sequence, RejectReason expected) =>
-        Expect(expected, Body(view, sequence, sequence == 0 ? Digest.Zero : PeerMessages.StateDigest, choices: 0));
+    internal void A_new_view_with_an_impossible_view_or_starting_checkpoint_is_refused(long view, long sequence, RejectReason expected) =>
+        Expect(expected, Body(view, sequence, sequence == 0 ? Digest.Zero : PeerMessages.StateDigest, reproposals: 0));
 
     [Fact]
-    public void A_base_at_sequence_0_must_not_have_a_digest() =>
-        Expect(RejectReason.Malformed, Body(2, 0, PeerMessages.StateDigest, choices: 0));
+    public void A_starting_checkpoint_at_sequence_0_must_not_have_a_digest() =>
+        Expect(RejectReason.Malformed, Body(2, 0, PeerMessages.StateDigest, reproposals: 0));
 
     [Fact]
-    public void A_new_view_with_more_choices_than_a_window_is_refused()
+    public void A_new_view_with_more_reproposals_than_a_window_is_refused()
     {
-        Expect(RejectReason.None, Body(2, 128, PeerMessages.StateDigest, choices: 256));
-        Expect(RejectReason.TooLarge, Body(2, 128, PeerMessages.StateDigest, choices: 257));
+        Expect(RejectReason.None, Body(2, 128, PeerMessages.StateDigest, reproposals: 256));
+        Expect(RejectReason.TooLarge, Body(2, 128, PeerMessages.StateDigest, reproposals: 257));
     }
 
     [Fact]
@@ -85,12 +86,12 @@ public sealed class MalformedNewViewTests : IDisposable
     [Fact]
     public void A_new_view_with_an_altered_view_change_is_refused()
     {
-        var envelope = Sealed(2);
+        var (first, envelope) = (Sealed(0), Sealed(2));
 
-        for (var i = 0; i < envelope.Length; i++)
+        foreach (var i in PropertyCheck.Cases(Enumerable.Range(0, envelope.Length)))
         {
             envelope[i] ^= 0x10;
-            ExpectBad(Sealed(0), envelope);
+            ExpectBad(first, envelope);
             envelope[i] ^= 0x10;
         }
     }
@@ -98,7 +99,7 @@ public sealed class MalformedNewViewTests : IDisposable
     [Fact]
     public void Each_view_change_is_of_this_cluster()
     {
-        ExpectBad(Sealed(0), Sealed(1), _other.Sealer(new(2)).Seal(PeerMessages.ViewChange(new(2))));
+        ExpectBad(Sealed(0), Sealed(1), _other.Sealer(new(2)).Seal(PeerMessages.ViewChange(_other, new(2))));
         ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.ViewChange, BodyOf(2), new(2), id: _other.Membership.Id));
     }
 
@@ -129,21 +130,25 @@ public sealed class MalformedNewViewTests : IDisposable
     public void The_counts_and_lengths_must_fill_the_body_exactly()
     {
         var envelope = Sealed(2);
-        var body = Body(2, 128, PeerMessages.StateDigest, choices: 1, envelope);
-        const int Choices = 8 + 8 + 32;
-        const int Count = Choices + 4 + 32;
+        var body = Body(2, 128, PeerMessages.StateDigest, reproposals: 1, envelope);
+        const int Reproposals = 8 + 8 + 32;
+        const int Count = Reproposals + 4 + 32;
 
         Expect(RejectReason.None, body);
         Expect(RejectReason.Malformed, [.. body, 0]);
-        for (var length = 0; length < body.Length; length++) Expect(RejectReason.Malformed, body[..length]);
-        Expect(RejectReason.TooLarge, With(Choices, 0xFFFFFFFF));
-        Expect(RejectReason.Malformed, With(Choices, 100));
+        foreach (var length in PropertyCheck.Cases(Enumerable.Range(0, body.Length)))
+        {
+            Expect(length < Count + 4 ? RejectReason.Malformed : RejectReason.BadViewChangeInNewView, body[..length]);
+        }
+
+        Expect(RejectReason.TooLarge, With(Reproposals, 0xFFFFFFFF));
+        Expect(RejectReason.Malformed, With(Reproposals, 100));
         Expect(RejectReason.TooLarge, With(Count, 0xFFFFFFFF));
         Expect(RejectReason.Malformed, With(Count, 0));
-        Expect(RejectReason.Malformed, With(Count, 2));
-        Expect(RejectReason.Malformed, With(Count + 4, 0xFFFFFFFF));
-        Expect(RejectReason.Malformed, With(Count + 4, (uint)envelope.Length + 1));
-        Expect(RejectReason.Malformed, With(Count + 4, (uint)envelope.Length - 1));
+        Expect(RejectReason.BadViewChangeInNewView, With(Count, 2));
+        Expect(RejectReason.BadViewChangeInNewView, With(Count + 4, 0xFFFFFFFF));
+        Expect(RejectReason.BadViewChangeInNewView, With(Count + 4, (uint)envelope.Length + 1));
+        Expect(RejectReason.BadViewChangeInNewView, With(Count + 4, (uint)envelope.Length - 1));
 
         byte[] With(int at, uint value) => [.. body[..at], .. BitConverter.GetBytes(value), .. body[(at + 4)..]];
     }
@@ -154,17 +159,17 @@ public sealed class MalformedNewViewTests : IDisposable
         _other.Dispose();
     }
 
-    private static byte[] BodyOf(int sender) => Forge.Body(PeerMessages.ViewChange(new(sender)).WriteBody);
+    private byte[] BodyOf(int sender) => Forge.Body(PeerMessages.ViewChange(_cluster, new(sender)).WriteBody);
 
-    private static byte[] Of(params byte[][] envelopes) => Body(2, 128, PeerMessages.StateDigest, choices: 2, envelopes);
+    private static byte[] Of(params byte[][] envelopes) => Body(2, 128, PeerMessages.StateDigest, reproposals: 2, envelopes);
 
-    private static byte[] Body(long view, long sequence, Digest digest, int choices, params byte[][] envelopes) => Forge.Body((ref WireWriter writer) =>
+    private static byte[] Body(long view, long sequence, Digest digest, int reproposals, params byte[][] envelopes) => Forge.Body((ref WireWriter writer) =>
     {
         writer.WriteInt64(view);
         writer.WriteInt64(sequence);
         writer.WriteDigest(digest);
-        writer.WriteLength(choices);
-        for (var i = 0; i < choices; i++) writer.WriteDigest(BatchEncoding.Null.Digest);
+        writer.WriteLength(reproposals);
+        for (var i = 0; i < reproposals; i++) writer.WriteDigest(BatchEncoding.Null.Digest);
         writer.WriteLength(envelopes.Length);
         foreach (var envelope in envelopes)
         {
@@ -173,7 +178,7 @@ public sealed class MalformedNewViewTests : IDisposable
         }
     });
 
-    private byte[] Sealed(int sender, long view = 2) => _cluster.Sealer(new(sender)).Seal(PeerMessages.ViewChange(new(sender), view));
+    private byte[] Sealed(int sender, long view = 2) => _cluster.Sealer(new(sender)).Seal(PeerMessages.ViewChange(_cluster, new(sender), view));
 
     private void ExpectBad(params byte[][] envelopes) => Expect(RejectReason.BadViewChangeInNewView, Of(envelopes));
 

@@ -1,10 +1,11 @@
 using System.Collections.Immutable;
 using OrleansPbft.Core;
+using OrleansPbft.Tests;
 using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>A faulty replica can sign any VIEW-CHANGE. One that breaks rule VC-3 by itself is dropped (LESSONS B25). Here K = 128, L = 256.</summary>
+/// <summary>A faulty replica can sign any VIEW-CHANGE. One that no correct replica could send is dropped. Here K = 128, L = 256.</summary>
 public sealed class MalformedViewChangeTests : IDisposable
 {
     private const long TooHigh = WireLimits.NumberMax + 1;
@@ -20,41 +21,13 @@ public sealed class MalformedViewChangeTests : IDisposable
     [InlineData(0, 0, RejectReason.Malformed)] // no replica changes to view 0
     [InlineData(-1, 0, RejectReason.Malformed)]
     [InlineData(TooHigh, 0, RejectReason.Malformed)]
-    [InlineData(1, -128, RejectReason.Malformed)]
-    [InlineData(1, 64, RejectReason.Malformed)]
-    [InlineData(1, 129, RejectReason.Malformed)]
-    [InlineData(1, TooHigh, RejectReason.Malformed)]
-    [InlineData(1, long.MinValue, RejectReason.Malformed)]
+    [InlineData(1, -128, RejectReason.BadCertificate)]
+    [InlineData(1, 64, RejectReason.BadCertificate)]
+    [InlineData(1, 129, RejectReason.BadCertificate)]
+    [InlineData(1, TooHigh, RejectReason.BadCertificate)]
+    [InlineData(1, long.MinValue, RejectReason.BadCertificate)]
     internal void A_view_change_with_an_impossible_view_or_checkpoint_is_refused(long view, long stable, RejectReason expected) =>
-        Expect(expected, Make(view, stable, checkpoints: [(stable, stable == 0 ? Digest.Zero : Digests[0])]));
-
-    [Fact]
-    public void The_checkpoints_in_C_must_ascend_from_the_stable_one()
-    {
-        ExpectCheckpoints(RejectReason.None, 128);
-        ExpectCheckpoints(RejectReason.None, 128, 384);
-        ExpectCheckpoints(RejectReason.None, 128, 256, 384);
-        ExpectCheckpoints(RejectReason.None);
-        ExpectCheckpoints(RejectReason.None, 256);
-        ExpectCheckpoints(RejectReason.Malformed, 256, 128);
-        ExpectCheckpoints(RejectReason.Malformed, 0, 128);
-        ExpectCheckpoints(RejectReason.Malformed, 128, 128);
-        ExpectCheckpoints(RejectReason.Malformed, 128, 256, 256);
-        ExpectCheckpoints(RejectReason.Malformed, 128, 384, 256);
-        ExpectCheckpoints(RejectReason.Malformed, 128, 129);
-        ExpectCheckpoints(RejectReason.Malformed, 128, 192);
-        ExpectCheckpoints(RejectReason.Malformed, 128, 512);
-        ExpectCheckpoints(RejectReason.Malformed, 128, long.MaxValue - 127);
-        ExpectCheckpoints(RejectReason.Malformed, 128, -128);
-        Expect(RejectReason.Malformed, Make(1, TooHigh - 128, [(TooHigh - 128, Digests[0]), (TooHigh, Digests[0])]));
-    }
-
-    [Fact]
-    public void The_checkpoint_at_sequence_0_must_not_have_a_digest()
-    {
-        Expect(RejectReason.None, Make(1, 0, [(0, Digest.Zero), (128, Digests[0])]));
-        Expect(RejectReason.Malformed, Make(1, 0, [(0, Digests[0])]));
-    }
+        Expect(expected, Make(view, stable));
 
     [Fact]
     public void Entries_of_P_and_Q_must_be_in_the_window_and_from_earlier_views()
@@ -79,7 +52,7 @@ public sealed class MalformedViewChangeTests : IDisposable
             ExpectEntries(RejectReason.Malformed, q, (129, 0, 0), (129, 0, 1));
             ExpectEntries(RejectReason.Malformed, q, (129, 1, 0), (129, 0, 0));
             ImmutableArray<(long, Digest, long)> beyond = [(TooHigh, Digests[0], 0)];
-            Expect(RejectReason.Malformed, Make(2, TooHigh - 128, [(TooHigh - 128, Digests[0])], q ? [] : beyond, q ? beyond : []));
+            Expect(RejectReason.Malformed, Make(2, TooHigh - 128, q ? [] : beyond, q ? beyond : []));
         }
     }
 
@@ -96,12 +69,17 @@ public sealed class MalformedViewChangeTests : IDisposable
     [Fact]
     public void The_counts_must_fill_the_body_exactly()
     {
-        var body = Make(2, 128, [(128, Digests[0])], [(129, Digests[0], 0)], [(129, Digests[0], 0)]);
-        int[] counts = [16, 16 + 4 + 40, 16 + 4 + 40 + 4 + 48];
+        var body = Make(2, 128, [(129, Digests[0], 0)], [(129, Digests[0], 0)]);
+        var entries = sizeof(long) + Limits.CertificateBytesMax;
+        int[] counts = [entries, entries + 4 + 48];
 
         Expect(RejectReason.None, body);
         Expect(RejectReason.Malformed, [.. body, 0]);
-        for (var length = 0; length < body.Length; length++) Expect(RejectReason.Malformed, body[..length]);
+        foreach (var length in PropertyCheck.Cases(Enumerable.Range(0, body.Length)))
+        {
+            Expect(length >= sizeof(long) && length < entries ? RejectReason.BadCertificate : RejectReason.Malformed, body[..length]);
+        }
+
         foreach (var at in counts)
         {
             foreach (var count in new byte[][] { [0, 0, 0, 0], [2, 0, 0, 0], [0xFF, 0xFF, 0xFF, 0xFF], [0, 0, 0, 0x80] })
@@ -113,29 +91,24 @@ public sealed class MalformedViewChangeTests : IDisposable
 
     public void Dispose() => _cluster.Dispose();
 
-    private static byte[] Make(
+    private byte[] Make(
         long view,
         long stable,
-        ImmutableArray<(long Sequence, Digest Digest)> checkpoints,
         ImmutableArray<(long Sequence, Digest Digest, long View)> p = default,
         ImmutableArray<(long Sequence, Digest Digest, long View)> q = default)
     {
-        var viewChange = new ViewChange(
-            new(view), new(stable), [.. checkpoints.Select(static c => new HeldCheckpoint(new(c.Sequence), c.Digest))], Entries(p), Entries(q), R0);
+        var viewChange = new ViewChange(new(view), PeerMessages.Certificate(_cluster, stable), Entries(p), Entries(q), R0);
         return Forge.Body(viewChange.WriteBody);
     }
 
     private static ImmutableArray<LogEntry> Entries(ImmutableArray<(long Sequence, Digest Digest, long View)> entries) =>
         entries.IsDefault ? [] : [.. entries.Select(static e => new LogEntry(new(e.Sequence), e.Digest, new(e.View)))];
 
-    private void ExpectCheckpoints(RejectReason expected, params long[] sequences) =>
-        Expect(expected, Make(1, 128, [.. sequences.Select(static n => (n, n == 0 ? Digest.Zero : Digests[0]))]));
-
     /// <summary>Entries of a VIEW-CHANGE for view 2 at h = 128. The digests are numbered in ascending order.</summary>
     private void ExpectEntries(RejectReason expected, bool inQ, params (long Sequence, int Digest, long View)[] entries)
     {
         ImmutableArray<(long, Digest, long)> list = [.. entries.Select(static e => (e.Sequence, Digests[e.Digest], e.View))];
-        Expect(expected, Make(2, 128, [(128, Digests[0])], inQ ? [] : list, inQ ? list : []));
+        Expect(expected, Make(2, 128, inQ ? [] : list, inQ ? list : []));
     }
 
     private void Expect(RejectReason expected, byte[] body) =>

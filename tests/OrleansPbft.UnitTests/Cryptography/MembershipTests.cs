@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>The keys of its replicas define a cluster .</summary>
+/// <summary>The keys of its replicas define a cluster.</summary>
 public sealed class MembershipTests : IDisposable
 {
     private readonly TestCluster _cluster = new();

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Many messages under one MAC, with a separate MAC for each receiver, in order (rule A-2).</summary>
+/// <summary>Many messages under one MAC, with a separate MAC for each receiver, in order.</summary>
 public sealed class OutgoingEnvelopesTests : IDisposable
 {
     private static readonly Digest D = Digest.Of("d"u8);
@@ -20,7 +20,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
             outgoing.Send(others, Vote(VotePhase.Commit, n));
         }
 
-        outgoing.Send(others, new Checkpoint(new(128), D, new(0)));
+        outgoing.Send(others, MacCluster.StatusOf(0));
         Assert.Equal(before, _cluster.Log.Count);
         outgoing.Flush();
 
@@ -31,7 +31,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
             var inputs = _cluster.Replicas[receiver].Inputs;
             Assert.Equal(11, inputs.Count);
             Assert.Equal(Vote(VotePhase.Prepare, 3), inputs[4].Vote);
-            Assert.Equal(InputKind.Checkpoint, inputs[10].Kind);
+            Assert.Equal(InputKind.Status, inputs[10].Kind);
         }
 
         outgoing.Flush();
@@ -145,7 +145,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     [Fact]
     public void A_request_without_a_good_mac_is_answered_with_a_signature()
     {
-        var (replica, request) = (_cluster.Replicas[0], _cluster.Client.Client.SealOpenSession(1).Envelope.ToArray());
+        var (replica, request) = (_cluster.Replicas[0], _cluster.Client.Client.SealRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope.ToArray());
         request[^(4 * EnvelopeEncoding.MacBytes)] ^= 1; // spoils the MAC for replica 0
 
         Assert.Equal(RejectReason.None, replica.Receive(request));
@@ -226,7 +226,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     /// <summary>Lets a program ask replica 0. Returns the epoch under which it can be answered.</summary>
     private long AskBy(MacNode client)
     {
-        Assert.Equal(RejectReason.None, _cluster.Replicas[0].Receive(client.Client.SealOpenSession(client.Sessions.Epoch).Envelope));
+        Assert.Equal(RejectReason.None, _cluster.Replicas[0].Receive(client.Client.SealRequest(new(client.Sessions.Epoch), 1, [new byte[1]]).Envelope));
         return _cluster.Replicas[0].Inputs[^1].Request.KeyEpoch;
     }
 

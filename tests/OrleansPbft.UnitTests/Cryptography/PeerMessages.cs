@@ -9,15 +9,26 @@ internal static class PeerMessages
 {
     public static readonly Digest StateDigest = Digest.Of("state"u8);
 
-    /// <summary>For view 2, with two checkpoints. 130 is prepared. 129 and, with two digests, 130 are pre-prepared.</summary>
-    public static ViewChange ViewChange(ReplicaId sender, long view = 2)
+    /// <summary>A CHECKPOINT with the envelope that its sender seals.</summary>
+    public static Checkpoint Checkpoint(TestCluster cluster, int sender, long sequence = 128, Digest? digest = null)
+    {
+        var checkpoint = new Checkpoint(new(sequence), digest ?? StateDigest, new(sender));
+        return checkpoint with { Envelope = cluster.Sealer(checkpoint.Sender).Seal(checkpoint) };
+    }
+
+    /// <summary>The certificate of a checkpoint, signed by the first q replicas.</summary>
+    public static CheckpointCertificate Certificate(TestCluster cluster, long sequence = 128) => sequence == 0
+        ? CheckpointCertificate.Genesis
+        : new(new(new(sequence), StateDigest), [.. Enumerable.Range(0, Options.Cluster.Quorum).Select(i => Checkpoint(cluster, i, sequence))]);
+
+    /// <summary>For view 2, at the stable checkpoint 128. 130 is prepared. 129 and, with two digests, 130 are pre-prepared.</summary>
+    public static ViewChange ViewChange(TestCluster cluster, ReplicaId sender, long view = 2)
     {
         var (low, high) = (Digest.Of("a"u8), Digest.Of("b"u8));
         if (low.CompareTo(high) > 0) (low, high) = (high, low);
         return new(
             new(view),
-            new(128),
-            [new(new(128), StateDigest), new(new(256), Digest.Of("later"u8))],
+            Certificate(cluster),
             [new(new(130), high, new(1))],
             [new(new(129), high, new(0)), new(new(130), low, new(0)), new(new(130), high, new(1))],
             sender);
@@ -26,13 +37,12 @@ internal static class PeerMessages
     /// <summary>For view 2, with q VIEW-CHANGEs, each sealed by its sender, and the decision that follows from them.</summary>
     public static NewView NewView(TestCluster cluster, ReplicaId sender)
     {
-        ImmutableArray<ViewChange> set = [.. Enumerable.Range(0, Options.Cluster.Quorum).Select(i => Sealed(cluster, ViewChange(new(i))))];
-        return new(new(2), set, ViewChangeDecision.Decide(Options.Cluster, Options.LogWindow, set)!, sender);
+        ImmutableArray<ViewChange> set = [.. Enumerable.Range(0, Options.Cluster.Quorum).Select(i => Sealed(cluster, ViewChange(cluster, new(i))))];
+        return new(new(2), set, ViewChangeDecision.Decide(Options.Cluster, set)!, sender);
     }
 
     /// <summary>The same VIEW-CHANGE with the envelope that its sender seals.</summary>
-    public static ViewChange Sealed(TestCluster cluster, ViewChange one) => new(
-        one.View, one.StableCheckpoint, one.Checkpoints, one.Prepared, one.PrePrepared, one.Sender, cluster.Sealer(one.Sender).Seal(one));
+    public static ViewChange Sealed(TestCluster cluster, ViewChange one) => one with { Envelope = cluster.Sealer(one.Sender).Seal(one) };
 
     /// <summary>The encoded address of a chunk, canonical or not.</summary>
     public static byte[] IdBytes(byte section, byte whole, byte depth, params byte[] digits)

@@ -4,7 +4,7 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Every kind of message with every way not to be authentic. Each way has its own reason (A-1, A-4; LESSONS B5, B6, B7).</summary>
+/// <summary>Every kind of message with every way not to be authentic. Each way has its own reason.</summary>
 public sealed class RejectionTests : IDisposable
 {
     private readonly TestCluster _cluster = new();
@@ -13,11 +13,11 @@ public sealed class RejectionTests : IDisposable
     public enum Sample
     {
         Request,
-        OpenSession,
         PrePrepare,
         Prepare,
         Commit,
         Checkpoint,
+        StableCheckpoint,
         Status,
         Suspect,
         ViewChange,
@@ -94,7 +94,8 @@ public sealed class RejectionTests : IDisposable
     [InlineData(Sample.Checkpoint, MessageKind.Status, RejectReason.BadSignature)]
     [InlineData(Sample.PrePrepare, MessageKind.Prepare, RejectReason.TrailingBytes)]
     [InlineData(Sample.Commit, MessageKind.PrePrepare, RejectReason.Truncated)]
-    [InlineData(Sample.Checkpoint, MessageKind.FetchBatch, RejectReason.TooLarge)]
+    [InlineData(Sample.Checkpoint, MessageKind.FetchBatch, RejectReason.BadSignature)]
+    [InlineData(Sample.Checkpoint, MessageKind.StableCheckpoint, RejectReason.BadSignature)]
     [InlineData(Sample.FetchBatch, MessageKind.Checkpoint, RejectReason.BadSignature)]
     [InlineData(Sample.FetchBatch, MessageKind.Batch, RejectReason.Truncated)]
     [InlineData(Sample.Batch, MessageKind.FetchBatch, RejectReason.TrailingBytes)]
@@ -114,7 +115,7 @@ public sealed class RejectionTests : IDisposable
     [InlineData(Sample.Reply, MessageKind.Request, RejectReason.WrongSender)]
     [InlineData(Sample.ReplyOfThree, MessageKind.Commit, RejectReason.TooLarge)]
     [InlineData(Sample.Request, MessageKind.Reply, RejectReason.WrongSender)]
-    [InlineData(Sample.OpenSession, MessageKind.Prepare, RejectReason.WrongSender)]
+    [InlineData(Sample.Request, MessageKind.Prepare, RejectReason.WrongSender)]
     [InlineData(Sample.Read, MessageKind.Request, RejectReason.BadSignature)]
     [InlineData(Sample.Read, MessageKind.ReadReply, RejectReason.WrongSender)]
     [InlineData(Sample.Request, MessageKind.Read, RejectReason.BadSignature)]
@@ -307,14 +308,14 @@ public sealed class RejectionTests : IDisposable
         return sample switch
         {
             Sample.Request => cluster.Request().Envelope.ToArray(),
-            Sample.OpenSession => cluster.Client.SealOpenSession(77).Envelope.ToArray(),
             Sample.PrePrepare => sealer.Seal(Proposal(cluster.Request(1), cluster.Request(2))),
             Sample.Prepare => sealer.Seal(new Vote(VotePhase.Prepare, new(0), new(5), Digest.Of("d"u8), R0)),
             Sample.Commit => sealer.Seal(new Vote(VotePhase.Commit, new(0), new(5), Digest.Of("d"u8), R0)),
             Sample.Checkpoint => sealer.Seal(new Checkpoint(new(128), Digest.Of("s"u8), R0)),
+            Sample.StableCheckpoint => sealer.Seal(new StableCheckpoint(PeerMessages.Certificate(cluster), R0)),
             Sample.Status => sealer.Seal(new Status(new(0), true, new(128), new(130), R0)),
             Sample.Suspect => sealer.Seal(new Suspect(new(1), R0)),
-            Sample.ViewChange => sealer.Seal(PeerMessages.ViewChange(R0)),
+            Sample.ViewChange => sealer.Seal(PeerMessages.ViewChange(cluster, R0)),
             Sample.NewView => sealer.Seal(PeerMessages.NewView(cluster, R0)),
             Sample.FetchBatch => sealer.Seal(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
             Sample.Batch => sealer.Seal(new FetchedBatch(new(5), Proposal(cluster.Request(1), cluster.Request(2)).Batch, R0)),

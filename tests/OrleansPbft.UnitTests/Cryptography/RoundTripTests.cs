@@ -3,7 +3,7 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>A sealed message opens as the same message, with the sender that the seal proves .</summary>
+/// <summary>A sealed message opens as the same message, with the sender that the seal proves.</summary>
 public sealed class RoundTripTests : IDisposable
 {
     private readonly TestCluster _cluster = new();
@@ -26,7 +26,7 @@ public sealed class RoundTripTests : IDisposable
     public void A_checkpoint_and_a_status_open_as_they_were_sealed()
     {
         var checkpoint = new Checkpoint(new(128), Digest.Of("state"u8), R1);
-        var status = new Status(new(2), false, new(128), new(140), R1) { ViewsGivenUp = 3, HighestPrepared = new(151), Incarnation = 5, Echo = 6, Vouches = true };
+        var status = new Status(new(2), false, new(128), new(140), R1) { ViewsGivenUp = 3, HighestPrepared = new(151), HighestOpen = new(153), Incarnation = 5, Echo = 6, Vouches = true };
 
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(checkpoint), out var first));
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(status), out var second));
@@ -43,13 +43,13 @@ public sealed class RoundTripTests : IDisposable
     public void A_suspicion_and_a_view_change_open_as_they_were_sealed_and_keep_their_bytes()
     {
         var suspicion = _cluster.Sealer(R1).Seal(new Suspect(new(2), R1));
-        var viewChange = _cluster.Sealer(R1).Seal(PeerMessages.ViewChange(R1));
+        var viewChange = _cluster.Sealer(R1).Seal(PeerMessages.ViewChange(_cluster, R1));
 
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(suspicion, out var first));
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(viewChange, out var second));
 
         Assert.Equal((new View(2), R1), (first.Suspect.View, first.Suspect.Sender));
-        Assert.True(second.ViewChange.SaysTheSame(PeerMessages.ViewChange(R1)));
+        Assert.True(second.ViewChange.SaysTheSame(PeerMessages.ViewChange(_cluster, R1)));
         Assert.Equal(viewChange, second.ViewChange.Envelope.ToArray());
     }
 
@@ -72,12 +72,12 @@ public sealed class RoundTripTests : IDisposable
     public void A_new_primary_seals_its_own_view_change_within_its_new_view()
     {
         var others = PeerMessages.NewView(_cluster, R1);
-        var newView = new NewView(others.View, others.ViewChanges.SetItem(1, PeerMessages.ViewChange(R1)), others.Decision, R1);
+        var newView = new NewView(others.View, others.ViewChanges.SetItem(1, PeerMessages.ViewChange(_cluster, R1)), others.Decision, R1);
 
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(newView), out var input));
 
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(input.NewView.ViewChanges[1].Envelope, out var own));
-        Assert.True(own.ViewChange.SaysTheSame(PeerMessages.ViewChange(R1)));
+        Assert.True(own.ViewChange.SaysTheSame(PeerMessages.ViewChange(_cluster, R1)));
         Assert.Throws<ArgumentException>(() => _cluster.Sealer(new(2)).Seal(new NewView(newView.View, newView.ViewChanges, newView.Decision, new(2))));
     }
 
@@ -125,24 +125,37 @@ public sealed class RoundTripTests : IDisposable
         AssertSameRequest(sealedRequest, input.Request);
     }
 
-    [Theory]
-    [InlineData(1)]
-    [InlineData(WireLimits.NumberMax + 1)]
-    [InlineData(long.MaxValue)]
-    public void A_request_that_opens_a_session_carries_a_nonce_and_no_operation(long nonce)
+    [Fact]
+    public void A_session_keeps_its_expiry_on_the_wire()
     {
-        var reason = _cluster.Opener().TryOpen(_cluster.Client.SealOpenSession(nonce).Envelope, out var input);
+        var expiry = new Instant(4_000_000_000_000_000); // in the year 2096, beyond 31 bits of seconds
+        var request = _cluster.Client.SealRequest(SessionId.Create(expiry, random: -1), 1, [Bytes("op")]);
 
-        Assert.Equal(RejectReason.None, reason);
-        Assert.True(input.Request.OpensSession);
-        Assert.Equal(nonce, input.Request.Id.Number);
-        Assert.Empty(input.Request.Operations);
+        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(request.Envelope, out var input));
+
+        Assert.Equal((request.Id, expiry), (input.Request.Id, input.Request.Id.Session.Expiry));
+    }
+
+    [Fact]
+    public void A_replica_signs_its_own_checkpoint_within_a_certificate_and_leaves_the_others_as_they_are()
+    {
+        var signed = PeerMessages.Certificate(_cluster);
+        var certificate = new CheckpointCertificate(signed.Id, signed.Checkpoints.SetItem(1, signed.Checkpoints[1] with { Envelope = default }));
+
+        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(new StableCheckpoint(certificate, R1)), out var input));
+
+        var opened = input.StableCheckpoint.Certificate;
+        Assert.Equal((signed.Id, R1), (opened.Id, input.StableCheckpoint.Sender));
+        Assert.Equal(signed.Checkpoints[2].Envelope.ToArray(), opened.Checkpoints[2].Envelope.ToArray());
+        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(opened.Checkpoints[1].Envelope, out var own));
+        Assert.Equal(signed.Checkpoints[1], own.Checkpoint);
+        Assert.Throws<ArgumentException>(() => _cluster.Sealer(R0).Seal(new StableCheckpoint(certificate, R0)));
     }
 
     [Fact]
     public void A_proposal_opens_with_its_batch_and_every_request_in_it()
     {
-        var proposal = Proposal(_cluster.Request(1), _cluster.Request(2, "x"), _cluster.Client.SealOpenSession(5));
+        var proposal = Proposal(_cluster.Request(1), _cluster.Request(2, "x"), _cluster.Request(5, ""));
         var envelope = _cluster.Sealer(R0).Seal(proposal);
 
         var reason = _cluster.Opener().TryOpen(envelope, out var input);
@@ -188,8 +201,8 @@ public sealed class RoundTripTests : IDisposable
             Assert.Equal(RejectReason.None, opener.TryOpen(envelopes[i], out var input));
             var (expected, opened) = (replies[i], input.Reply);
             Assert.Equal(
-                (expected.View, expected.Request, expected.Session, expected.Sequence, expected.Status, R1),
-                (opened.View, opened.Request, opened.Session, opened.Sequence, opened.Status, opened.Sender));
+                (expected.View, expected.Request, expected.Sequence, expected.Status, R1),
+                (opened.View, opened.Request, opened.Sequence, opened.Status, opened.Sender));
             Assert.Equal(expected.Results.ToArray(), opened.Results.ToArray());
         }
     }

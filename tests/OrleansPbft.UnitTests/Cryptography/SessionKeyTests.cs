@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>How two parties find each other's session keys despite losses, restarts and replays (rule A-2).</summary>
+/// <summary>How two parties find each other's session keys despite losses, restarts and replays.</summary>
 public sealed class SessionKeyTests
 {
     [Fact]
@@ -307,7 +307,7 @@ public sealed class SessionKeyTests
 
         Assert.Equal(RejectReason.WrongMode, opener.TryOpen(Announce(cluster, sender: 0, key: 0, epoch: 1), new List<Input>()));
         Assert.Equal(RejectReason.WrongMode, opener.TryOpen(cluster.Seal(0, 1, MacCluster.StatusOf(0)), new List<Input>()));
-        Assert.Equal(RejectReason.WrongMode, opener.TryOpen(cluster.Client.Client.SealOpenSession(1).Envelope, new List<Input>()));
+        Assert.Equal(RejectReason.WrongMode, opener.TryOpen(cluster.Client.Client.SealRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope, new List<Input>()));
         Assert.Equal(RejectReason.WrongMode, opener.TryOpenOfClient(Announce(cluster, sender: 0, key: 0, epoch: 1), out _, out _));
     }
 

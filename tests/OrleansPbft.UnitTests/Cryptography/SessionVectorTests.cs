@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Checks the vectors of docs/wire-format.md for session keys and MACs. Another program made them .</summary>
+/// <summary>Checks the vectors of docs/reference/wire-format.md for session keys and MACs. Another program made them.</summary>
 public sealed class SessionVectorTests : IDisposable
 {
     private static readonly Dictionary<string, string> Values = WireFormatVectorTests.Blocks("mac-values").Single();

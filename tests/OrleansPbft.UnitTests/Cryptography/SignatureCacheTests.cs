@@ -3,7 +3,7 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>The cache is bounded, threads share it, and it never remembers a failure (N-8).</summary>
+/// <summary>The cache is bounded, threads share it, and it never remembers a failure.</summary>
 public sealed class SignatureCacheTests : IDisposable
 {
     private readonly TestCluster _cluster = new();

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Four replicas whose secrets are 1, 2, 3 ..., and a client. These are the keys of docs/wire-format.md.</summary>
+/// <summary>Four replicas whose secrets are 1, 2, 3 ..., and a client. These are the keys of docs/reference/wire-format.md.</summary>
 internal sealed class TestCluster : IDisposable
 {
     public const int ClientSecret = 101;
@@ -59,7 +59,7 @@ internal sealed class TestCluster : IDisposable
         new(new(0), new(5), BatchEncoding.Encode(new(1_700_000_000_000_000), [.. requests]), R0);
 
     public Reply Reply(long number = 3, int results = 9, ReplicaId sender = default, long keyEpoch = 0) =>
-        new(new(2), new(Client.Client, OpenSession, number), OpenSession, new(5), ReplyStatus.Executed, new byte[results], sender) { KeyEpoch = keyEpoch };
+        new(new(2), new(Client.Client, OpenSession, number), new(5), ReplyStatus.Executed, new byte[results], sender) { KeyEpoch = keyEpoch };
 
     public ReadReply ReadReply(long number = 3, int results = 9, ReplicaId sender = default, long keyEpoch = 0) =>
         new(new(2), Client.Client, number, new(5), new(6), ReadStatus.Answered, new byte[results], sender) { KeyEpoch = keyEpoch };

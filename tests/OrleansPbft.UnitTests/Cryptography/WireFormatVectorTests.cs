@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Checks that the vectors of docs/wire-format.md mean what the page says .</summary>
+/// <summary>Checks that the vectors of docs/reference/wire-format.md mean what the page says.</summary>
 public sealed class WireFormatVectorTests : IDisposable
 {
     private static readonly string[] Page = File.ReadAllLines(FindPage());
@@ -40,7 +40,7 @@ public sealed class WireFormatVectorTests : IDisposable
             Enum.GetValues<MessageKind>().Where(kind => kind != MessageKind.None),
             frames.Select(frame => frame.Kind).Distinct().Order());
         Assert.Equal([SealType.Signature, SealType.BatchSignature, SealType.Mac, SealType.SignatureAndMacs], frames.Select(frame => frame.SealType).Distinct().Order());
-        Assert.Equal(11, Blocks("vector").Count(vector => vector.ContainsKey("rejected as")));
+        Assert.Equal(12, Blocks("vector").Count(vector => vector.ContainsKey("rejected as")));
     }
 
     [Fact]
@@ -116,6 +116,6 @@ public sealed class WireFormatVectorTests : IDisposable
             directory = directory.Parent ?? throw new InvalidOperationException("The tests run outside the repository.");
         }
 
-        return Path.Combine(directory.FullName, "docs", "wire-format.md");
+        return Path.Combine(directory.FullName, "docs", "reference", "wire-format.md");
     }
 }

@@ -12,7 +12,7 @@ public sealed class BehaviourTests
     public void A_replica_without_a_fault_sends_everything_unchanged()
     {
         using var replica = new FaultyReplica(1, 1, static context => new Correct(context));
-        replica.WithSession();
+        replica.WithFirstBatch();
         var proposal = replica.Execute(2, replica.Put(1, "a"));
 
         Assert.All(Peers, peer => Assert.Equal(
@@ -28,7 +28,7 @@ public sealed class BehaviourTests
     [InlineData(FaultMode.Crash)]
     internal void A_silent_or_crashed_replica_sends_nothing(FaultMode mode)
     {
-        using var replica = new FaultyReplica(Fault.Of(mode)).WithSession();
+        using var replica = new FaultyReplica(Fault.Of(mode)).WithFirstBatch();
         replica.Step(Input.Of(replica.Put(1, "a"))); // a correct backup would forward it
 
         Assert.Empty(replica.Sent);
@@ -42,7 +42,7 @@ public sealed class BehaviourTests
     [Fact]
     public void A_stuck_replica_repeats_its_first_vote_and_its_first_result_forever()
     {
-        using var replica = new FaultyReplica(Fault.Of(FaultMode.Stuck)).WithSession();
+        using var replica = new FaultyReplica(Fault.Of(FaultMode.Stuck)).WithFirstBatch();
         for (var number = 1; number <= 3; number++) replica.Execute(1 + number, replica.Put(number, $"{number}"));
 
         foreach (var peer in Peers)
@@ -52,18 +52,18 @@ public sealed class BehaviourTests
             Assert.Equal([1L, 1L, 1L, 1L], replica.CheckpointsTo(peer).Select(static checkpoint => checkpoint.Sequence.Value));
         }
 
-        var replies = replica.Replies()[1..]; // without the reply that opened the session
+        var replies = replica.Replies()[1..];
         Assert.Equal([1L, 2L, 3L], replies.Select(static reply => reply.Request.Number)); // it answers each request,
-        Assert.All(replies, reply => Assert.Equal(replica.Meant[1].Results.ToArray(), reply.Results.ToArray())); // but always with its first result
-        Assert.NotEqual(replica.Meant[1].Results.ToArray(), replica.Meant[2].Results.ToArray());
+        Assert.All(replies, reply => Assert.Equal(replica.Meant[0].Results.ToArray(), reply.Results.ToArray())); // but always with its first result
+        Assert.NotEqual(replica.Meant[0].Results.ToArray(), replica.Meant[1].Results.ToArray());
     }
 
     [Fact]
     public void A_wrong_replica_votes_correctly_but_sends_wrong_results_and_digests()
     {
-        using var replica = new FaultyReplica(Fault.Of(FaultMode.Wrong)).WithSession();
+        using var replica = new FaultyReplica(Fault.Of(FaultMode.Wrong)).WithFirstBatch();
         using var correct = new FaultyReplica(1, 1, static context => new Correct(context));
-        correct.WithSession();
+        correct.WithFirstBatch();
         var proposals = new List<Digest>();
         for (var number = 1; number <= 7; number++)
         {
@@ -84,9 +84,9 @@ public sealed class BehaviourTests
     }
 
     [Fact]
-    public void The_liar_tells_peers_different_lies_and_also_tells_some_the_truth()
+    public void A_lying_replica_tells_peers_different_lies_and_also_tells_some_the_truth()
     {
-        using var replica = new FaultyReplica(Fault.Of(FaultMode.Lie)).WithSession();
+        using var replica = new FaultyReplica(Fault.Of(FaultMode.Lie)).WithFirstBatch();
         var truths = new List<Digest>();
         for (var number = 1; number <= 6; number++) truths.Add(replica.Execute(1 + number, replica.Put(number, "a")).Digest);
 
@@ -106,9 +106,9 @@ public sealed class BehaviourTests
     }
 
     [Fact]
-    public void The_liar_tells_different_peers_different_histories_when_a_view_changes()
+    public void A_lying_replica_tells_different_peers_different_histories_when_a_view_changes()
     {
-        using var replica = new FaultyReplica(Fault.Of(FaultMode.Lie), self: 3).WithSession();
+        using var replica = new FaultyReplica(Fault.Of(FaultMode.Lie), self: 3).WithFirstBatch();
         var digest = replica.Execute(2, replica.Put(1, "a")).Digest;
         foreach (var sender in (int[])[1, 2]) replica.Step(Input.Of(new Suspect(new(0), new(sender)) { IsFinal = true }));
 
@@ -122,14 +122,12 @@ public sealed class BehaviourTests
     }
 
     [Fact]
-    public void The_liar_tells_different_clients_different_results()
+    public void A_lying_replica_tells_different_clients_different_results()
     {
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Lie));
-        replica.Execute(1, replica.Client.SealOpenSession(7), replica.OtherClient.SealOpenSession(8));
-        replica.Execute(
-            2, replica.Client.SealRequest(new(1), 1, [new byte[] { 200 }]), replica.OtherClient.SealRequest(new(2), 1, [new byte[] { 200 }]));
+        replica.Execute(1, [.. new[] { replica.Client, replica.OtherClient }.Select(static client => client.SealRequest(FaultyReplica.Session(1), 1, [new byte[] { 200 }]))]);
 
-        var (meant, told) = (replica.Meant[2..], replica.Replies()[2..]);
+        var (meant, told) = (replica.Meant, replica.Replies());
         Assert.Equal(meant[0].Results.ToArray(), meant[1].Results.ToArray());
         Assert.NotEqual(told[0].Results.ToArray(), told[1].Results.ToArray());
     }
@@ -139,7 +137,7 @@ public sealed class BehaviourTests
     [InlineData(FaultMode.Lie)]
     internal void Wrong_and_lying_replicas_also_give_wrong_answers_to_reads(FaultMode mode)
     {
-        using var replica = new FaultyReplica(Fault.Of(mode)).WithSession();
+        using var replica = new FaultyReplica(Fault.Of(mode)).WithFirstBatch();
         replica.Execute(2, replica.Put(1, "a"));
         for (var number = 1; number <= 8; number++) replica.Read(number);
 
@@ -153,9 +151,9 @@ public sealed class BehaviourTests
     [Fact]
     public void Silent_and_censoring_replicas_do_not_answer_a_read_and_a_stuck_one_repeats_itself()
     {
-        using var silent = new FaultyReplica(Fault.Of(FaultMode.Silent)).WithSession();
+        using var silent = new FaultyReplica(Fault.Of(FaultMode.Silent)).WithFirstBatch();
         using var censor = new FaultyReplica(Fault.Censor(silent.Client.Client));
-        using var stuck = new FaultyReplica(Fault.Of(FaultMode.Stuck)).WithSession();
+        using var stuck = new FaultyReplica(Fault.Of(FaultMode.Stuck)).WithFirstBatch();
         silent.Read(1);
         censor.Read(1);
         stuck.Execute(2, stuck.Put(1, "a"));
@@ -199,7 +197,7 @@ public sealed class BehaviourTests
         for (ulong seed = 1; seed <= 16; seed++)
         {
             using var replica = new FaultyReplica(Fault.Of(FaultMode.Equivocate), self: 0, seed);
-            replica.Propose(replica.Client.SealOpenSession(7));
+            replica.Propose(FaultyReplica.Ping(replica.Client));
             var own = replica.ProposalsTo(0)[0];
             replica.Step(Input.Of(own));
             for (var i = 1; i < 4; i++) replica.Step(Input.Of(new Vote(VotePhase.Prepare, own.View, own.Sequence, own.Digest, new(i))));
@@ -216,7 +214,7 @@ public sealed class BehaviourTests
     [Fact]
     public void A_slow_replica_sends_correct_messages_just_before_the_timeout()
     {
-        using var replica = new FaultyReplica(Fault.Of(FaultMode.Slow)).WithSession();
+        using var replica = new FaultyReplica(Fault.Of(FaultMode.Slow)).WithFirstBatch();
 
         Assert.True(replica.Behaviour.Delay < FaultyReplica.Options.RequestTimeout);
         Assert.True(replica.Behaviour.Delay > FaultyReplica.Options.RequestTimeout * 0.8);
@@ -227,15 +225,15 @@ public sealed class BehaviourTests
     [Fact]
     public void The_censor_drops_one_clients_requests_and_no_others()
     {
-        using var censored = new FaultyReplica(Fault.Of(FaultMode.Silent)).WithSession();
+        using var censored = new FaultyReplica(Fault.Of(FaultMode.Silent)).WithFirstBatch();
         using var backup = new FaultyReplica(Fault.Censor(censored.Client.Client));
-        backup.Step(Input.Of(backup.Client.SealOpenSession(7)));
-        backup.Step(Input.Of(backup.OtherClient.SealOpenSession(7)));
+        backup.Step(Input.Of(FaultyReplica.Ping(backup.Client)));
+        backup.Step(Input.Of(FaultyReplica.Ping(backup.OtherClient)));
         var relayed = Assert.Single(backup.Sent); // the other client's request
         Assert.Equal((0, backup.OtherClient.Client), (relayed.To.Index, backup.Open(relayed.Bytes)!.Value.Request.Id.Client));
 
         using var primary = new FaultyReplica(Fault.Censor(censored.Client.Client), self: 0);
-        primary.Propose(primary.Client.SealOpenSession(7), primary.OtherClient.SealOpenSession(7));
+        primary.Propose(FaultyReplica.Ping(primary.Client), FaultyReplica.Ping(primary.OtherClient));
         var proposal = Assert.Single(primary.ProposalsTo(1));
         Assert.Equal(primary.OtherClient.Client, Assert.Single(proposal.Batch.Requests).Id.Client);
         Assert.Equal((1, 1), (backup.Behaviour.Acts, primary.Behaviour.Acts));
@@ -244,7 +242,7 @@ public sealed class BehaviourTests
     [Fact]
     public void Messages_forged_in_the_name_of_others_are_always_refused()
     {
-        using var replica = new FaultyReplica(Fault.Of(FaultMode.Forge)).WithSession();
+        using var replica = new FaultyReplica(Fault.Of(FaultMode.Forge)).WithFirstBatch();
         for (var number = 1; number <= 6; number++) replica.Execute(1 + number, replica.Put(number, "a"));
 
         Assert.True(replica.Behaviour.Acts > 0);
@@ -257,7 +255,7 @@ public sealed class BehaviourTests
     [Fact]
     public void The_replayer_sends_old_messages_of_its_own_and_of_others_again()
     {
-        using var replica = new FaultyReplica(Fault.Of(FaultMode.Replay)).WithSession();
+        using var replica = new FaultyReplica(Fault.Of(FaultMode.Replay)).WithFirstBatch();
         var foreign = replica.Put(99, "of a client").Envelope;
         replica.Behaviour.OnReceived(foreign);
         for (var number = 1; number <= 8; number++) replica.Execute(1 + number, replica.Put(number, "a"));
@@ -275,7 +273,7 @@ public sealed class BehaviourTests
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Replay));
         var large = new byte[1 << 20];
         for (var i = 0; i < 10_000; i++) replica.Behaviour.OnReceived(large);
-        replica.WithSession();
+        replica.WithFirstBatch();
 
         Assert.DoesNotContain(replica.Sent, envelope => envelope.Bytes.Length == large.Length);
     }
@@ -283,7 +281,7 @@ public sealed class BehaviourTests
     [Fact]
     public void A_corrupting_replica_damages_some_envelopes_but_only_its_own_copies()
     {
-        using var replica = new FaultyReplica(Fault.Of(FaultMode.Corrupt)).WithSession();
+        using var replica = new FaultyReplica(Fault.Of(FaultMode.Corrupt)).WithFirstBatch();
         var request = replica.Put(1, "a");
         var before = request.Envelope.ToArray();
         for (var i = 0; i < 20; i++) replica.Behaviour.Relay(new(0), request.Envelope, replica.Sent);
@@ -329,14 +327,14 @@ public sealed class BehaviourTests
 
         static string[] Told(ulong seed)
         {
-            using var replica = new FaultyReplica(Fault.Drop(0.5), seed: seed).WithSession();
+            using var replica = new FaultyReplica(Fault.Drop(0.5), seed: seed).WithFirstBatch();
             for (var number = 1; number <= 5; number++) replica.Execute(1 + number, replica.Put(number, "a"));
             return [.. replica.Sent.Select(envelope => $"{envelope.To} {replica.Open(envelope.Bytes)!.Value.Kind}")]; // signatures differ from run to run
         }
     }
 
     private static bool IsSame(Reply meant, Reply told) =>
-        meant.View == told.View && meant.Session == told.Session && meant.Sequence == told.Sequence && meant.Status == told.Status
+        meant.View == told.View && meant.Sequence == told.Sequence && meant.Status == told.Status
             && meant.Results.Span.SequenceEqual(told.Results.Span);
 
     private sealed class Correct(BehaviourContext context) : Behaviour(context);

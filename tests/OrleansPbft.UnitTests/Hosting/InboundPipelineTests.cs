@@ -5,7 +5,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Hosting.Tests;
 
-/// <summary>Rule N-8: a peer can only make a replica keep a limited amount, and a flood of one peer takes nothing from the others.</summary>
+/// <summary>A peer can only make a replica keep a limited amount, and a flood of one peer takes nothing from the others.</summary>
 public sealed class InboundPipelineTests : IDisposable
 {
     private const int LaneMax = 10;
@@ -109,7 +109,7 @@ public sealed class InboundPipelineTests : IDisposable
         Assert.Equal((0, 1), (pipeline.Waiting, pipeline.Backlog));
     }
 
-    /// <summary>N-8: thousands of the largest requests would otherwise wait for a machine that is held up.</summary>
+    /// <summary>Thousands of the largest requests would otherwise wait for a machine that is held up.</summary>
     [Fact]
     public void Opened_inputs_are_bounded_in_bytes()
     {
@@ -123,7 +123,7 @@ public sealed class InboundPipelineTests : IDisposable
         Assert.Equal((32, 67), (pipeline.Backlog, pipeline.Waiting));
     }
 
-    /// <summary>N-8: a faulty peer repeats a batch of many short requests. Their signatures are known, but to read them kept a backup behind the others.</summary>
+    /// <summary>A faulty peer repeats a batch of many short requests. Their signatures are known, but to read them kept a backup behind the others.</summary>
     [Fact]
     public void A_peer_pays_for_each_request_in_a_batch()
     {
@@ -135,7 +135,7 @@ public sealed class InboundPipelineTests : IDisposable
         Assert.Equal(PeerLane.Burst / 512, pipeline.Backlog);
     }
 
-    /// <summary>N-8: a faulty backup tells this replica nothing. The other backup's votes were held up, because the primary's counted for little.</summary>
+    /// <summary>A faulty backup tells this replica nothing. The other backup's votes were held up, because the primary's counted for little.</summary>
     [Fact]
     public void A_peer_may_sign_as_much_as_the_primary()
     {
@@ -150,7 +150,7 @@ public sealed class InboundPipelineTests : IDisposable
         Assert.Equal(0, pipeline.Waiting);
     }
 
-    /// <summary>N-8: a thousand useless votes under one MAC cost as little as seven.</summary>
+    /// <summary>A thousand useless votes under one MAC cost as little as seven.</summary>
     [Fact]
     public void A_peer_pays_for_each_message_in_a_pack()
     {
@@ -166,13 +166,13 @@ public sealed class InboundPipelineTests : IDisposable
         Assert.Equal(100 - (PeerLane.Burst / 1024), pipeline.Waiting);
     }
 
-    /// <summary>C-9: a backup waits for what it demands. So the primary must never fall behind with verifying that.</summary>
+    /// <summary>The primary must never fall behind with verifying what a correct backup forwards.</summary>
     [Fact]
-    public void The_demands_of_a_correct_backup_are_opened_as_fast_as_they_come()
+    public void The_requests_that_a_correct_backup_forwards_are_opened_as_fast_as_they_come()
     {
-        var units = Round.PlacesMax * (1 + PeerLane.Verification); // small requests cost most
+        var units = RequestPool.ForwardBurst * (1 + PeerLane.Verification); // small requests cost most
 
-        Assert.InRange(units / Round.Shortest.TotalSeconds, 0, PeerLane.PerSecond);
+        Assert.InRange(units / RequestPool.ForwardPeriod.TotalSeconds, 0, PeerLane.PerSecond);
         Assert.InRange(4 * units, 0, PeerLane.Burst - PeerLane.Reserve);
     }
 

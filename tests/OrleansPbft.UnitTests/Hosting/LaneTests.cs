@@ -3,7 +3,7 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Hosting.Tests;
 
-/// <summary>Rules C-6, N-8 before anything is verified: which messages wait, and whose turn it is (ADR 0015).</summary>
+/// <summary>Before anything is verified: which messages wait, and whose turn it is (ADR 0015).</summary>
 public sealed class LaneTests : IDisposable
 {
     private static readonly Instant Noon = new(1_700_000_000_000_000);
@@ -11,7 +11,7 @@ public sealed class LaneTests : IDisposable
 
     private readonly KeyPair[] _clients = [.. Enumerable.Range(0, 3).Select(static _ => KeyPair.Create())];
 
-    /// <summary>C-6: a flooding client gets half of the lane, and the next client still finds room.</summary>
+    /// <summary>A flooding client gets half of the lane, and the next client still finds room.</summary>
     [Fact]
     public void A_flooding_client_leaves_room_in_the_lane()
     {
@@ -22,7 +22,7 @@ public sealed class LaneTests : IDisposable
         Assert.Equal(1, Fill(lane, client: 2, count: 1));
     }
 
-    /// <summary>C-6: the same for bytes.</summary>
+    /// <summary>The same for bytes.</summary>
     [Fact]
     public void A_flooding_client_leaves_room_for_the_bytes_of_others()
     {
@@ -33,7 +33,7 @@ public sealed class LaneTests : IDisposable
         Assert.Equal(1, Fill(lane, client: 1, count: 1));
     }
 
-    /// <summary>C-6: clients take turns, and each client's messages stay in order. A client without waiting messages is skipped.</summary>
+    /// <summary>Clients take turns, and each client's messages stay in order. A client without waiting messages is skipped.</summary>
     [Fact]
     public void Clients_take_turns_in_the_lane()
     {
@@ -62,7 +62,7 @@ public sealed class LaneTests : IDisposable
         Assert.Equal("0/1", Name(second));
     }
 
-    /// <summary>N-8: the messages of a flooding peer are opened at a limited rate, which is higher if the others send more.</summary>
+    /// <summary>The messages of a flooding peer are opened at a limited rate, which is higher if the others send more.</summary>
     [Theory]
     [InlineData(4, 500)]
     [InlineData(10, 100)]
@@ -92,14 +92,14 @@ public sealed class LaneTests : IDisposable
         }
     }
 
-    /// <summary>N-8: a faulty backup could send as much as all requests in the proposals cost. That doubled the work of the one backup that it chose.</summary>
+    /// <summary>A faulty backup could send as much as all requests in the proposals cost. That doubled the work of the one backup that it chose.</summary>
     [Theory]
     [InlineData(1, 1)]
     [InlineData(100, 25)]
     public void A_quarter_of_the_signatures_from_the_primary_count_for_the_others(int verifications, int counted) =>
         Assert.Equal(counted * PeerLane.Verification, PeerLane.SurchargeOf(bytes: 100, verifications, [], isOfPrimary: true));
 
-    /// <summary>N-8: a peer pays for the work that it causes. If this replica must verify more for a peer, it opens fewer of its envelopes.</summary>
+    /// <summary>A peer pays for the work that it causes. If this replica must verify more for a peer, it opens fewer of its envelopes.</summary>
     [Fact]
     public void A_peer_that_causes_more_work_has_fewer_messages_opened()
     {
@@ -112,9 +112,9 @@ public sealed class LaneTests : IDisposable
         Assert.True(lane.MayOpen(Noon.Plus(TimeSpan.FromMilliseconds(2)), PeerLane.Verification * opened));
     }
 
-    /// <summary>Clients can have a peer pass on as much as they like. What it says itself is opened all the same.</summary>
+    /// <summary>Clients can have a peer forward as much as they like. What it says itself is opened all the same.</summary>
     [Fact]
-    public void Requests_that_a_peer_passes_on_leave_room_for_its_votes()
+    public void Requests_that_a_peer_forwards_leave_room_for_its_votes()
     {
         var votes = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
         var requests = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4), votes);
@@ -146,7 +146,7 @@ public sealed class LaneTests : IDisposable
     private int Fill(ClientLane lane, int client, int count) => Enumerable.Range(1, count).Count(i => lane.TryAdd(RequestOf(client, i)));
 
     private IncomingEnvelope RequestOf(int client, long number) =>
-        new(new ClientSealer(new(7), _clients[client], new(Options)).SealOpenSession(number).Envelope, IncomingEnvelope.FromClients);
+        new(new ClientSealer(new(7), _clients[client], new(Options)).SealRequest(new(1), number, [new byte[1]]).Envelope, IncomingEnvelope.FromClients);
 
     private string Name(in IncomingEnvelope envelope)
     {

@@ -26,7 +26,6 @@ public sealed class MachineLoopTests
         Assert.Equal(LoopWait.Input, _loop.Advance());
     }
 
-    /// <summary>Rule D-1.</summary>
     [Fact]
     public async Task No_message_leaves_before_its_records_are_durable()
     {
@@ -43,7 +42,7 @@ public sealed class MachineLoopTests
         Assert.Equal(ReplicaSet.FirstN(4), to); // its own replica votes on it too
     }
 
-    /// <summary>C-9: the pool is busy, so nothing is opened for a while.</summary>
+    /// <summary>The pool is busy, so nothing is opened for a while.</summary>
     [Fact]
     public void An_update_does_not_overtake_the_request_that_it_drops()
     {
@@ -56,14 +55,14 @@ public sealed class MachineLoopTests
         loop.Advance(); // starts it
         loop.Update(leads with { NextSequence = new(100_000) }); // beyond the window, so requests wait
         loop.Deliver(new(request.Envelope, 0, Opened: request));
-        loop.Update(leads with { Forgotten = [request.Id] });
+        loop.Update(leads with { Evicted = [request.Id] });
         while (pool.TryDequeue(out var work)) work.Execute();
         loop.Advance();
 
         Assert.Equal((1, 0, 0), (_watch.Steps.Count(static step => step.Input.Kind == InputKind.Request), leader.Queued, leader.Outstanding));
     }
 
-    /// <summary>VC-13: a client sent slow reads, and the primary said nothing until it had answered 64 of them.</summary>
+    /// <summary>A client sent slow reads, and the primary said nothing until it had answered 64 of them.</summary>
     [Fact]
     public void A_drain_of_slow_inputs_ends_early()
     {
@@ -144,7 +143,7 @@ public sealed class MachineLoopTests
         Assert.Equal(100, _watch.Steps.Count);
     }
 
-    /// <summary>Rule D-4: another activation waits until this loop has stopped.</summary>
+    /// <summary>Another activation waits until this loop has stopped.</summary>
     [Fact]
     public void A_fenced_loop_takes_no_further_input()
     {

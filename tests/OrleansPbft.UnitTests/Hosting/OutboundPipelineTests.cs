@@ -7,7 +7,7 @@ namespace OrleansPbft.Hosting.Tests;
 
 public sealed class OutboundPipelineTests
 {
-    /// <summary>N-8: a few large results can take too much memory. So the machine also waits if too many bytes wait for their seals, not only if too many effects do.</summary>
+    /// <summary>A few large results can take too much memory. So the machine also waits if too many bytes wait for their seals, not only if too many effects do.</summary>
     [Fact]
     public void Large_results_that_wait_hold_up_the_machine()
     {
@@ -23,14 +23,14 @@ public sealed class OutboundPipelineTests
         Assert.False(pipeline.HasRoom);
     }
 
-    /// <summary>VC-13: a batch can have 64 MiB of results. The backups would hear nothing until all of them were sealed.</summary>
+    /// <summary>A batch can have 64 MiB of results. The backups would hear nothing until all of them were sealed.</summary>
     [Fact]
     public void A_heartbeat_waits_only_for_a_slice_of_large_results()
     {
         var (pool, sent) = (new Queue<IThreadPoolWorkItem>(), new SentMessages());
         var context = Loops.MakeContext(new(), new RequestOpener(), new ManualTime()) with { Run = pool.Enqueue, Outgoing = sent };
         var pipeline = new OutboundPipeline(context, static failure => throw failure);
-        var reply = Reply.To(new(default, [], default), default, default, default, ReplyStatus.Executed, new byte[1 << 20], default);
+        var reply = new Reply(default, default, default, ReplyStatus.Executed, new byte[1 << 20], default);
         for (var i = 0; i < 100; i++) pipeline.Add(Effect.Answer(reply));
         pipeline.Flush();
         var room = pipeline.WhenRoomAsync();

@@ -23,18 +23,18 @@ public sealed class ReplicaLoopTests : ILeaderLink
     [Fact]
     public async Task A_replica_is_told_of_every_state_that_its_journal_keeps()
     {
-        _journal.OnStateKept(new(8));
+        _journal.OnStateSaved(new(8));
         while (_loop.Advance() is var wait && wait != LoopWait.Input)
         {
             if (wait != LoopWait.Flush) continue;
-            _journal.OnStateKept(new(16));
+            _journal.OnStateSaved(new(16));
             await _loop.FlushAsync(CancellationToken.None);
         }
 
-        _journal.OnStateKept(new(24));
+        _journal.OnStateSaved(new(24));
         _loop.Advance();
 
-        var kept = _watch.Steps.Where(static step => step.Input.Kind == InputKind.StateKept).Select(static step => step.Input.Kept.Value).ToArray();
+        var kept = _watch.Steps.Where(static step => step.Input.Kind == InputKind.StateSaved).Select(static step => step.Input.Saved.Value).ToArray();
         Assert.Equal(_journal.Flushes == 0 ? [8, 24] : [8, 16, 24], kept);
     }
 
@@ -46,9 +46,9 @@ public sealed class ReplicaLoopTests : ILeaderLink
         Assert.True(Assert.Single(_told).IsPrimary);
     }
 
-    /// <summary>N-8: a link is not read while its peer has no room. Its votes would then wait for what clients made it pass on.</summary>
+    /// <summary>A link is not read while its peer has no room. Its votes would then wait for what clients made it forward.</summary>
     [Fact]
-    public void Requests_that_a_peer_passes_on_do_not_hold_up_its_link()
+    public void Requests_that_a_peer_forwards_do_not_hold_up_its_link()
     {
         var request = new byte[100];
         request[1] = (byte)MessageKind.Request;
@@ -63,7 +63,7 @@ public sealed class ReplicaLoopTests : ILeaderLink
         Assert.Equal(0, _loop.Inbound.Waiting);
     }
 
-    void ILeaderLink.Order(Request request, ReplicaId askedBy, string? traceParent) => throw new NotSupportedException();
+    void ILeaderLink.Order(Request request, string? traceParent) => throw new NotSupportedException();
 
     void ILeaderLink.Inform(LeaderUpdate update) => _told.Add(update);
 }

@@ -4,7 +4,7 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>Rules D-2, D-3: the power fails before every single operation of a run with appends, flushes, new segments, snapshots and deletions. A seed decides whether unflushed
+/// <summary>The power fails before every single operation of a run with appends, flushes, new segments, snapshots and deletions. A seed decides whether unflushed
 /// data is lost, kept or torn. Afterwards everything confirmed is there, in order, and nothing else, and the journal continues.</summary>
 public sealed class CrashTests
 {
@@ -134,7 +134,9 @@ public sealed class CrashTests
     private static int RequirePrefix(JournalRecord[] read, int confirmed, string when)
     {
         var snapshot = read is [{ Subject: StateSnapshot state }, ..] ? state.Sequence : SequenceNumber.Zero;
-        var described = read.Skip(snapshot > SequenceNumber.Zero ? 1 : 0).Described().ToArray();
+        var (certified, after) = (read.LastOrDefault(static one => one.Kind == JournalRecordKind.Certificate), read.Skip(snapshot > SequenceNumber.Zero ? 1 : 0));
+        Assert.True(certified.Sequence >= snapshot, $"{when}: the state at {snapshot} has no certificate.");
+        var described = after.Where(one => one.Kind != JournalRecordKind.Certificate || one.Sequence > snapshot).Described().ToArray();
         for (var length = Script.Length; length >= confirmed; length--)
         {
             if (described.SequenceEqual(Described.Take(length).Where(one => one.Sequence > snapshot).Select(static one => one.Text))) return length;
@@ -151,7 +153,7 @@ public sealed class CrashTests
         Assert.Equal(expected.Replica.Snapshot(), actual.Replica.Snapshot());
     }
 
-    private static JournalRecord WithoutState(JournalRecord record) => record.Kind == JournalRecordKind.StableCheckpoint ? record with { Subject = null } : record;
+    private static JournalRecord WithoutState(JournalRecord record) => record.Kind == JournalRecordKind.StableState ? record with { Subject = null } : record;
 
     private static ProtocolOptions Options => new TestCluster(replicas: 1).Options;
 
@@ -159,7 +161,7 @@ public sealed class CrashTests
     private static JournalRecord[] Records(int requests)
     {
         var cluster = new TestCluster(replicas: 1).Start();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= requests; i++) cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: i * 97 % 900));
         Assert.Equal(requests + 1, cluster.Members[0].Replica.LastExecuted.Value);
         return [.. cluster.Records[0]];

@@ -3,7 +3,7 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>Rule D-2: a torn tail is cut off. Damage stops the replica, with a message that names file and offset. Nothing is skipped silently.</summary>
+/// <summary>A torn tail is cut off. Damage stops the replica, with a message that names file and offset. Nothing is skipped silently.</summary>
 public sealed class DamageTests
 {
     private const string First = "0000000001.segment";
@@ -19,7 +19,7 @@ public sealed class DamageTests
     {
         var storage = WithSnapshot(out var appended);
         var intact = Disk.Open(storage.Copy()).Records.Described().ToList();
-        Assert.Contains("StableCheckpoint", intact[0], StringComparison.Ordinal);
+        Assert.Contains("StableState", intact[0], StringComparison.Ordinal);
         var used = new JournalInspector(storage).Inspect().Segments.ToDictionary(static one => one.File, static one => one.UsedBytes);
         var (found, cut, harmless) = (0, 0, 0);
         foreach (var name in storage.List().Where(static name => name.EndsWith(".segment", StringComparison.Ordinal) || name.EndsWith(".snapshot", StringComparison.Ordinal)))
@@ -254,9 +254,9 @@ public sealed class DamageTests
     [Fact]
     public void A_newer_version_of_the_format_is_refused()
     {
-        var storage = JournalOfVersion(4);
+        var storage = JournalOfVersion(5);
 
-        Assert.Contains("version 4", Assert.Throws<JournalDamagedException>(() => Disk.Open(storage)).Message, StringComparison.Ordinal);
+        Assert.Contains("version 5", Assert.Throws<JournalDamagedException>(() => Disk.Open(storage)).Message, StringComparison.Ordinal);
     }
 
     /// <summary>ADR 0020: this journal is not damaged. Moving it away at every replica, as after damage, would lose the data of the cluster.</summary>
@@ -299,7 +299,7 @@ public sealed class DamageTests
     private static SimulatedStorage WithSnapshot(out int appended, int requests = 5)
     {
         var cluster = new TestCluster(replicas: 1).Start();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= requests; i++) cluster.Submit(Make.Put(i, $"key {i % 3}"));
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1 << 20)).Journal;

@@ -3,7 +3,7 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>K-3, D-2: a bit flips in the memory of a correct replica, in a value that nobody reads.</summary>
+/// <summary>A bit flips in the memory of a correct replica, in a value that nobody reads.</summary>
 public sealed class DamagedMemoryTests
 {
     /// <summary>If this state were saved as the certified one, and the records that it covers were deleted, the replica could never start again.</summary>
@@ -24,7 +24,7 @@ public sealed class DamagedMemoryTests
             if (of == Replica && journal.State == JournalState.Healthy) journal.Flush();
         };
         cluster.Start();
-        cluster.Submit(Make.Open(), Make.Put(1, "a"), Make.Put(2, "b"));
+        cluster.Submit(Make.Ping(), Make.Put(1, "a"), Make.Put(2, "b"));
         var value = cluster.Members[Replica].State.Services[0].State.Find("a"u8)!.Value;
 
         ImmutableCollectionsMarshal.AsArray(value)![0] ^= 1;

@@ -16,7 +16,7 @@ public sealed class DirectoryStorageTests : IDisposable
     public async Task Flushed_records_are_there_when_the_journal_is_opened_again()
     {
         var cluster = new TestCluster(replicas: 1).Start();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 100; i++) cluster.Submit(Make.Put(i, $"key {i % 20}", valueBytes: 300));
         var options = new JournalOptions { SegmentBytes = 32 << 10, SnapshotLogBytesMin = 64 << 10 };
         var from = 0;

@@ -25,7 +25,7 @@ public sealed class DivergenceTests
             },
             OnStepped = _ => journal.Flush(),
         }.Start();
-        cluster.Submit(Make.Open(), Make.Put(1, "deed"));
+        cluster.Submit(Make.Ping(), Make.Put(1, "deed"));
         cluster.Members[Replica].State.Services[0].Apply(KeyValueOperation.Delete("deed"), default, new System.Buffers.ArrayBufferWriter<byte>());
 
         for (var number = 2; number < 60; number++) cluster.Submit(Make.Put(number, "other", valueBytes: 300));

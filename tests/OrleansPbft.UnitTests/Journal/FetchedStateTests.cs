@@ -4,7 +4,7 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>A replica fetches a state far beyond its last stable checkpoint. It still remembers its votes in between. No message uses the state before it is saved.</summary>
+/// <summary>A replica fetches the state at a certified checkpoint that its records do not lead to. It still remembers its votes above it. No message uses the state before it is saved.</summary>
 public sealed class FetchedStateTests
 {
     private const int Fetched = 16;
@@ -12,17 +12,18 @@ public sealed class FetchedStateTests
     /// <summary>Records with real states, from a single replica with a checkpoint every four sequence numbers.</summary>
     private static readonly JournalRecord[] Solo = RecordsOfSolo(batches: 24);
 
-    /// <summary>Fills several segments: votes up to n = 4, which becomes stable; votes above it; the state at n = 16; more votes; then n = 8 becomes stable.</summary>
+    /// <summary>Fills several segments: votes; the certificate at n = 4; more votes; the certificate at n = 16, votes above it, and its state; then n = 20 is certified.</summary>
     private static readonly JournalRecord[] Script =
     [
         .. Votes(from: 1, to: 4),
-        Stable(4),
-        .. Votes(from: 1, to: 4),
+        Certificate(4),
         .. Votes(from: 5, to: 11),
+        Certificate(Fetched),
+        .. Votes(from: 17, to: 23),
         Fetch(Fetched),
-        .. Votes(from: 5, to: 11),
-        Stable(8),
-        .. Votes(from: 9, to: 15),
+        .. Votes(from: 17, to: 23),
+        Certificate(20),
+        .. Votes(from: 21, to: 27),
     ];
 
     [Fact]
@@ -31,8 +32,8 @@ public sealed class FetchedStateTests
         var whole = new SimulatedStorage();
         Assert.Equal((Script.Length, Fetched), Run(whole));
         Assert.Contains("0000000000000000016.snapshot", whole.List());
-        Assert.DoesNotContain("0000000001.segment", whole.List()); // it contained nothing above the stable checkpoint except that checkpoint's record
-        var (withState, beyond) = (0, 0);
+        Assert.DoesNotContain("0000000001.segment", whole.List()); // it contained nothing above the fetched state
+        var withState = 0;
         for (var crashAt = 0L; crashAt < whole.Operations; crashAt++)
         {
             foreach (var outcome in new[] { CrashOutcome.Lost, CrashOutcome.Torn, CrashOutcome.Killed })
@@ -44,13 +45,13 @@ public sealed class FetchedStateTests
 
                 var state = read.FirstOrDefault(static one => one.Subject is StateSnapshot);
                 Assert.True(state.Sequence.Value >= kept, $"crash at {crashAt}: n = {kept} was said to be kept, and {state.Sequence} is");
+                Assert.True(state.Sequence <= StableIn(read), $"crash at {crashAt}: the state at {state.Sequence} has no certificate");
                 RequireVotes(read, confirmed, $"crash at {crashAt}, {outcome}");
                 if (kept == Fetched) withState++;
-                if (state.Kind == JournalRecordKind.StateFetched) beyond++;
             }
         }
 
-        Assert.True(withState > 50 && beyond > 50, $"{withState}, {beyond}");
+        Assert.True(withState > 30, $"{withState}");
     }
 
     [Fact]
@@ -59,76 +60,64 @@ public sealed class FetchedStateTests
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue, inlineSnapshotBytes: 1)).Journal;
         var kept = new List<SequenceNumber>();
-        journal.OnStateKept = kept.Add;
+        journal.OnStateSaved = kept.Add;
 
-        journal.Save(Make.Prepared(3), Fetch(Fetched));
+        journal.Save(Make.Prepared(3), Certificate(Fetched), Fetch(Fetched), Make.Prepared(17));
 
         Assert.Equal([new(Fetched)], kept);
-        Assert.Contains(new JournalInspector(storage).Records(), static one => one.Detail.Contains("fetched beyond the stable checkpoint n0", StringComparison.Ordinal));
         var read = Disk.Reread(ref storage);
-        Assert.Equal([JournalRecordKind.StateFetched, JournalRecordKind.Prepared], read.Select(static one => one.Kind));
-        Assert.Equal(Make.Describe(Fetch(Fetched)), Make.Describe(read[0]));
+        Assert.Equal(
+            [(JournalRecordKind.StableState, 16), (JournalRecordKind.Certificate, 16), (JournalRecordKind.Prepared, 17)], // it covers the earlier vote
+            read.Select(static one => (one.Kind, one.Sequence.Value)));
+        Assert.Equal(Make.Describe(Fetch(Fetched) with { Kind = JournalRecordKind.StableState }), Make.Describe(read[0]));
     }
 
-    /// <summary>The next stable checkpoint is that of the fetched state. Now it covers everything before it.</summary>
-    [Fact]
-    public void A_fetched_state_covers_earlier_votes_once_its_checkpoint_is_stable()
-    {
-        var storage = new SimulatedStorage();
-        var journal = Disk.Open(storage).Journal;
-        journal.Save(Make.Prepared(3), Fetch(Fetched), Make.Prepared(17));
-
-        journal.Save(Fetch(Fetched) with { Kind = JournalRecordKind.StableCheckpoint });
-
-        var read = Disk.Reread(ref storage);
-        Assert.Equal([(JournalRecordKind.StableCheckpoint, 16), (JournalRecordKind.Prepared, 17)], read.Select(static one => (one.Kind, one.Sequence.Value)));
-        Assert.IsType<StateSnapshot>(read[0].Subject);
-    }
-
-    /// <summary>A view began at n = 4, and this replica may be the only one that still has this state, whatever it fetched later. Older states are deleted when the window has
-    /// passed them.</summary>
+    /// <summary>Until a fetched state is saved, the replica may be the only one that has the state at n = 4. So that is deleted only afterwards.</summary>
     [Theory]
-    [InlineData(0)] // the state at n = 4 is kept
+    [InlineData(0)] // the state at n = 4 is saved
     [InlineData(long.MaxValue)] // the records lead to it
-    public void A_crash_at_any_point_leaves_the_state_at_the_start_of_the_window(long snapshotLogBytes)
+    public void A_crash_at_any_point_leaves_the_old_state_or_a_fetched_one(long snapshotLogBytes)
     {
-        JournalRecord[] script = [.. Solo.Where(static one => one.Sequence.Value <= 6), Fetch(8), Fetch(12), .. Solo.Where(static one => one.Sequence.Value is > 12 and < 16)];
+        JournalRecord[] script =
+        [
+            .. Solo.Where(static one => one.Sequence.Value <= 6),
+            Certificate(8), Fetch(8), Certificate(12), Fetch(12),
+            .. Solo.Where(static one => one.Sequence.Value is > 12 and < 16),
+        ];
+        var options = Disk.Options(snapshotLogBytes: snapshotLogBytes);
         var whole = new SimulatedStorage();
-        Append(whole, out _);
-        var states = 0;
+        Assert.Equal(15, Append(whole));
+        Assert.Equal(["0000000000000000012.snapshot"], whole.List().Where(static name => name.EndsWith(".snapshot", StringComparison.Ordinal)));
         for (var crashAt = 0L; crashAt <= whole.Operations; crashAt++)
         {
             var storage = new SimulatedStorage { CrashAt = crashAt };
-            Append(storage, out var isStable);
-            storage = storage.AfterCrash(new((ulong)crashAt), CrashOutcome.Lost);
-            var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: snapshotLogBytes));
-            JournalRecord[] read = [.. journal.Records];
-            var before = read.Where(static one => one.Kind != JournalRecordKind.StateFetched && one.Sequence.Value <= 4);
-            if (isStable) Assert.Equal(4, TestMember.From(0, new TestCluster(replicas: 1).Options, before).Replica.LastExecuted.Value);
-            states = Math.Max(states, read.Count(static one => one.Kind == JournalRecordKind.StateFetched));
+            var confirmed = Append(storage);
+
+            var records = Disk.Open(storage.AfterCrash(new((ulong)crashAt), CrashOutcome.Lost), options).Records;
+
+            Assert.InRange(TestMember.From(0, new TestCluster(replicas: 1).Options, records).Replica.LastExecuted.Value, confirmed, 15);
         }
 
-        Assert.Equal(2, states);
-        whole = whole.AfterKill();
-        Disk.Open(whole).Journal.SaveEach(Solo.Where(static one => one.Sequence.Value is 16 or 17));
-        Assert.Equal(["0000000000000000016.snapshot"], whole.List().Where(static name => name.EndsWith(".snapshot", StringComparison.Ordinal)));
-
-        void Append(SimulatedStorage storage, out bool isStable)
+        // Returns the last sequence number whose state the journal has confirmed.
+        long Append(SimulatedStorage storage)
         {
-            isStable = false;
+            var confirmed = 0L;
             try
             {
-                var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: snapshotLogBytes)).Journal;
+                var journal = Disk.Open(storage, options).Journal;
+                journal.OnStateSaved = n => confirmed = Math.Max(confirmed, n.Value);
                 foreach (var record in script)
                 {
                     journal.Save(record);
-                    isStable |= record.Kind == JournalRecordKind.StableCheckpoint;
+                    if (record.Kind == JournalRecordKind.Committed) confirmed = record.Sequence.Value;
                 }
             }
             catch (SimulatedCrashException)
             {
                 // The test provokes this crash.
             }
+
+            return confirmed;
         }
     }
 
@@ -141,7 +130,7 @@ public sealed class FetchedStateTests
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(segmentBytes: 64 << 10) with { Inline = isInline }).Journal;
         var kept = new TaskCompletionSource<SequenceNumber>(TaskCreationOptions.RunContinuationsAsynchronously);
-        journal.OnStateKept = kept.SetResult;
+        journal.OnStateSaved = kept.SetResult;
         storage.BytesMax = storage.BytesUsed + 100;
 
         journal.Append(Fetch(Fetched));
@@ -162,7 +151,7 @@ public sealed class FetchedStateTests
     public void A_batch_recorded_only_with_its_commit_is_recovered_without_a_snapshot()
     {
         var proposals = Solo.Where(static one => one.Kind == JournalRecordKind.PrePrepared).ToDictionary(static one => one.Sequence, static one => one.Subject);
-        var records = Solo.Where(static one => one.Kind is JournalRecordKind.Committed or JournalRecordKind.StableCheckpoint && one.Sequence.Value <= 8)
+        var records = Solo.Where(static one => one.Kind is JournalRecordKind.Committed or JournalRecordKind.StableState && one.Sequence.Value <= 8)
             .Select(one => one.Kind == JournalRecordKind.Committed ? one with { Subject = proposals[one.Sequence] } : one).ToArray();
         var options = Disk.Options(segmentBytes: 64 << 10, snapshotLogBytes: long.MaxValue);
         var storage = new SimulatedStorage();
@@ -188,7 +177,7 @@ public sealed class FetchedStateTests
         try
         {
             var journal = Disk.Open(storage).Journal;
-            journal.OnStateKept = n => kept = n.Value;
+            journal.OnStateSaved = n => kept = n.Value;
             for (var i = 0; i < Script.Length; i++)
             {
                 journal.Append(Script[i]);
@@ -217,14 +206,14 @@ public sealed class FetchedStateTests
     }
 
     private static SequenceNumber StableIn(IEnumerable<JournalRecord> records) =>
-        records.Where(static one => one.Kind == JournalRecordKind.StableCheckpoint).Select(static one => one.Sequence).DefaultIfEmpty().Max();
+        records.Where(static one => one.Kind == JournalRecordKind.Certificate).Select(static one => one.Sequence).DefaultIfEmpty().Max();
 
     private static List<string> VotesAbove(SequenceNumber window, IEnumerable<JournalRecord> records) =>
         [.. records.Where(one => one.Sequence > window && one.Kind is JournalRecordKind.Prepared or JournalRecordKind.PrePrepared).Described()];
 
     private static IEnumerable<JournalRecord> Votes(int from, int to) => Enumerable.Range(1, 60).Select(view => Make.Prepared(from + (view % (to - from + 1)), view));
 
-    private static JournalRecord Stable(int sequence) => new(JournalRecordKind.StableCheckpoint, View.Initial, new(sequence), Digest.Of([(byte)sequence]), null);
+    private static JournalRecord Certificate(int sequence) => Solo.First(one => one.Sequence.Value == sequence && one.Kind == JournalRecordKind.Certificate);
 
     private static JournalRecord Fetch(int sequence) =>
         Solo.First(one => one.Sequence.Value == sequence && one.Subject is StateSnapshot) with { Kind = JournalRecordKind.StateFetched };
@@ -232,7 +221,7 @@ public sealed class FetchedStateTests
     private static JournalRecord[] RecordsOfSolo(int batches)
     {
         var cluster = new TestCluster(replicas: 1).Start();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i < batches; i++) cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 100));
         return [.. cluster.Records[0]];
     }

@@ -4,7 +4,7 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>docs/journal-format.md shows exactly the bytes that are written, and these bytes are read as the page says.</summary>
+/// <summary>docs/reference/journal-format.md shows exactly the bytes that are written, and these bytes are read as the page says.</summary>
 public sealed class FormatPageTests
 {
     private static readonly string[] Page = File.ReadAllLines(FindPage());
@@ -15,11 +15,10 @@ public sealed class FormatPageTests
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1 << 20) with { DrawNonce = Counted(0x1122334455667788) }).Journal;
         var cluster = new TestCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         foreach (var record in cluster.Records[0]) journal.Append(record);
         journal.Flush();
-        var own = new ViewChange(new(1), new(1), [new(new(1), cluster.Records[0][^1].Digest)], [], [], new(0));
-        journal.Append(new(JournalRecordKind.ViewLeft, new(1), new(1), default, own));
+        journal.Append(Make.Left(1, cluster.Records[0]));
         journal.Flush();
         return storage;
     });
@@ -50,7 +49,7 @@ public sealed class FormatPageTests
         Assert.Equal((Inspection.JournalHealth.Sound, null), (report.Health, report.Problem));
         Assert.True(lines.SequenceEqual(Block("records")), string.Join('\n', lines));
         Assert.Equal(
-            [JournalRecordKind.StableCheckpoint, JournalRecordKind.ViewLeft], Disk.Open(storage).Records.Select(static one => one.Kind)); // the state covers the other records
+            [JournalRecordKind.StableState, JournalRecordKind.Certificate, JournalRecordKind.ViewLeft], Disk.Open(storage).Records.Select(static one => one.Kind)); // the state covers the other records
     }
 
     [Fact]
@@ -107,6 +106,6 @@ public sealed class FormatPageTests
             directory = directory.Parent ?? throw new InvalidOperationException("The tests run outside the repository.");
         }
 
-        return Path.Combine(directory.FullName, "docs", "journal-format.md");
+        return Path.Combine(directory.FullName, "docs", "reference", "journal-format.md");
     }
 }

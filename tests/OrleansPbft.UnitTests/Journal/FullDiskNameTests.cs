@@ -15,7 +15,7 @@ public sealed class FullDiskNameTests
         var storage = new SimulatedStorage { BytesMax = (8 << 10) + 100 }; // no room for a second segment
         var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue) with { Inline = false }).Journal;
         var kept = new TaskCompletionSource<SequenceNumber>(TaskCreationOptions.RunContinuationsAsynchronously);
-        journal.OnStateKept = kept.SetResult;
+        journal.OnStateSaved = kept.SetResult;
 
         // 1. The segment has too little room for that record. Everything that the replica itself appended is durable.
         var records = ((8 << 10) - SegmentHead.Bytes - RecordHead.Bytes) / (RecordHead.FrameBytesOf(RecordCodec.HeadBytes));
@@ -39,7 +39,7 @@ public sealed class FullDiskNameTests
     private static JournalRecord Fetched()
     {
         var cluster = new TestCluster(replicas: 1).Start();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i < 24; i++) cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 100));
         return cluster.Records[0].First(static one => one.Sequence.Value == 16 && one.Subject is StateSnapshot) with { Kind = JournalRecordKind.StateFetched };
     }

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>Rule D-1: one flush serves all that wait for it. Records that arrive meanwhile wait for the next flush.</summary>
+/// <summary>One flush serves all that wait for it. Records that arrive meanwhile wait for the next flush.</summary>
 public sealed class GroupCommitTests
 {
     // One large segment, so that no new segment is created while a test counts flushes.
@@ -140,7 +140,7 @@ public sealed class GroupCommitTests
     public async Task Snapshots_are_written_in_parallel_with_records()
     {
         var cluster = new TestCluster(replicas: 1).Start();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 200; i++) cluster.Submit(Make.Put(i, $"key {i % 50}", valueBytes: 300));
         var storage = new GatedStorage();
         var options = Disk.Options(segmentBytes: 16 << 10) with { Inline = false };

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>Rule D-1, in the code that silos and simulations share: records come first. When they are durable, the other effects follow in the order of the machine.</summary>
+/// <summary>In the code that silos and simulations share: records come first. When they are durable, the other effects follow in the order of the machine.</summary>
 public sealed class JournaledOutboxTests
 {
     private readonly GatedJournal _journal = new();
@@ -65,13 +65,13 @@ public sealed class JournaledOutboxTests
     private void Vote()
     {
         var backup = new TestMember(1, new TestCluster(replicas: 4).Options, records: null, new(), Make.Noon);
-        backup.Replica.Step(Make.Noon, Input.Of(Make.Open()), _leaving.Outbox);
-        backup.Replica.Step(Make.Noon, Make.Sealed(Make.PrePrepare(1, Make.Open())).AsInput(), _leaving.Outbox);
+        backup.Replica.Step(Make.Noon, Input.Of(Make.Ping()), _leaving.Outbox);
+        backup.Replica.Step(Make.Noon, Make.Sealed(Make.PrePrepare(1, Make.Ping())).AsInput(), _leaving.Outbox);
     }
 
     private sealed class GatedJournal : IReplicaJournal
     {
-        public Action<SequenceNumber> OnStateKept { get; set; } = static _ => { };
+        public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
         public List<JournalRecord> Appended { get; } = [];
 

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>Rule D-1, <c>Durability = None</c>.</summary>
+/// <summary>The journal of <c>Durability = None</c>.</summary>
 public sealed class NullJournalTests
 {
     private readonly IReplicaJournal _journal = new NullJournal();
@@ -27,9 +27,9 @@ public sealed class NullJournalTests
     public void A_state_counts_as_kept_at_once()
     {
         var kept = new List<SequenceNumber>();
-        _journal.OnStateKept = kept.Add;
+        _journal.OnStateSaved = kept.Add;
         var solo = new TestCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
-        solo.Submit(Make.Open());
+        solo.Submit(Make.Ping());
 
         foreach (var record in solo.Records[0]) _journal.Append(record);
 

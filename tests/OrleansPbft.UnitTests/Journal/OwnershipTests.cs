@@ -2,7 +2,7 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>Rule D-4: a journal has one owner. After a later opening, an earlier one cannot append, so its replica cannot send.</summary>
+/// <summary>A journal has one owner. After a later opening, an earlier one cannot append, so its replica cannot send.</summary>
 public sealed class OwnershipTests
 {
     [Fact]
@@ -19,7 +19,7 @@ public sealed class OwnershipTests
         JournalDirectory.Acquire(storage, Make.Cluster, new(0), Disk.Options()).Dispose();
     }
 
-    /// <summary>A second activation of the same replica in one process (LESSONS B46).</summary>
+    /// <summary>A second activation of the same replica in one process.</summary>
     [Fact]
     public void A_journal_cannot_append_after_it_was_opened_again()
     {

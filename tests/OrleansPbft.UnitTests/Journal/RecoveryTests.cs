@@ -3,7 +3,7 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>Rule D-3 with deleted segments: a replica recovers the same from its journal as from all records that it ever wrote.</summary>
+/// <summary>With deleted segments: a replica recovers the same from its journal as from all records that it ever wrote.</summary>
 public sealed class RecoveryTests
 {
     /// <summary>Compares after every step of every replica, through view changes and state transfers: view, window, state, P and Q, and the VIEW-CHANGE that was sent.</summary>
@@ -57,9 +57,9 @@ public sealed class RecoveryTests
         if (isBehind) Assert.True(actual.Replica.LastExecuted < actual.Replica.StableCheckpoint);
         else Assert.Equal(expected.Replica.Snapshot(), actual.Replica.Snapshot());
         Assert.Equal(
-            (expected.Replica.View, expected.Replica.IsActive, expected.Replica.StableCheckpoint, expected.Replica.IsLearner),
-            (actual.Replica.View, actual.Replica.IsActive, actual.Replica.StableCheckpoint, actual.Replica.IsLearner));
-        if (actual.Replica.IsLearner) return 0; // a learner sends nothing
+            (expected.Replica.View, expected.Replica.IsActive, expected.Replica.StableCheckpoint, expected.Replica.IsRecovering),
+            (actual.Replica.View, actual.Replica.IsActive, actual.Replica.StableCheckpoint, actual.Replica.IsRecovering));
+        if (actual.Replica.IsRecovering) return 0; // a recovering replica sends nothing
         Assert.Equal(Leave(expected), Leave(actual));
         var snapshot = read.FirstOrDefault(static one => one.Subject is StateSnapshot).Sequence;
         return isBehind ? -1 : snapshot < actual.Replica.StableCheckpoint && actual.Replica.LastExecuted >= actual.Replica.StableCheckpoint ? 1 : 0;

@@ -5,7 +5,7 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>Rules D-1, D-2: everything that was flushed is read again, in order, and nothing else.</summary>
+/// <summary>Everything that was flushed is read again, in order, and nothing else.</summary>
 public sealed class ReplicaJournalTests
 {
     [Fact]
@@ -26,7 +26,7 @@ public sealed class ReplicaJournalTests
         for (var start = 1; start <= 3; start++)
         {
             var recovered = Disk.Open(storage);
-            Assert.Equal((true, start), (recovered.IsNew, recovered.Journal.Epoch)); // a learner that crashed is still a learner
+            Assert.Equal((true, start), (recovered.IsNew, recovered.Journal.Epoch)); // a recovering replica that crashed is still recovering
             Assert.Single(storage.List(), static name => name.EndsWith(".segment", StringComparison.Ordinal)); // and starting takes no additional room
             storage = storage.AfterKill();
         }
@@ -42,7 +42,7 @@ public sealed class ReplicaJournalTests
         var cluster = ClusterRuns.ThroughViewChanges();
         foreach (var kind in Enum.GetValues<JournalRecordKind>())
         {
-            if (kind is JournalRecordKind.None or JournalRecordKind.StateFetched or JournalRecordKind.BaseAdopted or JournalRecordKind.StateDiverged) continue; // rare
+            if (kind is JournalRecordKind.None or JournalRecordKind.StateFetched or JournalRecordKind.StateDiverged) continue; // rare
             Assert.Contains(cluster.Records.SelectMany(static one => one), one => one.Kind == kind);
         }
 
@@ -50,8 +50,7 @@ public sealed class ReplicaJournalTests
         {
             var storage = new SimulatedStorage();
             var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue), i).Journal;
-            var records = cluster.Records[i].Where(static one => one.Kind is not (JournalRecordKind.StateFetched or JournalRecordKind.BaseAdopted)).Select(WithoutState).ToList();
-            records.AddRange(records.FindAll(static one => one.Kind == JournalRecordKind.ViewEntered).ConvertAll(static one => one with { Kind = JournalRecordKind.BaseAdopted }));
+            var records = cluster.Records[i].Where(static one => one.Kind != JournalRecordKind.StateFetched).Select(WithoutState).ToList();
             journal.Save([.. records]);
 
             var read = Disk.Reread(ref storage, Disk.Options(snapshotLogBytes: long.MaxValue), i);
@@ -59,7 +58,7 @@ public sealed class ReplicaJournalTests
             Assert.Equal(records.Described(), read.Described());
         }
 
-        static JournalRecord WithoutState(JournalRecord record) => record.Kind == JournalRecordKind.StableCheckpoint ? record with { Subject = null } : record;
+        static JournalRecord WithoutState(JournalRecord record) => record.Kind == JournalRecordKind.StableState ? record with { Subject = null } : record;
     }
 
     [Fact]
@@ -80,46 +79,44 @@ public sealed class ReplicaJournalTests
     public void The_current_view_is_recovered_after_old_segments_were_deleted()
     {
         var solo = new TestCluster(replicas: 1).Start();
-        solo.Submit(Make.Open());
+        solo.Submit(Make.Ping());
         for (var i = 1; i < 4; i++) solo.Submit(Make.Put(i, "key"));
         var entered = ClusterRuns.ThroughViewChanges().Records[2].Last(static one => one.Kind == JournalRecordKind.ViewEntered);
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1)).Journal;
-        Assert.Equal(JournalRecordKind.StableCheckpoint, solo.Records[0][^1].Kind);
-        var left = Enumerable.Range(3, 300).Select(static v => new JournalRecord(
-            JournalRecordKind.ViewLeft, new(v), new(4), default, new ViewChange(new(v), new(4), [new(new(4), Digest.Zero)], [], [], new(0)))).ToList();
+        Assert.Equal(JournalRecordKind.StableState, solo.Records[0][^1].Kind);
+        var left = Enumerable.Range(3, 300).Select(v => Make.Left(v, solo.Records[0])).ToList();
 
         journal.Save([.. solo.Records[0], entered, .. left.Take(200)]); // fills several segments before the state is written
         foreach (var one in left.Skip(200)) journal.Save(one);
 
         Assert.DoesNotContain("0000000001.segment", storage.List());
-        Assert.Equal(["ViewEntered", "ViewLeft"], new JournalInspector(storage).Records().TakeWhile(static one => one.IsRepeated).Select(static one => one.Kind));
-        JournalRecord[] read = [.. Disk.Reread(ref storage).Skip(1)]; // after the state
+        Assert.Equal(["Certificate", "ViewEntered", "ViewLeft"], new JournalInspector(storage).Records().TakeWhile(static one => one.IsRepeated).Select(static one => one.Kind));
+        JournalRecord[] read = [.. Disk.Reread(ref storage).Skip(2)]; // after the state and its certificate
         Assert.Equal(Make.Describe(entered), Make.Describe(read[0]));
         Assert.InRange(read.Length, 2, 290);
         Assert.Equal(left.TakeLast(read.Length - 1).Described(), read.Skip(1).Described());
     }
 
-    /// <summary>D-5, VC-14: the latest known incarnations, and the views that were given up, are read again, whatever segments were deleted.</summary>
+    /// <summary>The latest known incarnations, and the views that were given up, are read again, whatever segments were deleted.</summary>
     [Fact]
     public void Known_incarnations_are_recovered_after_old_segments_were_deleted()
     {
         var solo = new TestCluster(replicas: 1).Start();
-        solo.Submit(Make.Open());
+        solo.Submit(Make.Ping());
         for (var i = 1; i < 4; i++) solo.Submit(Make.Put(i, "key"));
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1)).Journal;
-        journal.Save(Incarnations(new(7, IncarnationStage.Learner, [0])), Incarnations(new(7, IncarnationStage.Original, [9])));
+        journal.Save(Incarnations(new(7, IncarnationStage.Recovering, [0])), Incarnations(new(7, IncarnationStage.Original, [9])));
         journal.Save(new JournalRecord(JournalRecordKind.ViewsGivenUp, new(400), default, default, null));
-        var left = Enumerable.Range(3, 300).Select(static v => new JournalRecord(
-            JournalRecordKind.ViewLeft, new(v), new(4), default, new ViewChange(new(v), new(4), [new(new(4), Digest.Zero)], [], [], new(0)))).ToList();
+        var left = Enumerable.Range(3, 300).Select(v => Make.Left(v, solo.Records[0])).ToList();
 
         journal.Save([.. solo.Records[0], .. left.Take(200)]);
         foreach (var one in left.Skip(200)) journal.Save(one);
 
         Assert.DoesNotContain("0000000001.segment", storage.List());
         var repeated = new JournalInspector(storage).Records().TakeWhile(static one => one.IsRepeated).ToArray();
-        Assert.Equal(["Incarnations", "ViewLeft", "ViewsGivenUp"], repeated.Select(static one => one.Kind));
+        Assert.Equal(["Incarnations", "Certificate", "ViewLeft", "ViewsGivenUp"], repeated.Select(static one => one.Kind));
         Assert.Equal("incarnation 7, Original, 1 others known", repeated[0].Detail);
         var records = Disk.Reread(ref storage);
         Assert.Equal(new View(400), Assert.Single(records, static one => one.Kind == JournalRecordKind.ViewsGivenUp).View);

@@ -71,7 +71,7 @@ public sealed class SpaceTests
     public void A_disk_that_fills_up_at_any_byte_loses_no_record()
     {
         var cluster = new TestCluster(replicas: 1).Start();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 20; i++) cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: i * 97 % 900));
         var refused = 0;
         for (var bytes = 9_000L; bytes < 60_000; bytes += 777)
@@ -216,7 +216,7 @@ public sealed class SpaceTests
     public void Old_files_that_cannot_be_deleted_do_not_stop_voting()
     {
         var cluster = new TestCluster(replicas: 1).Start();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 60; i++) cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 300));
         var storage = new SimulatedStorage { FailsDeleteOf = static _ => true };
         var journal = Disk.Open(storage).Journal;
@@ -237,7 +237,7 @@ public sealed class SpaceTests
     public void A_snapshot_that_does_not_fit_on_the_disk_does_not_stop_voting()
     {
         var cluster = new TestCluster(replicas: 1).Start();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 30; i++) cluster.Submit(Make.Put(i, $"key {i}", valueBytes: 1000));
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(segmentBytes: 256 << 10)).Journal;

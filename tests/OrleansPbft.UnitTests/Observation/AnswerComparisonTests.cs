@@ -3,7 +3,7 @@ using OrleansPbft.Observation.Events;
 
 namespace OrleansPbft.Observation.Tests;
 
-/// <summary>S-1: what replicas of one process answer differently is found, also in a full batch.</summary>
+/// <summary>What replicas of one process answer differently is found, also in a full batch.</summary>
 public sealed class AnswerComparisonTests
 {
     [Fact]
@@ -19,6 +19,6 @@ public sealed class AnswerComparisonTests
     private static Reply Answer(int replica, int client)
     {
         byte[] results = [1, 0, 0, 0, 0, 1, 0, 0, 0, (byte)replica]; // one operation, done, one byte
-        return new(View.Initial, new(new((UInt128)client), new(client), 1), new(client), new(9), ReplyStatus.Executed, results, new(replica));
+        return new(View.Initial, new(new((UInt128)client), new(client), 1), new(9), ReplyStatus.Executed, results, new(replica));
     }
 }

@@ -5,7 +5,7 @@ using OrleansPbft.Observation.Tracing;
 
 namespace OrleansPbft.Observation.Tests;
 
-/// <summary>The spans of a replica's rare events, such as view changes, event by event (docs/telemetry.md).</summary>
+/// <summary>The spans of a replica's rare events, such as view changes, event by event (docs/reference/telemetry.md).</summary>
 [Collection(nameof(ObservedReplica))]
 public sealed class MaintenanceSpanTests : IDisposable
 {
@@ -34,7 +34,7 @@ public sealed class MaintenanceSpanTests : IDisposable
         _replica.Happen(ProtocolEventKind.TransferCompleted, at: 400, sequence: 16, amount: 5000);
 
         Assert.Equal(("state-transfer", 300, default), (Span.OperationName, (int)Span.Duration.TotalMicroseconds, Span.ParentSpanId));
-        Assert.Equal((2, 16L, "Completed", 5000L, "Behind"), (Tag("pbft.replica"), Tag("pbft.sequence"), Tag("pbft.outcome"), Tag("pbft.bytes"), Tag("pbft.cause")));
+        Assert.Equal((2, 16L, 5000L, "Behind"), (Tag("pbft.replica"), Tag("pbft.sequence"), Tag("pbft.bytes"), Tag("pbft.cause")));
         Assert.Equal(["donor-dropped", "target-moved"], Span.Events.Select(static happened => happened.Name));
         Assert.Equal(Waiting, Assert.Single(Span.Links).Context.TraceId);
         Assert.Equal(ActivityStatusCode.Unset, Span.Status);
@@ -45,9 +45,9 @@ public sealed class MaintenanceSpanTests : IDisposable
     {
         _replica.Happen(ProtocolEventKind.StateDiverged, at: 90, sequence: 8);
         _replica.Happen(ProtocolEventKind.TransferStarted, at: 100, sequence: 8);
-        _replica.Happen(ProtocolEventKind.TransferOvertaken, at: 200, sequence: 8);
+        _replica.Happen(ProtocolEventKind.TransferCompleted, at: 200, sequence: 8);
 
-        Assert.Equal((ActivityStatusCode.Error, "StateDiverged", "Diverged", "Overtaken"), (Span.Status, Tag("error.type"), Tag("pbft.cause"), Tag("pbft.outcome")));
+        Assert.Equal((ActivityStatusCode.Error, "StateDiverged", "Diverged"), (Span.Status, Tag("error.type"), Tag("pbft.cause")));
     }
 
     /// <summary>A view that did not begin is an error span with its own number. The next view change is another trace.</summary>
@@ -74,7 +74,7 @@ public sealed class MaintenanceSpanTests : IDisposable
     [Fact]
     public void A_view_change_span_names_the_last_suspicion_of_the_old_view()
     {
-        _replica.Happen(ProtocolEventKind.Suspected, at: 50, view: 4, amount: (long)SuspicionCause.RequestOverdue);
+        _replica.Happen(ProtocolEventKind.Suspected, at: 50, view: 4, amount: (long)SuspicionCause.NoProgress);
         _replica.Happen(ProtocolEventKind.Suspected, at: 80, view: 4, amount: (long)SuspicionCause.Equivocation);
         _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 100, view: 6);
         _replica.Happen(ProtocolEventKind.ViewEntered, at: 300, view: 6, about: 2);
@@ -101,13 +101,13 @@ public sealed class MaintenanceSpanTests : IDisposable
     }
 
     [Fact]
-    public void A_learners_recovery_span_lasts_from_joining_to_taking_part()
+    public void The_span_of_a_recovering_replica_lasts_from_joining_to_taking_part()
     {
-        _replica.Happen(ProtocolEventKind.LearnerJoined, at: 100);
-        _replica.Happen(ProtocolEventKind.LearnerBounded, at: 200, sequence: 40, view: 2);
-        _replica.Happen(ProtocolEventKind.TookPart, at: 300, sequence: 48, view: 2, amount: (long)IncarnationStage.Returned);
+        _replica.Happen(ProtocolEventKind.RecoveryStarted, at: 100);
+        _replica.Happen(ProtocolEventKind.RecoveryBounded, at: 200, sequence: 40, view: 2);
+        _replica.Happen(ProtocolEventKind.RecoveryCompleted, at: 300, sequence: 48, view: 2, amount: (long)IncarnationStage.Returned);
 
-        Assert.Equal(("recovery", "Learner", 48L, 200), (Span.OperationName, Tag("pbft.cause"), Tag("pbft.sequence"), (int)Span.Duration.TotalMicroseconds));
+        Assert.Equal(("recovery", "Recovering", 48L, 200), (Span.OperationName, Tag("pbft.cause"), Tag("pbft.sequence"), (int)Span.Duration.TotalMicroseconds));
         Assert.Equal("bounded", Assert.Single(Span.Events).Name);
     }
 

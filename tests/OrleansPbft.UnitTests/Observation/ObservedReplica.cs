@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Hosting;
@@ -16,7 +16,7 @@ namespace OrleansPbft.Observation.Tests;
 public sealed class ObservedReplicaCollection;
 
 /// <summary>The observer of replica 2 of four. The machine does nothing: a test reports the events, and reads the spans.</summary>
-internal sealed class ObservedReplica : IDisposable
+internal sealed class ObservedReplica : ILogger, IDisposable
 {
     private readonly ActivityListener _listener;
     private readonly double? _ratioBefore = TraceSampling.Ratio;
@@ -26,10 +26,10 @@ internal sealed class ObservedReplica : IDisposable
         _listener = RecordedSpans.Listen(Spans.Add);
         TraceSampling.Ratio = 0; // records only the spans that are always recorded
         var options = new ProtocolOptions { Cluster = new(4), CheckpointInterval = 8, LogWindow = 16 };
-        var history = new ProtocolHistory(options, [Id], keepsHistory, TimeProvider.System);
+        History = new ProtocolHistory(options, [Id], keepsHistory, TimeProvider.System);
         var machine = new Replica(Id, options, new(options, Cluster, new Counter()));
-        Timelines = history.TimelinesOf(Id);
-        Observer = new(Id, machine, Cluster, options, history, Metrics, new(TimeProvider.System), NullLogger.Instance);
+        Timelines = History.TimelinesOf(Id);
+        Observer = new(Id, machine, Cluster, options, History, Metrics, new(TimeProvider.System), log: this);
     }
 
     public static ClusterId Cluster => new(0xCAFE);
@@ -37,6 +37,11 @@ internal sealed class ObservedReplica : IDisposable
     public static ReplicaId Id => new(2);
 
     public List<Activity> Spans { get; } = [];
+
+    /// <summary>The level of each line in its log.</summary>
+    public List<LogLevel> Logged { get; } = [];
+
+    public ProtocolHistory History { get; }
 
     public ReplicaMetrics Metrics { get; } = new();
 
@@ -55,6 +60,13 @@ internal sealed class ObservedReplica : IDisposable
     /// <summary>Lets a proposal arrive while the replica is in the proposal's view.</summary>
     public void Propose(PrePrepare proposal, string? traceParent, long at) =>
         Timelines.OnArrived(new Arrival(Input.Of(proposal), null, traceParent, new(at), proposal.Sender.Index), proposal.View, default);
+
+    public bool IsEnabled(LogLevel logLevel) => true;
+
+    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) => Logged.Add(logLevel);
+
+    public IDisposable? BeginScope<TState>(TState state)
+        where TState : notnull => null;
 
     public void Dispose()
     {

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Hosting;
@@ -19,20 +20,52 @@ public sealed class ReplicaObserverTests : IDisposable
     public void Dispose() => _replica.Dispose();
 
     [Fact]
-    public void Requests_that_are_put_off_are_counted()
+    public void Deferred_requests_are_counted()
     {
         long counted = 0;
         using var listener = new MeterListener();
         listener.InstrumentPublished = (instrument, _) =>
         {
-            if (instrument.Meter == _replica.Metrics.Meter && instrument.Name == "pbft.requests.put_off") listener.EnableMeasurementEvents(instrument);
+            if (instrument.Meter == _replica.Metrics.Meter && instrument.Name == "pbft.requests.deferred") listener.EnableMeasurementEvents(instrument);
         };
         listener.SetMeasurementEventCallback<long>((_, value, _, _) => counted += value);
         listener.Start();
 
-        _replica.Happen(ProtocolEventKind.PutOff, at: 1, amount: 5);
+        _replica.Happen(ProtocolEventKind.Deferred, at: 1, amount: 5);
 
         Assert.Equal(5, counted);
+    }
+
+    /// <summary>A busy cluster rotates every few seconds. The others may be the first to say that the term is over.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_planned_rotation_is_one_quiet_event(bool suspectsFirst)
+    {
+        if (suspectsFirst) _replica.Happen(ProtocolEventKind.Suspected, at: 10, amount: (long)SuspicionCause.TermEnded);
+        _replica.Happen(ProtocolEventKind.ViewGivenUp, at: 20, amount: (long)SuspicionCause.TermEnded);
+        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 30, view: 1);
+        _replica.Happen(ProtocolEventKind.ViewEntered, at: 40, view: 1, about: 1);
+
+        var rotated = Assert.Single(_replica.History.NewestEvents(10));
+        Assert.Equal(("Rotated", EventDocument.Info), (rotated.Kind, rotated.Severity));
+        Assert.Equal([LogLevel.Debug], _replica.Logged);
+        Assert.Equal("TermEnded", _replica.Span.GetTagItem("pbft.cause"));
+    }
+
+    [Fact]
+    public void A_rotation_to_a_dead_replica_is_reported_like_any_failure()
+    {
+        _replica.Happen(ProtocolEventKind.ViewGivenUp, at: 20, amount: (long)SuspicionCause.TermEnded);
+        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 30, view: 1);
+
+        _replica.Happen(ProtocolEventKind.Suspected, at: 40, view: 1, about: 1, amount: (long)SuspicionCause.NewViewOverdue);
+        _replica.Happen(ProtocolEventKind.ViewGivenUp, at: 50, view: 1, amount: (long)SuspicionCause.NewViewOverdue);
+        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 60, view: 2);
+        _replica.Happen(ProtocolEventKind.ViewEntered, at: 70, view: 2, about: 2);
+
+        Assert.Equal(["Suspected", "ViewGivenUp", "ViewChangeStarted", "ViewEntered"], _replica.History.NewestEvents(10).Select(static one => one.Kind));
+        Assert.Contains(LogLevel.Warning, _replica.Logged);
     }
 
     /// <summary>There is a listener, but this request is not sampled. Nothing is allocated for it, from its arrival to its execution.</summary>
@@ -106,7 +139,6 @@ public sealed class ReplicaObserverTests : IDisposable
         Assert.Equal(new() { At = 1000 }, replica.Timelines.CopyView(1)!.Suspects.Own);
     }
 
-    /// <summary>If a primary proposes a batch again after a view change, it belongs to its old trace. A different proposal in its place does not.</summary>
     /// <summary>Otherwise a diagram would show every message to the replica as missing.</summary>
     [Fact]
     public void A_restarted_replica_has_no_record_of_what_it_executes_again()
@@ -119,6 +151,7 @@ public sealed class ReplicaObserverTests : IDisposable
         Assert.Equal(30, _replica.Timelines.CopySlot(3)!.ExecutedAt);
     }
 
+    /// <summary>If a primary proposes a batch again after a view change, it belongs to its old trace. A different proposal in its place does not.</summary>
     [Fact]
     public void Another_proposal_at_the_same_sequence_has_another_trace()
     {

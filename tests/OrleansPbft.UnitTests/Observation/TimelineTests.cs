@@ -176,10 +176,10 @@ public sealed class TimelineTests
     public void Events_are_described_as_sentences()
     {
         Assert.Equal("replica 2 entered view 3, led by replica 3", EventWording.Describe(new(9, 0, 2, EventKind.ViewEntered, 3, 0, 3, 0)).Text);
-        Assert.Equal("suspects view 0: a request waited too long", EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.Suspected, 0, 0, 0, (long)SuspicionCause.RequestOverdue)));
+        Assert.Equal("suspects view 0: nothing was executed although requests wait", EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.Suspected, 0, 0, 0, (long)SuspicionCause.NoProgress)));
         Assert.Equal(
-            "put off 5 of the requests at n 7 to a later batch, because client c1 had caused enough work in this one",
-            EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.PutOff, 0, 7, 0, 5, Detail: "c1")));
+            "deferred 5 of the requests at n 7 to a later batch, because client c1 had caused enough work in this one",
+            EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.Deferred, 0, 7, 0, 5, Detail: "c1")));
         Assert.Equal(
             "accuses replica 1 of two votes in one phase, at n 7 in view 0 (and 3 more like this since the last report)",
             EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.Accused, 0, 7, 1, (long)EvidenceKind.EquivocatingVote, Held: 3)));

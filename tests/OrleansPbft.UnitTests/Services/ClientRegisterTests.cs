@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 
-/// <summary>C-1: the list of clients is a part of the state, which only the clients in the cluster file may change.</summary>
+/// <summary>The list of clients is a part of the state, which only the clients in the cluster file may change.</summary>
 public sealed class ClientRegisterTests
 {
     private static readonly ClientId Operator = new(1);

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 
-/// <summary>The key-value store: every operation and its edge cases, and that a failed operation changes nothing (S-3).</summary>
+/// <summary>The key-value store: every operation and its edge cases, and that a failed operation changes nothing.</summary>
 public sealed class KeyValueStoreTests
 {
     private readonly KeyValueStore _store = new();
@@ -191,7 +191,7 @@ public sealed class KeyValueStoreTests
         Assert.Equal(root, _store.State.Root);
     }
 
-    /// <summary>S-3: if the result does not fit, the write is undone.</summary>
+    /// <summary>If the result does not fit, the write is undone.</summary>
     [Fact]
     public void A_write_whose_result_does_not_fit_changes_nothing()
     {
@@ -227,7 +227,7 @@ public sealed class KeyValueStoreTests
         Assert.Equal(root, _store.State.Root);
     }
 
-    /// <summary>S-1: two stores get the same operations and some garbage. After every step they agree, also with a simple model.</summary>
+    /// <summary>Two stores get the same operations and some garbage. After every step they agree, also with a simple model.</summary>
     [Fact]
     public void Random_operations_agree_with_a_twin_and_with_a_model()
     {

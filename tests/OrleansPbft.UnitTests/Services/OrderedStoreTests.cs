@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 
-/// <summary>K-2, S-3: entries are digested only when a root is asked for. When that happened before must not change any later root.</summary>
+/// <summary>Entries are digested only when a root is asked for. When that happened before must not change any later root.</summary>
 public sealed class OrderedStoreTests
 {
     private readonly OrderedStore _store = new();

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 
-/// <summary>ST-1, K-3: a service restored from another's state equals the other. If that fails, it is unchanged.</summary>
+/// <summary>A service restored from another's state equals the other. If that fails, it is unchanged.</summary>
 public sealed class RestoreTests
 {
     /// <summary>Random writes, deletions and rollbacks. Whatever the copy had before, it gets the same content, order and versions, and continues alike.</summary>
@@ -147,7 +147,7 @@ public sealed class RestoreTests
         Assert.Equal("", Notes.Decode(copy.Apply(Notes.Encode(new("c", "")))));
     }
 
-    /// <summary>ST-2: an entry must fit into a chunk, so a larger value is split.</summary>
+    /// <summary>An entry must fit into a chunk, so a larger value is split.</summary>
     [Fact]
     public void A_value_can_have_eight_megabytes()
     {

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 
-/// <summary>S-1: a unit test finds out that replicas would disagree.</summary>
+/// <summary>A unit test finds out that replicas would disagree.</summary>
 public sealed class ServiceTesterTests
 {
     [Fact]

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 
-/// <summary>S-2, S-3: a user writes records and one method. The root and the rollback need no code.</summary>
+/// <summary>A user writes records and one method. The root and the rollback need no code.</summary>
 public sealed class StateMachineTests
 {
     private readonly ServiceUnderTest _service = new(new Library());

@@ -9,8 +9,8 @@ public sealed class CheckerTests
 {
     private static readonly ReplicaId R1 = new(1);
     private static readonly ReplicaId R2 = new(2);
-    private static readonly RequestId Id1 = new(new(7), new(1), 1);
-    private static readonly RequestId Id2 = new(new(7), new(1), 2);
+    private static readonly RequestId Id1 = new(new(7), SessionId.Create(VirtualTime.Start.Plus(TimeSpan.FromMinutes(1)), 1), 1);
+    private static readonly RequestId Id2 = Id1 with { Number = 2 };
 
     private readonly SimulationReport _report = new();
 
@@ -77,11 +77,11 @@ public sealed class CheckerTests
         Fails("Learner", () => checker.Says(R1, Input.Of(new Checkpoint(new(8), default, R1))));
         Fails("Learner", () => checker.Says(R1, Input.Of(new Chunks(new(8), [new(ChunkId.Header, new byte[1])], R1))));
         Fails("Learner", () => checker.Answers(R1));
-        Fails("Learner", () => checker.TookPart(R1, IncarnationStage.Original, View.Initial, new(0)));
-        Fails("Learner", () => checker.TookPart(R1, IncarnationStage.Returned, View.Initial, new(8)));
-        checker.TookPart(R1, IncarnationStage.Returned, View.Initial, new(9));
+        Fails("Learner", () => checker.RecoveryCompleted(R1, IncarnationStage.Original, View.Initial, new(0)));
+        Fails("Learner", () => checker.RecoveryCompleted(R1, IncarnationStage.Returned, View.Initial, new(8)));
+        checker.RecoveryCompleted(R1, IncarnationStage.Returned, View.Initial, new(9));
         checker.Says(R1, vote);
-        checker.TookPart(R2, IncarnationStage.Original, View.Initial, new(0));
+        checker.RecoveryCompleted(R2, IncarnationStage.Original, View.Initial, new(0));
         Assert.Equal((1, 1), (_report[Occurrence.LearnersReturned], _report[Occurrence.LearnersNew]));
     }
 
@@ -89,12 +89,12 @@ public sealed class CheckerTests
     public void A_learner_that_takes_part_in_a_view_that_it_had_left_is_noticed()
     {
         var checker = new LearnerChecker(_report);
-        checker.Sent(R1, Input.Of(new ViewChange(new(2), new(0), [], [], [], R1)));
+        checker.Sent(R1, Input.Of(new ViewChange(new(2), Stable(0), [], [], R1)));
         checker.Joined(R1);
 
         Fails("Learner", () => checker.Says(R1, Input.Of(new Suspect(new(1), R1) { IsFinal = true })));
-        Fails("Learner", () => checker.TookPart(R1, IncarnationStage.Returned, new(1), new(9)));
-        checker.TookPart(R1, IncarnationStage.Returned, new(2), new(9));
+        Fails("Learner", () => checker.RecoveryCompleted(R1, IncarnationStage.Returned, new(1), new(9)));
+        checker.RecoveryCompleted(R1, IncarnationStage.Returned, new(2), new(9));
     }
 
     /// <summary>Replica 3 lies, so two correct ones must have given up the view.</summary>
@@ -178,41 +178,38 @@ public sealed class CheckerTests
         Assert.Equal(1, _report[Occurrence.SaidAgainAfterRestart]);
         Fails("Double vote", () => checker.Sent(R1, Input.Of(VoteOf("b"))));
 
-        checker.Sent(R1, Input.Of(new ViewChange(new(1), default, [], [], [], R1)));
-        Fails("Double vote", () => checker.Sent(R1, Input.Of(new ViewChange(new(1), new(4), [], [], [], R1))));
+        checker.Sent(R1, Input.Of(new ViewChange(new(1), Stable(0), [], [], R1)));
+        Fails("Double vote", () => checker.Sent(R1, Input.Of(new ViewChange(new(1), Stable(4), [], [], R1))));
     }
 
-    /// <summary>Rule VC-2: a VIEW-CHANGE must name everything that the replica sent before, in whatever incarnation, unless its stable checkpoint covers it.</summary>
+    /// <summary>A VIEW-CHANGE must name everything that the replica sent before, in whatever incarnation, unless its stable checkpoint covers it.</summary>
     [Fact]
     public void Vote_account_fails_when_a_view_change_omits_earlier_messages()
     {
         var (d, e) = (Digest.Of(Bytes("d")), Digest.Of(Bytes("e")));
         LogEntry at7 = new(new(7), d, new(0));
-        HeldCheckpoint held = new(new(6), e);
-        ViewChange whole = new(new(1), new(4), [new(new(4), d), held], [at7], [at7, new(new(8), e, new(0))], R1);
+        ViewChange whole = new(new(1), Stable(4), [at7], [at7, new(new(8), e, new(0))], R1);
 
-        Fails("Vote account", () => Told().Made(R1, new(new(1), new(4), [held], [], whole.PrePrepared, R1))); // P lacks the prepared batch
-        Fails("Vote account", () => Told().Made(R1, new(new(1), new(4), [held], [at7 with { Digest = e }], whole.PrePrepared, R1)));
-        Fails("Vote account", () => Told().Made(R1, new(new(1), new(4), [held], [at7], [at7], R1))); // Q lacks the replica's own proposal
-        Fails("Vote account", () => Told().Made(R1, new(new(1), new(4), [held], [at7], [at7 with { Digest = e }, new(new(8), e, new(0))], R1)));
-        Fails("Vote account", () => Told().Made(R1, new(new(1), new(4), [], [at7], whole.PrePrepared, R1))); // C lacks the executed checkpoint
-        Told().Made(R1, new(new(1), new(8), [], [], [], R1)); // its stable checkpoint covers everything
+        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [], whole.PrePrepared, R1))); // P lacks the prepared batch
+        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [at7 with { Digest = e }], whole.PrePrepared, R1)));
+        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [at7], [at7], R1))); // Q lacks the replica's own proposal
+        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [at7], [at7 with { Digest = e }, new(new(8), e, new(0))], R1)));
+        Told().Made(R1, new(new(1), Stable(8), [], [], R1)); // its stable checkpoint covers everything
         var checker = Told();
         checker.Made(R1, whole);
         checker.Sent(R1, Input.Of(whole));
         Fails("Vote account", () => checker.Sent(R1, Input.Of(new Vote(VotePhase.Prepare, new(0), new(9), d, R1)))); // a vote in a view that it has left
-        Fails("Vote account", () => checker.Made(R1, new(new(2), new(2), [new(new(4), d), held], [at7], whole.PrePrepared, R1))); // returns to before its stable checkpoint
+        Fails("Vote account", () => checker.Made(R1, new(new(2), Stable(2), [at7], whole.PrePrepared, R1))); // returns to before its stable checkpoint
         checker.Shown(new(new(1), [], new(new(new(6), e), []), R2));
-        checker.Made(R1, new(new(2), new(4), [held], [], whole.PrePrepared, R1)); // disproved, because nothing was chosen at n7
+        checker.Made(R1, new(new(2), Stable(4), [], whole.PrePrepared, R1)); // disproved, because nothing was chosen at n7
         Assert.True(_report[Occurrence.VotesAccountedForAfterRestart] > 0);
 
         VoteAccountChecker Told()
         {
-            var told = new VoteAccountChecker(_report, window: 8);
+            var told = new VoteAccountChecker(_report);
             told.Sent(R1, Input.Of(new Vote(VotePhase.Prepare, new(0), new(7), d, R1)));
             told.Prepared(R1, new(0), new(7), d);
             told.Sent(R1, Input.Of(new Vote(VotePhase.Commit, new(0), new(7), d, R1)));
-            told.Sent(R1, Input.Of(new Checkpoint(new(6), e, R1)));
             var own = new PrePrepare(new(0), new(8), new Batch(default, [], default, e), R1);
             told.Sent(R1, Input.Of(own));
             told.Restarted(R1); // from here on, the replica must know what its leader proposed
@@ -224,7 +221,7 @@ public sealed class CheckerTests
     [Fact]
     public void Proof_fails_when_a_replica_could_not_rebuild_what_it_said()
     {
-        var accounts = new VoteAccountChecker(_report, window: 8);
+        var accounts = new VoteAccountChecker(_report);
         var checker = new ShadowChecker(new() { Cluster = new(4) }, default, hasIncarnations: false, accounts, _report);
         checker.Vouched(R1, new(8), "a CHECKPOINT");
         checker.Vouched(R1, new(7), "an answer");
@@ -236,15 +233,15 @@ public sealed class CheckerTests
         checker.RequireRebuilt(R1, new(0));
 
         accounts.Sent(R1, Input.Of(new PrePrepare(new(0), new(9), BatchOf(), R1)));
-        accounts.Made(R1, new(new(1), new(8), [], [], [], R1)); // the replica need not know the proposal yet
-        Fails("Vote account", () => accounts.WouldMake(R1, new(new(2), new(8), [], [], [], R1)));
+        accounts.Made(R1, new(new(1), Stable(8), [], [], R1)); // the replica need not know the proposal yet
+        Fails("Vote account", () => accounts.WouldMake(R1, new(new(2), Stable(8), [], [], R1)));
     }
 
     [Fact]
     public void Final_state_fails_when_a_store_lacks_what_was_executed_or_has_it_twice()
     {
         var increment = new Request(Id1, [KeyValueOperation.Increment("k1", 5)], Bytes("increment"));
-        var checker = new FinalStateChecker([BatchOf(Open), BatchOf(increment), BatchOf(increment)], new() { Cluster = new(4) }, _report);
+        var checker = new FinalStateChecker([BatchOf(increment), BatchOf(increment)], new() { Cluster = new(4) }, _report);
 
         checker.Check(R1, "k1", Answer(times: 1, "k1"));
         checker.Check(R1, "k2", Answer(times: 1, "k2"));
@@ -260,6 +257,8 @@ public sealed class CheckerTests
             return result.WrittenMemory;
         }
     }
+
+    private static CheckpointCertificate Stable(long sequence) => new(new(new(sequence), default), []);
 
     private static Vote VoteOf(string digest) => new(VotePhase.Commit, new(0), new(7), Digest.Of(Bytes(digest)), R1);
 
@@ -278,13 +277,13 @@ public sealed class CheckerTests
     {
         var checker = new BoundsChecker(new() { Cluster = new(4), PendingMax = 5, CheckpointInterval = 4, LogWindow = 8, SessionsMax = 2, Pipeline = 3 });
         checker.Check(R1, pending: 5, inFlight: 16, executedAbove: 16, sessions: 2);
-        checker.Check(R1, queued: 266, outstanding: 3);
+        checker.Check(R1, queued: 10, outstanding: 3);
 
         Fails("Bounds", () => checker.Check(R1, pending: 6, inFlight: 0, executedAbove: 0, sessions: 0));
         Fails("Bounds", () => checker.Check(R1, pending: 0, inFlight: 17, executedAbove: 0, sessions: 0));
         Fails("Bounds", () => checker.Check(R1, pending: 0, inFlight: 0, executedAbove: 17, sessions: 0));
         Fails("Bounds", () => checker.Check(R1, pending: 0, inFlight: 0, executedAbove: 0, sessions: 3));
-        Fails("Bounds", () => checker.Check(R1, queued: 267, outstanding: 0));
+        Fails("Bounds", () => checker.Check(R1, queued: 11, outstanding: 0));
         Fails("Bounds", () => checker.Check(R1, queued: 0, outstanding: 4));
     }
 
@@ -310,40 +309,35 @@ public sealed class CheckerTests
         Fails("Replies", () => Check(Executed(Id1, 3, ["1"]), history)); // a different place in the order
         Fails("Replies", () => Check(Executed(Id2, 2, ["1"]), history)); // never executed
         Fails("Replies", () => Check(Executed(Id1, 2, ["1", "1"]), history)); // one result too many
-        Fails("Replies", () => Check(new(new(0), Id1, new(1), default, ReplyStatus.SessionUnknown, default, R1), history)); // the session was not evicted
-        Fails("Replies", () => Check(new(new(0), Id1, new(1), default, ReplyStatus.BelowWindow, default, R1), history));
-        Fails("Replies", () => Check(new(new(0), Open.Id, new(2), new(1), ReplyStatus.SessionOpened, default, R1), history));
     }
 
-    /// <summary>An opening from a clock that is ahead finds no room among unused sessions, and need not be ordered for that (seed 297408781659).</summary>
     [Fact]
-    public void Replies_fails_when_an_opening_was_refused_that_would_always_have_found_room()
+    public void Replies_fails_when_a_refusal_is_not_true()
     {
-        List<Batch> history = [BatchOf([.. Enumerable.Range(1, 2).Select(static one => new Request(Opening(one, minutesAhead: 0), [], Bytes("open")))])];
+        var history = History();
+        Fails("Replies", () => Check(Refusal(Id2, ReplyStatus.SessionExpired), history)); // not yet
+        Fails("Replies", () => Check(Refusal(Id2, ReplyStatus.SessionUnknown), history));
+        Fails("Replies", () => Check(Refusal(Id2, ReplyStatus.ExpiryTooFar), history));
+        Fails("Replies", () => Check(Refusal(Id1, ReplyStatus.BelowWindow), history));
 
-        Check(Refusal(minutesAhead: 20), history, sessionsMax: 2);
-        Fails("Replies", () => Check(Refusal(minutesAhead: 20), history, sessionsMax: 3));
-        Fails("Replies", () => Check(Refusal(minutesAhead: 0), history, sessionsMax: 2));
+        history.Add(BatchEncoding.Encode(Id1.Session.Expiry, [RequestOf(Id2, "late")]));
+        Check(Refusal(Id2, ReplyStatus.SessionExpired), history);
+        Fails("Replies", () => Check(Refusal(Id1, ReplyStatus.SessionExpired), history)); // it was executed
 
-        static RequestId Opening(int client, int minutesAhead) =>
-            new(new((ulong)client), SessionId.None, SessionNonce.Draw(VirtualTime.Start.Plus(TimeSpan.FromMinutes(minutesAhead)), 1));
-
-        static Reply Refusal(int minutesAhead) => new(new(0), Opening(3, minutesAhead), SessionId.None, default, ReplyStatus.SessionUnknown, default, R1);
+        static Reply Refusal(RequestId id, ReplyStatus status) => new(new(0), id, default, status, default, R1);
     }
-
-    private static Request Open => new(new(Id1.Client, SessionId.None, 1), [], Bytes("open"));
 
     private static List<Batch> History() =>
     [
-        BatchOf(Open),
+        BatchOf(),
         BatchOf(new Request(Id1, [KeyValueOperation.Increment("k")], Bytes("increment"))),
     ];
 
-    private void Check(Reply reply, List<Batch> history, int sessionsMax = 1024)
+    private void Check(Reply reply, List<Batch> history)
     {
         var checker = new ReplyChecker(_report);
         checker.Accepted(new(reply.Request, [], default), new(reply, ReplicaSet.Empty));
-        checker.Check(history, new() { Cluster = new(4), SessionsMax = sessionsMax });
+        checker.Check(history, new() { Cluster = new(4) });
     }
 
     private static Reply Executed(RequestId id, long sequence, string[] values)
@@ -356,7 +350,7 @@ public sealed class CheckerTests
             results.AddRange(Bytes(value));
         }
 
-        return new(new(0), id, id.Session, new(sequence), ReplyStatus.Executed, results.ToArray(), R1);
+        return new(new(0), id, new(sequence), ReplyStatus.Executed, results.ToArray(), R1);
     }
 
     /// <summary>The envelope ends with its signed part, because only what the client signed is compared, not its seal.</summary>

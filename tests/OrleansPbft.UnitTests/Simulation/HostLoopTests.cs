@@ -28,8 +28,6 @@ public sealed class HostLoopTests : IDisposable
             id => new JournalDisk(_wire.Cluster, id, new(), new(1)));
         _client = new(_cluster, 0, new() { Cluster = Options.Cluster }, inFlightMax: 1);
         _cluster.Start();
-        _client.Open();
-        RunUntilDone();
     }
 
     [Fact]

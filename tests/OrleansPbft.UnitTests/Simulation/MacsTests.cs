@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Tests;
 
-/// <summary>The same properties with real seals on every envelope, in both modes, and the possible attacks on MACs (rules; LESSONS B47).</summary>
+/// <summary>The same properties with real seals on every envelope, in both modes, and the possible attacks on MACs.</summary>
 public sealed class MacsTests(ITestOutputHelper output)
 {
     [Trait("Category", "Nightly")]
@@ -68,7 +68,7 @@ public sealed class MacsTests(ITestOutputHelper output)
         var total = new SimulationReport();
         for (ulong seed = 1; seed <= 8; seed++)
         {
-            total.Add(SimulationRun.Execute(SimulationPlan.Draw(seed, new()
+            var plan = SimulationPlan.Draw(seed, new()
             {
                 Authentication = AuthenticationMode.Macs,
                 Replicas = 4,
@@ -83,7 +83,8 @@ public sealed class MacsTests(ITestOutputHelper output)
                 TailPerMille = 0,
                 HasSteadyLinks = true,
                 HasEqualClocks = true,
-            })));
+            });
+            total.Add(SimulationRun.Execute(plan with { Options = plan.Options with { PrimaryTerm = TimeSpan.FromDays(1) } }));
         }
 
         output.WriteLine(total.ToString());

@@ -73,7 +73,6 @@ public sealed class ReadRaceTests
 
         corrupt?.Invoke(cluster);
         cluster.Start();
-        foreach (var client in clients) client.Open();
         for (var round = 0; round < Rounds; round++)
         {
             links.Lags = corrupt is not null && round % 20 is >= 5 and < 12;

@@ -19,7 +19,7 @@ public sealed class SweepTests(ITestOutputHelper output)
         if (seeds >= SeedsByDefault) Assert.Empty(total.Missing); // a few seeds need not cover everything
     }
 
-    /// <summary>D-5: a replica that loses its disk does not contradict its earlier messages, and takes part again. After that, f others may be faulty.</summary>
+    /// <summary>A replica that loses its disk does not contradict its earlier messages, and takes part again. After that, f others may be faulty.</summary>
     [Fact]
     [Trait("Category", "Nightly")]
     public void Replicas_that_lose_their_disks_return_without_contradicting_themselves()

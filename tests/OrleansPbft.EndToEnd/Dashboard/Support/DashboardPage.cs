@@ -91,7 +91,7 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
         [("request", 1), ("pre-prepare", n - 1), ("prepare", (n - 1) * (n - 1)), ("commit", n * (n - 1)), ("reply", n)];
 
     /// <summary>Writes a key until the diagram shows a write in which all n replicas went through all phases.</summary>
-    /// <remarks>On a loaded machine, a replica can be so late that it gets enough COMMITs of the others and sends none of its own (rule N-4). Or the
+    /// <remarks>On a loaded machine, a replica can be so late that it gets enough COMMITs of the others and sends none of its own. Or the
     /// client waits so long that it asks all replicas. Replicas never send more messages than in the formula.</remarks>
     public async Task PutUntilAllTakePartAsync(int n, string key, string value)
     {

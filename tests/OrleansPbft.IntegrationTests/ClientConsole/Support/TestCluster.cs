@@ -41,7 +41,11 @@ public sealed class TestCluster : IAsyncLifetime
         builder.UseOrleans(static silo =>
         {
             silo.UseOneProcess();
-            silo.AddPbft(static options => options.FaultInjection.Enabled = true);
+            silo.AddPbft(static options =>
+            {
+                options.FaultInjection.Enabled = true;
+                options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) }; // so that the view does not depend on the machine's speed
+            });
         });
         builder.Services.AddSingleton<ClusterStatus>();
         builder.Services.AddSingleton<ClientGateway>();

@@ -32,7 +32,7 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
         _session = new(
             _sealer.Client,
             new() { Cluster = silo.Cluster.Options.Cluster, Window = silo.Cluster.Options.SessionWindow, RetransmitAfter = retransmitAfter },
-            SessionNonce.Draw(_time.Now, random: 1));
+            SessionId.Create(_time.Now.Plus(TimeSpan.FromMinutes(9)), random: 1));
         _timer = new(static client => ((TestClient)client!).OnTime(), this, Timeout.Infinite, Timeout.Infinite);
         silo.Replies.Register(_sealer.Client, this);
     }
@@ -52,17 +52,6 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
         get
         {
             lock (_gate) return [.. _received];
-        }
-    }
-
-    public Task<AcceptedReply> OpenAsync()
-    {
-        lock (_gate)
-        {
-            var answer = Expect(_session.Nonce, _sealer.SealOpenSession(_session.Nonce));
-            _session.Open(_time.Now, _effects);
-            Perform();
-            return answer.WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken); // fails the test instead of hanging
         }
     }
 
@@ -116,7 +105,6 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
 
     private Task<AcceptedReply> Expect(long number, Request request)
     {
-        // The nonce and the first number may be equal, because the session opens before its first request begins.
         _requests[number] = request;
         var answer = new TaskCompletionSource<AcceptedReply>(TaskCreationOptions.RunContinuationsAsynchronously);
         _answers[number] = answer;

@@ -61,6 +61,7 @@ internal sealed class TestSilo : IAsyncDisposable
             {
                 options.Replicas = replicas;
                 options.Service = RegisterService.ServiceName;
+                options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) }; // so that the view does not depend on the machine's speed
                 configure?.Invoke(options);
             });
             services?.Invoke(silo.Services);

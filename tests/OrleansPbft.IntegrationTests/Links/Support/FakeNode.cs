@@ -14,7 +14,6 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
 {
     private readonly ConcurrentDictionary<RequestId, long> _executed = new();
     private readonly ConcurrentDictionary<ClientId, Link> _links = new();
-    private long _sessions;
     private long _sequence;
     private int _reads;
 
@@ -74,15 +73,12 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
             return;
         }
 
-        var isOpening = request.Session == SessionId.None;
-        var place = _executed.GetOrAdd(request, _ => Interlocked.Increment(ref isOpening ? ref _sessions : ref _sequence));
+        var place = _executed.GetOrAdd(request, _ => Interlocked.Increment(ref _sequence));
         for (var i = 0; i < replicas.Cluster.Cluster.Replicas; i++)
         {
             if (only is not null && only != i) continue;
-            link.Replies.Send(new(i), isOpening
-                ? replicas.Seal(i, request, ReplyStatus.SessionOpened, session: place)
-                : replicas.Seal(i, request, ReplyStatus.Executed, SealedReplicas.Results([.. input.Request.Operations.Select(static _ => "done")]), sequence: place,
-                    executed: input.Request.ComputeDigest()));
+            var results = SealedReplicas.Results([.. input.Request.Operations.Select(static _ => "done")]);
+            link.Replies.Send(new(i), replicas.Seal(i, request, ReplyStatus.Executed, results, sequence: place, executed: input.Request.ComputeDigest()));
         }
     }
 

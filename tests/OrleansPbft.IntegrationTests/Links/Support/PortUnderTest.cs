@@ -105,8 +105,8 @@ internal sealed class PortUnderTest : IAsyncDisposable
     public static Task SendAsync(WebSocket socket, ReadOnlyMemory<byte> message, WebSocketMessageType type = WebSocketMessageType.Binary, bool end = true) =>
         socket.SendAsync(message, type, end, TestContext.Current.CancellationToken).AsTask().InTime();
 
-    /// <summary>A frame with a new authentic request that opens a session.</summary>
-    public byte[] OpenFrame(long nonce) => Frame(Sealer.SealOpenSession(nonce).Envelope);
+    /// <summary>A frame with a new authentic request.</summary>
+    public byte[] RequestFrame(long number) => Frame(Sealer.SealSmall(number).Envelope);
 
     /// <summary>Reads until the silo's good-bye, answers it, and returns its status.</summary>
     public static async Task<WebSocketCloseStatus?> ReadToCloseAsync(WebSocket socket)
@@ -120,7 +120,7 @@ internal sealed class PortUnderTest : IAsyncDisposable
         return socket.CloseStatus;
     }
 
-    /// <summary>Checks that the port still serves others: a real client opens a session, and an operation of it is executed.</summary>
+    /// <summary>Checks that the port still serves others: an operation of a real client is executed.</summary>
     public async Task AssertServesAsync()
     {
         using var key = KeyPair.Create();

@@ -35,21 +35,7 @@ internal sealed class ClientUnderTest : IAsyncDisposable
 
     public Task<OperationOutcome> Submit(CancellationToken cancel, string operation = "op") => Client.SubmitAsync(Bytes(operation), cancel);
 
-    /// <summary>Submits an operation, opens the session, and returns the request that is sent then.</summary>
-    public async Task<(Task<OperationOutcome> Task, Sent Sent)> SubmitFirstAsync(long session = 1)
-    {
-        var task = Submit();
-        await OpenAsync(session);
-        return (task, await Transport.NextAsync());
-    }
-
-    public async Task OpenAsync(long session = 1, long view = 0)
-    {
-        var open = await Transport.NextAsync();
-        Assert.Equal(SessionId.None, open.Request.Session);
-        Reply(open, ReplyStatus.SessionOpened, replicas: [0, 1], session: session, view: view);
-    }
-
+    /// <summary>Submits an operation, and returns the request that is sent for it.</summary>
     public async Task<(Task<OperationOutcome> Task, Sent Sent)> SubmitNextAsync()
     {
         var task = Submit();
@@ -57,14 +43,17 @@ internal sealed class ClientUnderTest : IAsyncDisposable
     }
 
     /// <summary>Lets replicas answer a request. If no results are given, the result is "r".</summary>
-    public void Reply(Sent to, ReplyStatus status, int[] replicas, byte[]? results = null, long view = 0, long session = 1, long sequence = 7)
+    public void Reply(Sent to, ReplyStatus status, int[] replicas, byte[]? results = null, long view = 0, long sequence = 7)
     {
         if (status == ReplyStatus.Executed) results ??= SealedReplicas.Results("r");
         foreach (var replica in replicas)
         {
-            Transport.Deliver(Replicas.Seal(replica, to.Request, status, results, sequence, view, session));
+            Transport.Deliver(Replicas.Seal(replica, to.Request, status, results, sequence, view));
         }
     }
+
+    /// <summary>Lets two replicas refuse a request's session, and tell the agreed time.</summary>
+    public void RefuseSession(Sent to, ReplyStatus status, Instant agreed) => Reply(to, status, replicas: [0, 1], TimeHint.Encode(agreed, Replicas.Options), sequence: 0);
 
     /// <summary>Starts a read, and returns it with the message that was sent.</summary>
     public Task<(Task<OperationOutcome> Task, Sent Sent)> QueryAsync() => QueryWithAsync(CancellationToken.None);

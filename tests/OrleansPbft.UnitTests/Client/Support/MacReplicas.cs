@@ -11,7 +11,6 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
     private readonly List<IEnvelopeReceiver> _receivers = [];
     private readonly Lock _gate = new();
     private readonly Replica[] _replicas;
-    private readonly Dictionary<long, long> _opened = []; // under _gate; the sessions, by the number of the request that opened each
 
     public MacReplicas()
     {
@@ -74,13 +73,6 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
         foreach (var key in _keys) key.Dispose();
     }
 
-    // As in a cluster, each opening request gets its own session, numbered in order.
-    private SessionId SessionOf(Request opening)
-    {
-        _opened.TryAdd(opening.Id.Number, _opened.Count + 1);
-        return new(_opened[opening.Id.Number]);
-    }
-
     private void Deliver(ReadOnlyMemory<byte> envelope)
     {
         Assert.Equal(RejectReason.None, EnvelopeFrame.TryRead(envelope, new(Cluster.Options), out var frame));
@@ -126,11 +118,8 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
                 }
 
                 var request = input.Request;
-                var (session, sequence, status) = request.OpensSession
-                    ? (_all.SessionOf(request), 1, ReplyStatus.SessionOpened)
-                    : (request.Id.Session, _executed, ReplyStatus.Executed);
-                var results = request.OpensSession ? default : SealedReplicas.Results("r");
-                _outgoing.Answer([Reply.To(request, new(0), session, new(sequence), status, results, _id, request.ComputeDigest())], []);
+                var reply = new Reply(new(0), request.Id, new(_executed), ReplyStatus.Executed, SealedReplicas.Results("r"), _id);
+                _outgoing.Answer([reply with { RequestDigest = request.ComputeDigest(), KeyEpoch = request.KeyEpoch }], []);
             }
         }
 

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>C-6: a replica limits its work for reads within a period, and shares it fairly by cost.</summary>
+/// <summary>A replica limits its work for reads within a period, and shares it fairly by cost.</summary>
 public sealed class ReadAdmissionTests
 {
     private static readonly ProtocolOptions Options = new() { Cluster = new(4), PendingMax = 16, BusyRetryAfter = TimeSpan.FromMilliseconds(50) };

@@ -2,7 +2,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>C-1: a client is taken off the list while its requests are on the way. The primary takes none of them any more, and is to blame for nothing.</summary>
+/// <summary>A client is taken off the list while its requests are on the way. The primary takes none of them any more, and is to blame for nothing.</summary>
 public sealed class RemovedClientTests
 {
     private const int Operator = 1;
@@ -23,7 +23,7 @@ public sealed class RemovedClientTests
         Assert.Equal(View.Initial, cluster[0].Replica.View);
     }
 
-    /// <summary>Only one backup has the request. If it suspected every primary for that, one liar could end views at will.</summary>
+    /// <summary>Only one backup has the request. If it suspected every primary for that, one Byzantine replica could end views at will.</summary>
     [Fact]
     public void A_backup_does_not_suspect_for_ever()
     {
@@ -39,22 +39,29 @@ public sealed class RemovedClientTests
         Assert.Equal(View.Initial, cluster[0].Replica.View);
     }
 
-    /// <summary>The client was told that its session is gone, and may have done the same in another one.</summary>
+    /// <summary>The refusal is not final, so the client must not be told that its session has expired. It would then do the same in another one.</summary>
     [Fact]
-    public void What_was_refused_for_good_is_not_executed_when_the_client_is_allowed_again()
+    public void A_request_that_was_refused_is_executed_at_most_once_when_its_client_is_allowed_again()
     {
         var state = new ReplicatedState(new() { Cluster = new(4) }, new(42), new Counter(), CreateList(0));
         var outbox = new Outbox();
-        Execute(Make.Open(client: Operator));
+        Execute(Make.Ping(client: Operator));
         Execute(Allow(1));
-        Execute(Make.Open(client: Alice));
+        Execute(Make.Ping(client: Alice));
         Execute(Remove(2));
         var payment = Ask(1, Alice, session: 2, To(0, Counter.Add(100)));
-        Assert.Equal(ReplyStatus.SessionUnknown, Execute(payment));
+        Assert.Equal(ReplyStatus.NotListed, Execute(payment));
+        var before = state.Services[0].Root;
 
         Execute(Allow(3));
 
-        Assert.Equal(ReplyStatus.SessionUnknown, Execute(payment)); // a faulty replica kept it, and passes it on
+        Assert.Equal(ReplyStatus.Executed, Execute(payment)); // a faulty replica kept it, and forwards it
+        var paid = state.Services[0].Root;
+        Execute(Remove(4));
+        Execute(Allow(5));
+        Assert.Equal(ReplyStatus.Executed, Execute(payment));
+        Assert.NotEqual(before, paid);
+        Assert.Equal(paid, state.Services[0].Root);
 
         ReplyStatus Execute(Request request)
         {
@@ -73,18 +80,18 @@ public sealed class RemovedClientTests
     /// <summary>Makes a cluster that has just removed Alice. Some backups still have a request of hers, which reached the primary after that.</summary>
     private ClusterUnderTest Start(int replicas, IEnumerable<int> held)
     {
-        var cluster = new ClusterUnderTest(replicas, static o => o with { CheckpointInterval = 64, LogWindow = 128 }, createSecond: CreateList);
-        var passesOn = true;
+        var cluster = new ClusterUnderTest(replicas, static o => o with { CheckpointInterval = 64, LogWindow = 128, PrimaryTerm = TimeSpan.FromDays(1) }, createSecond: CreateList);
+        var forwards = true;
         cluster.Loses = (from, to, input) => input.Kind == InputKind.Request
-            && (!_lists[to].Allows(input.Request.Id.Client) || (!passesOn && from >= 0)); // the opener refuses those of strangers
-        cluster.Submit(Make.Open(client: Operator));
+            && (!_lists[to].Allows(input.Request.Id.Client) || (!forwards && from >= 0)); // the opener refuses those of strangers
+        cluster.Submit(Make.Ping(client: Operator));
         cluster.Submit(Allow(1));
-        cluster.Submit(Make.Open(client: Alice));
-        passesOn = false;
+        cluster.Submit(Make.Ping(client: Alice));
+        forwards = false;
         foreach (var replica in held) cluster.Submit(Ask(1, Alice, session: 2, To(0, [1])), replica);
         cluster.Settle();
         cluster.Submit(Remove(2));
-        passesOn = true;
+        forwards = true;
         cluster.Settle();
         Assert.All(_lists, static list => Assert.False(list.Allows(Make.Client(Alice))));
         cluster.Forget();

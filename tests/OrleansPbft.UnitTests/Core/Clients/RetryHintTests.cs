@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>C-6: a client follows the retry hint of a busy replica, within limits.</summary>
+/// <summary>A client follows the retry hint of a busy replica, within limits.</summary>
 public sealed class RetryHintTests
 {
     private static readonly TimeSpan Otherwise = TimeSpan.FromSeconds(7);

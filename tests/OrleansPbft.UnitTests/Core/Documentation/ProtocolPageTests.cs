@@ -1,11 +1,11 @@
 using System.Text.RegularExpressions;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>docs/protocol.md names the code and the tests of each rule. Every type, member, file and test that it names exists.</summary>
+/// <summary>docs/internals/protocol.md names the code and the tests of each rule. Every type, member, file and test that it names exists.</summary>
 public sealed partial class ProtocolPageTests
 {
-    private static readonly string Root = FindRoot();
     private static readonly string[] Sources = [.. Files("src").Concat(Files("tests"))];
     private static readonly Dictionary<string, string[]> TextsByType = Sources
         .Select(File.ReadAllText)
@@ -31,23 +31,23 @@ public sealed partial class ProtocolPageTests
             }
         }
 
-        Assert.Empty(wrong);
+        Assert.True(wrong.Count == 0, string.Join('\n', wrong));
         Assert.True(names > 60, $"Only {names} names were found: the page is not read as it is written.");
     }
 
     [Fact]
-    public void Every_rule_that_is_done_names_a_test()
+    public void Every_rule_names_its_code_and_a_test()
     {
-        var done = Rows().Where(static row => row.State.StartsWith("done", StringComparison.Ordinal)).ToArray();
+        var rules = Rows().ToArray();
 
-        Assert.True(done.Length > 15);
-        Assert.Empty(done.Where(static row => !Name().IsMatch(row.Tests)).Select(static row => row.Rule));
+        Assert.True(rules.Length > 40);
+        Assert.Empty(rules.Where(static row => !Name().IsMatch(row.Where) || !Name().IsMatch(row.Tests)).Select(static row => row.Rule));
     }
 
     /// <summary>Shows that the check can fail.</summary>
     [Theory]
-    [InlineData("Replica.OnPrePrepare", true)]
-    [InlineData("Replica.Checkpoints.cs", true)]
+    [InlineData("Agreement.OnPrePrepare", true)]
+    [InlineData("Checkpointer.cs", true)]
     [InlineData("StateMachine<TCommand, TResult>", true)]
     [InlineData("NormalCaseTests.*", true)]
     [InlineData("ProtocolPageTests.Everything_a_rule_*", true)]
@@ -85,27 +85,17 @@ public sealed partial class ProtocolPageTests
         return Array.Exists(TextsByType[type], text => declared.IsMatch(text));
     }
 
-    /// <summary>The rows of the rules. If a row has five cells, two of them name the code and the tests. If not, the last cell names the code.</summary>
-    private static IEnumerable<(string Rule, string Where, string Tests, string State)> Rows() =>
-        from line in File.ReadLines(Path.Combine(Root, "docs", "protocol.md"))
+    /// <summary>The rows of the tables with four columns: rule, what it says, code and tests.</summary>
+    private static IEnumerable<(string Rule, string Where, string Tests)> Rows() =>
+        from line in File.ReadLines(Path.Combine(Repository.Root, "docs", "internals", "protocol.md"))
         where line.StartsWith("| ", StringComparison.Ordinal) && !line.StartsWith("| rule", StringComparison.Ordinal)
         let cells = line.Trim().Trim('|').Split('|').Select(static cell => cell.Trim()).ToArray()
-        select cells.Length == 5 ? (cells[0], cells[2], cells[3], cells[4]) : (cells[0], cells[^1], "", "");
+        where cells.Length > 2
+        select (cells[0], cells[2], cells[3]);
 
     private static IEnumerable<string> Files(string folder) =>
-        Directory.EnumerateFiles(Path.Combine(Root, folder), "*.cs", SearchOption.AllDirectories)
+        Directory.EnumerateFiles(Path.Combine(Repository.Root, folder), "*.cs", SearchOption.AllDirectories)
             .Where(static file => !file.Split(Path.DirectorySeparatorChar).Any(static part => part is "bin" or "obj"));
-
-    private static string FindRoot()
-    {
-        var directory = new DirectoryInfo(AppContext.BaseDirectory);
-        while (!File.Exists(Path.Combine(directory.FullName, "OrleansPbft.sln")))
-        {
-            directory = directory.Parent ?? throw new InvalidOperationException("The tests run outside the repository.");
-        }
-
-        return directory.FullName;
-    }
 
     [GeneratedRegex("`([^`]+)`")]
     private static partial Regex Name();

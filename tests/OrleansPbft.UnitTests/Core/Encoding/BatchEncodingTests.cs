@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A batch has one encoding, and its digest covers all of it (A-4, LESSONS B17).</summary>
+/// <summary>A batch has one encoding, and its digest covers all of it.</summary>
 public sealed class BatchEncodingTests
 {
     private static readonly WireLimits Limits = new(new() { Cluster = new(4), BatchMax = 4, BatchBytesMax = 2048, RequestBytesMax = 1024 });

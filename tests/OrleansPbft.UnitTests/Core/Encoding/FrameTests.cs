@@ -3,7 +3,7 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>The layout of frames, and the limited queue in which they wait.</summary>
 public sealed class FrameTests
 {
-    /// <summary>docs/wire-format.md: length (u32, little-endian) ‖ replica (u8) ‖ envelope.</summary>
+    /// <summary>docs/reference/wire-format.md: length (u32, little-endian) ‖ replica (u8) ‖ envelope.</summary>
     [Fact]
     public void A_frame_contains_the_envelope_length_the_replica_and_the_envelope()
     {
@@ -37,7 +37,7 @@ public sealed class FrameTests
         Assert.Equal(expected, LinkFrame.TryRead(ref reader, replicas: 4, envelopeBytesMax: 100, out _, out _));
     }
 
-    /// <summary>N-8: the bytes that wait are limited. The oldest frames make room for new ones.</summary>
+    /// <summary>The bytes that wait are limited. The oldest frames make room for new ones.</summary>
     [Fact]
     public void The_oldest_frames_make_room_for_the_newest()
     {
@@ -71,7 +71,7 @@ public sealed class FrameTests
         Assert.Equal([2 * LinkFrame.BytesOf(10), LinkFrame.BytesOf(500), LinkFrame.BytesOf(10)], messages);
     }
 
-    /// <summary>docs/wire-format.md: 17, 0, 0, 0 ‖ 255 ‖ 1 ‖ the client's id. Bytes that are cut short or differ are neither a notice nor a frame.</summary>
+    /// <summary>docs/reference/wire-format.md: 17, 0, 0, 0 ‖ 255 ‖ 1 ‖ the client's id. Bytes that are cut short or differ are neither a notice nor a frame.</summary>
     [Fact]
     public void A_notice_is_read_as_a_notice_and_never_as_an_envelope()
     {
@@ -146,7 +146,7 @@ public sealed class FrameTests
         Assert.Equal((3, 100), (replica.Index, envelope.Length));
     }
 
-    /// <summary>docs/wire-format.md: 56, 0, 0, 0 ‖ 255 ‖ 2 ‖ the trace parent in ASCII. Bytes that control a terminal are never accepted in one.</summary>
+    /// <summary>docs/reference/wire-format.md: 56, 0, 0, 0 ‖ 255 ‖ 2 ‖ the trace parent in ASCII. Bytes that control a terminal are never accepted in one.</summary>
     [Fact]
     public void A_trace_is_read_as_a_trace_and_never_as_an_envelope()
     {

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The limits of the wire format follow from the options, and allow everything that a correct replica may send (A-4, N-8).</summary>
+/// <summary>The limits of the wire format follow from the options, and allow everything that a correct replica may send.</summary>
 public sealed class WireLimitsTests
 {
     [Fact]

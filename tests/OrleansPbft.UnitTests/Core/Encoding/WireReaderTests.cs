@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Fields are read as they were written, and never beyond the end of the data .</summary>
+/// <summary>Fields are read as they were written, and never beyond the end of the data.</summary>
 public sealed class WireReaderTests
 {
     private static readonly Digest SomeDigest = Digest.Of("digest"u8);

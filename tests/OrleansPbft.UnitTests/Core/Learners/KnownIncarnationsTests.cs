@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>D-5: the record of known incarnations reads as it was written, and nothing else reads.</summary>
+/// <summary>The record of known incarnations reads as it was written, and nothing else reads.</summary>
 public sealed class KnownIncarnationsTests
 {
     private static readonly KnownIncarnations Incarnations = new(77, IncarnationStage.Returned, [0, 5, long.MaxValue, 0]);
@@ -15,7 +15,7 @@ public sealed class KnownIncarnationsTests
         Assert.Equal(Incarnations.Known, read.Known);
         Assert.Equal("incarnation 77, Returned, 2 others known", read.ToString());
         Assert.Empty(KnownIncarnations.Read(Written(new(0, IncarnationStage.Unrecorded, [])))!.Known);
-        Assert.Equal(64, KnownIncarnations.Read(Written(new(1, IncarnationStage.Learner, [.. new long[64]])))!.Known.Length);
+        Assert.Equal(64, KnownIncarnations.Read(Written(new(1, IncarnationStage.Recovering, [.. new long[64]])))!.Known.Length);
     }
 
     [Fact]
@@ -30,7 +30,7 @@ public sealed class KnownIncarnationsTests
         Assert.Null(KnownIncarnations.Read(With(0, 4))); // no such stage
         Assert.Null(KnownIncarnations.Read(With(8, 0x80))); // a negative incarnation
         Assert.Null(KnownIncarnations.Read(With(16, 0x80)));
-        Assert.Null(KnownIncarnations.Read(Written(new(1, IncarnationStage.Learner, [.. new long[65]]))));
+        Assert.Null(KnownIncarnations.Read(Written(new(1, IncarnationStage.Recovering, [.. new long[65]]))));
 
         byte[] With(int at, byte value)
         {

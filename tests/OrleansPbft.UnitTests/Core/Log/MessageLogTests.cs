@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>N-8, K-1: the log keeps slots for (h, h + 2L], and forgets them as soon as the window moves past them.</summary>
+/// <summary>The log keeps slots for (h, h + 2L], and forgets them as soon as the window moves past them.</summary>
 public sealed class MessageLogTests
 {
     private const int Window = 4;
@@ -42,7 +42,7 @@ public sealed class MessageLogTests
     public void Slots_behind_the_window_are_cleared_at_once(long checkpoint)
     {
         var slots = Enumerable.Range(1, 2 * Window).Select(n => _log.At(new(n))).ToArray();
-        foreach (var slot in slots) slot.Accept(Make.PrePrepare(slot.Sequence.Value, Make.Request(1)));
+        foreach (var slot in slots) slot.Accept(Make.PrePrepare(slot.Sequence.Value, Make.Request(1)), newView: null);
 
         _log.Truncate(new(checkpoint));
 
@@ -73,22 +73,34 @@ public sealed class MessageLogTests
     [Fact]
     public void Checkpoint_votes_are_kept_for_every_multiple_of_k_in_two_windows()
     {
-        var checkpoints = new CheckpointLog(new(4), interval: 2, window: Window);
-        Assert.True(checkpoints.IsCheckpoint(new(4)));
-        Assert.False(checkpoints.IsCheckpoint(new(5)));
+        var checkpoints = new CheckpointLog(new() { Cluster = new(4), CheckpointInterval = 2, LogWindow = Window });
+        Checkpoint At(int n) => new(new(n), Make.Digest($"{n}"), new(1));
 
-        for (var n = 2; n <= 2 * Window; n += 2) checkpoints.At(new(n)).Count(new(1), Make.Digest($"{n}"));
-        for (var n = 2; n <= 2 * Window; n += 2)
-        {
-            Assert.Equal(1, checkpoints.Find(new(n))!.For(Make.Digest($"{n}")).Count);
-            Assert.Equal(0, checkpoints.Find(new(n))!.For(Make.Digest($"{n + 2}")).Count);
-        }
+        for (var n = 2; n <= 2 * Window; n += 2) checkpoints.Add(At(n));
+        for (var n = 2; n <= 2 * Window; n += 2) Assert.Equal(At(n), checkpoints.Find(new(n), new(1)));
 
-        Assert.Null(checkpoints.Find(new(10)));
-        Assert.Equal(default, checkpoints.At(new(12)).Voters); // it has the place of 2: there are five places, for four checkpoints and the one before
-        Assert.Null(checkpoints.Find(new(2)));
+        Assert.Null(checkpoints.Find(new(10), new(1)));
+        checkpoints.Add(At(12)); // it has the place of 2: there are five places, for four checkpoints and the one before
+        checkpoints.Add(At(2));
+        Assert.Null(checkpoints.Find(new(2), new(1)));
+        Assert.Equal(At(12), checkpoints.Find(new(12), new(1)));
 
-        checkpoints.Forget(new(1));
-        Assert.Equal(0, checkpoints.Find(new(8))!.For(Make.Digest("8")).Count);
+        checkpoints.Remove(new(1));
+        Assert.Null(checkpoints.Find(new(8), new(1)));
+    }
+
+    /// <summary>A Byzantine replica signs a far checkpoint that has the same place in the ring.</summary>
+    [Fact]
+    public void A_certificate_is_q_checkpoints_for_one_state_whatever_others_sign()
+    {
+        var checkpoints = new CheckpointLog(new() { Cluster = new(4), CheckpointInterval = 2, LogWindow = Window });
+        var digest = Make.Digest("state");
+        foreach (var (n, sender) in new[] { (2, 3), (2, 0), (12, 1) }) checkpoints.Add(new(new(n), digest, new(sender)));
+        checkpoints.Add(new(new(2), Make.Digest("other"), new(2)));
+        Assert.Null(checkpoints.FindCertificate(new(2)));
+
+        checkpoints.Add(new(new(2), digest, new(2))); // it was repaired
+
+        Assert.Equal([0, 2, 3], checkpoints.FindCertificate(new(2))!.Checkpoints.Select(static one => one.Sender.Index));
     }
 }

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>VC-4, VC-5: what a slot keeps for Q, with the batches.</summary>
+/// <summary>What a slot keeps for Q, with the batches.</summary>
 public sealed class SlotTests
 {
     private readonly Slot _slot = new(new(4));
@@ -11,17 +11,17 @@ public sealed class SlotTests
     public void Every_batch_that_is_kept_is_found_by_its_digest()
     {
         var batches = Enumerable.Range(1, 3).Select(static i => Make.Batch(Make.Noon, Make.Request(i))).ToArray();
-        foreach (var batch in batches) _slot.Keep(batch);
-        _slot.Keep(Make.Batch(Make.Noon, Make.Request(1)));
+        foreach (var batch in batches) _slot.AddBatch(batch);
+        _slot.AddBatch(Make.Batch(Make.Noon, Make.Request(1)));
 
-        Assert.All(batches, batch => Assert.Same(batch, _slot.BatchOf(batch.Digest)));
-        Assert.Null(_slot.BatchOf(Make.Digest("another")));
+        Assert.All(batches, batch => Assert.Same(batch, _slot.FindBatch(batch.Digest)));
+        Assert.Null(_slot.FindBatch(Make.Digest("another")));
     }
 
     [Fact]
     public void Q_lists_each_digest_once_with_its_latest_view_and_is_sorted_by_view()
     {
-        foreach (var (client, view) in new[] { (1, 0L), (2, 3L), (1, 2L), (1, 1L), (3, 2L) }) _slot.NoteProposed(Proposal(client, view));
+        foreach (var (client, view) in new[] { (1, 0L), (2, 3L), (1, 2L), (1, 1L), (3, 2L) }) _slot.AddToQ(Proposal(client, view), newView: null);
 
         Assert.Equal([(1, 2L), (3, 2L), (2, 3L)], _slot.PrePrepared.Select(entry => (ClientOf(entry.Digest), entry.View.Number)));
     }
@@ -30,34 +30,47 @@ public sealed class SlotTests
     [Fact]
     public void The_oldest_digest_is_dropped_with_its_batch()
     {
-        for (var i = 0; i <= ViewChange.PrePreparedMax; i++) _slot.NoteProposed(Proposal(client: i + 1, view: i));
+        for (var i = 0; i <= ViewChange.PrePreparedMax; i++) _slot.AddToQ(Proposal(client: i + 1, view: i), newView: null);
 
         Assert.Equal(ViewChange.PrePreparedMax, _slot.PrePrepared.Count);
-        Assert.Null(_slot.BatchOf(Proposal(1, 0).Digest));
-        for (var i = 1; i <= ViewChange.PrePreparedMax; i++) Assert.NotNull(_slot.BatchOf(Proposal(i + 1, i).Digest));
+        Assert.Null(_slot.FindBatch(Proposal(1, 0).Digest));
+        for (var i = 1; i <= ViewChange.PrePreparedMax; i++) Assert.NotNull(_slot.FindBatch(Proposal(i + 1, i).Digest));
+    }
+
+    /// <summary>A proposal of the replica's own leader may arrive after later views. Only the latest NEW-VIEW disproves all that Q has dropped.</summary>
+    [Fact]
+    public void The_latest_new_view_after_which_something_was_accepted_is_kept()
+    {
+        NewView Began(long view) => Claims.NewView(new(4), [.. Claims.Ignorant(3, from: 0, view)]);
+
+        _slot.AddToQ(Proposal(1, 3), Began(3));
+        _slot.AddToQ(Proposal(2, 2), Began(2));
+        _slot.AddToQ(Proposal(3, 1), newView: null);
+
+        Assert.Equal(new View(3), _slot.AcceptedAfter?.View);
     }
 
     [Fact]
     public void A_reset_slot_is_empty()
     {
         var proposal = Proposal(1, 0);
-        _slot.Accept(proposal);
+        _slot.Accept(proposal, newView: null);
         _slot.MarkPrepared();
-        _slot.MarkCommitted(proposal.Batch);
-        _slot.Choose(proposal.Digest);
+        _slot.Committed = proposal.Batch;
+        _slot.Repropose(proposal.Digest);
         _slot.Prepares.Count(new(1), proposal.Digest);
         _slot.Commits.Count(new(1), proposal.Digest);
         _slot.LeaveView();
-        Assert.Equal((null, false, null, default, default), (_slot.Proposal, _slot.IsPrepared, _slot.Chosen, _slot.Prepares.Voters, _slot.Commits.Voters));
+        Assert.Equal((null, false, null, default, default), (_slot.Proposal, _slot.IsPrepared, _slot.Reproposed, _slot.Prepares.Voters, _slot.Commits.Voters));
         Assert.Equal((proposal.Batch, proposal.Digest), (_slot.Committed, _slot.LastPrepared!.Value.Digest));
-        Assert.Same(proposal.Batch, _slot.BatchOf(proposal.Digest));
+        Assert.Same(proposal.Batch, _slot.FindBatch(proposal.Digest));
 
         _slot.Reset(new(21));
 
-        Assert.Equal((21L, null, null, 0, null), (_slot.Sequence.Value, _slot.Committed, _slot.LastPrepared, _slot.PrePrepared.Count, _slot.BatchOf(proposal.Digest)));
+        Assert.Equal((21L, null, null, 0, null), (_slot.Sequence.Value, _slot.Committed, _slot.LastPrepared, _slot.PrePrepared.Count, _slot.FindBatch(proposal.Digest)));
     }
 
-    private static PrePrepare Proposal(int client, long view) => Make.PrePrepare(5, Make.Batch(Make.Noon, Make.Open(client)), sender: (int)(view % 4), view: view);
+    private static PrePrepare Proposal(int client, long view) => Make.PrePrepare(5, Make.Batch(Make.Noon, Make.Ping(client)), sender: (int)(view % 4), view: view);
 
     private static int ClientOf(Digest digest) => Enumerable.Range(1, 9).Single(client => Proposal(client, 0).Digest == digest);
 }

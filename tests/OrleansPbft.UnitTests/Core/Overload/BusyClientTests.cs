@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>What a client does when it is told Busy (rules C-4, C-6; ADR 0015).</summary>
+/// <summary>What a client does when it is told Busy (ADR 0015).</summary>
 public sealed class BusyClientTests
 {
     private static readonly ClientSessionOptions Options = new()
@@ -12,23 +12,12 @@ public sealed class BusyClientTests
     };
 
     private readonly List<ClientEffect> _effects = [];
-    private readonly ClientSession _session = new(Make.Client(), Options, nonce: 7);
+    private readonly ClientSession _session = new(Make.Client(), Options, Make.Session());
     private Instant _now = Make.Noon;
-
-    public BusyClientTests()
-    {
-        _session.Open(_now, _effects);
-        for (var i = 0; i < 2; i++)
-        {
-            _session.OnReply(_now, new(View.Initial, new(Make.Client(), SessionId.None, 7), new(3), new(1), ReplyStatus.SessionOpened, default, new(i)), _effects);
-        }
-
-        _effects.Clear();
-    }
 
     private IEnumerable<ReplicaSet> Sent => _effects.Where(static e => e.Kind == ClientEffectKind.Send).Select(static e => e.To);
 
-    /// <summary>C-6: the client sends a refused request again to the primary only, at the time that the primary named. A replica that does not
+    /// <summary>The client sends a refused request again to the primary only, at the time that the primary named. A replica that does not
     /// know the request can not blame the primary for it.</summary>
     [Fact]
     public void A_refused_request_is_sent_again_to_the_busy_primary_only()
@@ -43,7 +32,7 @@ public sealed class BusyClientTests
         Assert.Equal([ReplicaSet.Empty.With(new(0))], Sent);
     }
 
-    /// <summary>C-6: the client waits longer after each refusal, so a refused client costs the cluster little.</summary>
+    /// <summary>The client waits longer after each refusal, so a refused client costs the cluster little.</summary>
     [Fact]
     public void The_client_waits_longer_after_each_refusal()
     {
@@ -59,7 +48,7 @@ public sealed class BusyClientTests
         Assert.InRange(asked, 3, 12);
     }
 
-    /// <summary>C-6: the waits between refusals have a limit. A call without a time limit may be refused for as long as an overload lasts.</summary>
+    /// <summary>The waits between refusals have a limit. A call without a time limit may be refused for as long as an overload lasts.</summary>
     [Fact]
     public void A_request_may_be_refused_for_an_hour()
     {
@@ -79,7 +68,7 @@ public sealed class BusyClientTests
         Assert.InRange(asked, 450, 1000);
     }
 
-    /// <summary>C-4: in the end the client asks all replicas, because a primary may say Busy to keep a client out.</summary>
+    /// <summary>In the end the client asks all replicas, because a primary may say Busy to keep a client out.</summary>
     [Fact]
     public void A_client_asks_all_replicas_if_the_primary_stays_busy_for_four_waits()
     {
@@ -96,7 +85,7 @@ public sealed class BusyClientTests
         Assert.Contains(Options.Cluster.All, Sent);
     }
 
-    /// <summary>C-4: from then on the client asks all replicas again on schedule. No answer of a busy primary delays that.</summary>
+    /// <summary>From then on the client asks all replicas again on schedule. No answer of a busy primary delays that.</summary>
     [Fact]
     public void A_busy_primary_does_not_delay_the_next_retry_to_all_replicas()
     {
@@ -112,21 +101,21 @@ public sealed class BusyClientTests
         Assert.Equal([Options.Cluster.All], Sent);
     }
 
-    /// <summary>C-6: a busy backup says nothing about the primary.</summary>
+    /// <summary>A busy backup says nothing about the primary.</summary>
     [Fact]
     public void Busy_backups_do_not_change_when_the_client_retries()
     {
         var number = Begin();
         for (var sender = 1; sender < 4; sender++) Busy(number, sender);
 
-        Tick(TimeSpan.FromMilliseconds(924)); // the session was opened at once, so the wait is shorter than RetransmitAfter
+        Tick(TimeSpan.FromMilliseconds(999));
         Assert.Empty(Sent);
         Tick(TimeSpan.FromMilliseconds(1));
 
         Assert.Equal([Options.Cluster.All], Sent);
     }
 
-    /// <summary>C-10: other calls may be waiting for the earlier request, whose wait has doubled to 8 s.</summary>
+    /// <summary>Other calls may be waiting for the earlier request, whose wait has doubled to 8 s.</summary>
     [Fact]
     public void An_answer_shortens_the_wait_of_earlier_requests()
     {
@@ -136,7 +125,7 @@ public sealed class BusyClientTests
 
         for (var sender = 1; sender < 3; sender++)
         {
-            _session.OnReply(_now, new(View.Initial, Make.Id(later, session: 3), new(3), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
+            _session.OnReply(_now, new(View.Initial, Make.Id(later), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
         }
 
         Tick(TimeSpan.FromSeconds(1));
@@ -144,7 +133,7 @@ public sealed class BusyClientTests
         Assert.Equal([Options.Cluster.All], Sent);
     }
 
-    /// <summary>C-8: what waits goes to all replicas when the primary is lost, once. So do new requests, until it is reached again.</summary>
+    /// <summary>What waits goes to all replicas when the primary is lost, once. So do new requests, until it is reached again.</summary>
     [Fact]
     public void Requests_go_to_all_replicas_while_the_primary_cannot_be_reached()
     {
@@ -161,7 +150,7 @@ public sealed class BusyClientTests
         Assert.Equal([Options.Cluster.All, Options.Cluster.All, ReplicaSet.Empty.With(new(0))], Sent);
     }
 
-    /// <summary>C-6: a request counts as refused while the primary says so, or f + 1 replicas do.</summary>
+    /// <summary>A request counts as refused while the primary says so, or f + 1 replicas do.</summary>
     [Fact]
     public void A_request_counts_as_refused_if_the_primary_or_f_plus_1_replicas_say_so()
     {
@@ -177,7 +166,7 @@ public sealed class BusyClientTests
         Assert.False(_session.IsRefusedBusy(number + 1));
     }
 
-    /// <summary>C-4: if answers take long, the first wait is longer too, up to four times. Otherwise every request of a busy cluster would go to all replicas.</summary>
+    /// <summary>If answers take long, the first wait is longer too, up to four times. Otherwise every request of a busy cluster would go to all replicas.</summary>
     [Theory]
     [InlineData(0.1, 0.6)]
     [InlineData(0.9, 2.2)]
@@ -190,7 +179,7 @@ public sealed class BusyClientTests
             _now = _now.Plus(TimeSpan.FromSeconds(answer));
             for (var sender = 1; sender < 3; sender++)
             {
-                _session.OnReply(_now, new(View.Initial, Make.Id(number, session: 3), new(3), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
+                _session.OnReply(_now, new(View.Initial, Make.Id(number), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
             }
 
             Assert.Equal(0, _session.InFlight);
@@ -213,7 +202,7 @@ public sealed class BusyClientTests
 
     private void Busy(long number, int sender) => _session.OnReply(
         _now,
-        new(View.Initial, Make.Id(number, session: 3), new(3), SequenceNumber.Zero, ReplyStatus.Busy, RetryHint.Encode(TimeSpan.FromMilliseconds(50)), new(sender)),
+        new(View.Initial, Make.Id(number), SequenceNumber.Zero, ReplyStatus.Busy, RetryHint.Encode(TimeSpan.FromMilliseconds(50)), new(sender)),
         _effects);
 
     private void Tick(TimeSpan after)

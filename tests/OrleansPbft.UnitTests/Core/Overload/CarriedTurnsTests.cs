@@ -13,17 +13,13 @@ public sealed class CarriedTurnsTests
     {
         var step = TimeSpan.FromMilliseconds(5);
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = step };
-        for (var client = 2; client <= 1 + Others; client++) cluster.Submit(Make.Open(client), to: 0);
-        for (var nonce = 1; nonce <= 1 + Sessions; nonce++) cluster.Submit(Make.Open(client: 1, nonce), to: 0);
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[1].State.Sessions == 1 + Sessions + Others, step));
-        var ids = cluster.RepliesOf(1).ToLookup(static reply => reply.Request.Client, static reply => reply.Session.Value);
-        var own = ids[Make.Client(1)].Order().ToArray();
+        cluster.WarmUp(1, step);
         var others = new HonestClients(cluster, first: 2, Others) { To = [1, 2, 3] };
         cluster.Forget();
 
         // 1. When the primary dies, the faulty client has many requests in flight. They are prepared, but not committed.
         cluster.Loses = static (_, _, input) => input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
-        Request[] carried = [.. from number in Enumerable.Range(1, 4) from session in own[..Sessions] select Make.Request(number, session)];
+        Request[] carried = [.. from number in Enumerable.Range(1, 4) from session in Enumerable.Range(1, Sessions) select Make.Request(number, session)];
         foreach (var request in carried) cluster.Submit(request, to: 0);
         cluster.Pass(TimeSpan.FromMilliseconds(100), step: step);
         cluster.Cut.Add(0);
@@ -40,10 +36,10 @@ public sealed class CarriedTurnsTests
         var isExecuted = cluster.Pass(TimeSpan.FromSeconds(1.5), () => others.AskAgain() || cluster[1].State.Answer(carried[^1], default, default) is not null, step);
         Assert.True(isExecuted, cluster.ToString());
         cluster.Pass(TimeSpan.FromMilliseconds(300), others.AskAgain, step);
-        Assert.InRange(cluster.LeaderOf(1).Queued, 0, 3 * Others); // asked for by the clients, and demanded by two backups
+        Assert.InRange(cluster.LeaderOf(1).Queued, 0, 3 * Others); // asked for by the clients, and forwarded by two backups
 
         // 4. Then it sends a good request to all replicas.
-        for (var to = 1; to < 4; to++) cluster.Submit(Make.Request(1, own[Sessions]), to);
+        for (var to = 1; to < 4; to++) cluster.Submit(Make.Request(1, session: Sessions + 1), to);
         var began = cluster.Now;
         Assert.False(cluster.Pass(TimeSpan.FromSeconds(3), () => others.AskAgain() || cluster[2].Replica.View.Number != 1, step), $"after {cluster.Now.Since(began)}: {cluster}");
     }

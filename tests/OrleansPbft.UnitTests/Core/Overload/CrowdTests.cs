@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>N-7, ADR 0033: the leader waits for a crowd of sessions while their requests stream in, and nobody can make much of that.</summary>
+/// <summary>ADR 0033: the leader waits for a crowd of sessions while their requests stream in, and nobody can make much of that.</summary>
 public sealed class CrowdTests
 {
     private static readonly TimeSpan Step = TimeSpan.FromMicroseconds(250);
@@ -10,7 +10,7 @@ public sealed class CrowdTests
     public void A_crowd_whose_requests_stream_in_gets_one_batch()
     {
         var cluster = Cluster();
-        var stream = new Queue<Request>(Enumerable.Range(1, 100).Select(client => Make.Request(1, cluster.Open(client, Step), client)).ToArray());
+        var stream = new Queue<Request>(Enumerable.Range(1, 100).Select(client => Make.Request(1, session: client, client)));
         List<long> batches = [];
 
         for (var i = 0; i < 1000; i++)
@@ -34,7 +34,7 @@ public sealed class CrowdTests
         static int Answers(bool isAttacked)
         {
             var cluster = Cluster();
-            var requests = Enumerable.Range(1, 64).Select(nonce => Make.Request(1, cluster.Open(2 + (nonce % 8), Step, nonce), 2 + (nonce % 8))).ToArray();
+            var requests = Enumerable.Range(1, 64).Select(static session => Make.Request(1, session, 2 + (session % 8))).ToArray();
             var answers = 0;
             for (var i = 0; i < 3000; i++)
             {
@@ -50,30 +50,7 @@ public sealed class CrowdTests
         }
     }
 
-    /// <summary>VC-10: a backlog waits, and batches take 1 ms. The primary may wait for 25 ms after each of them, but not for twice as long.</summary>
-    [Theory]
-    [InlineData(25, false)]
-    [InlineData(50, true)]
-    public void A_primary_may_wait_for_a_crowd_but_may_not_dawdle(int pause, bool isSuspected)
-    {
-        var backup = new ReplicaUnderTest(configure: static o => o with { CheckpointInterval = 512, LogWindow = 1024, SessionWindow = 1024 }).WithSession();
-        backup.Step(Make.Request(1000));
-        List<Effect> effects = [];
-
-        for (var i = 1; i * (pause + 1) <= 1100; i++) // too short to blame the primary for passing that request over
-        {
-            var proposal = Make.PrePrepare(1 + i, Make.Batch(backup.Now.Plus(Step), Make.Request(i)));
-            backup.Step(proposal);
-            effects.AddRange(backup.Tick(TimeSpan.FromMilliseconds(1)));
-            backup.Execute(proposal);
-            effects.AddRange(backup.Tick(TimeSpan.FromMilliseconds(pause)));
-        }
-
-        backup.Remember(effects);
-        Assert.Equal(isSuspected, backup.Broadcast<Suspect>().Any());
-    }
-
     private static ClusterUnderTest Cluster() => new(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = 4 * Step };
 
-    private static Request Next(Reply reply) => Make.Request(reply.Request.Number + 1, reply.Request.Session.Value, (int)reply.Request.Client.Value);
+    private static Request Next(Reply reply) => Make.Request(reply.Request.Number + 1, reply.Request.Session.Value & int.MaxValue, (int)reply.Request.Client.Value);
 }

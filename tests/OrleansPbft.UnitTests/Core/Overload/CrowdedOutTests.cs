@@ -6,27 +6,20 @@ public sealed class CrowdedOutTests
     private const int Victim = 50;
     private const int Large = 256 << 10; // RequestBytesMax
 
-    /// <summary>C-6, ADR 0015: there is always room for the first request of one more client. A primary that says Busy to a client whenever it asks is suspected.</summary>
+    /// <summary>ADR 0015: there is always room for the first request of one more client.</summary>
     /// <param name="friends">Faulty clients. They fill half of the room in bytes, half of the rest, and so on. Eight do not fill it, nine do.</param>
     [Theory]
-    [InlineData(7)] // control: there is room, and the censor is suspected
+    [InlineData(7)] // control: there is room
     [InlineData(9)]
-    public void A_censor_is_suspected_even_if_faulty_clients_fill_the_backups(int friends)
+    public void A_censored_request_executes_under_the_next_primary_even_if_faulty_clients_fill_the_backups(int friends)
     {
         var step = TimeSpan.FromMilliseconds(5);
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = step };
         Assert.Equal((64 << 20, Large), (cluster[1].Options.PendingBytesMax, cluster[1].Options.RequestBytesMax)); // defaults
-        for (var client = 1; client <= friends; client++)
-        {
-            for (var nonce = 1; nonce <= 3; nonce++) cluster.Submit(Make.Open(client, nonce), to: 0);
-        }
-
-        cluster.Submit(Make.Open(Victim), to: 0);
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[1].State.Sessions == (3 * friends) + 1, step));
-        var ids = cluster.RepliesOf(1).ToLookup(static reply => reply.Request.Client, static reply => reply.Session.Value);
+        cluster.WarmUp(Victim, step);
         cluster.Forget();
 
-        // 1. The primary hears neither the victim nor what backups forward of its friends. It gets that from the friends when it suits it.
+        // 1. The primary hears neither the victim nor what backups forward of its friends.
         cluster.Loses = static (from, to, input) =>
             to == 0 && input.Kind == InputKind.Request && (input.Request.Id.Client == Make.Client(Victim) || (from > 0 && input.Request.Envelope.Length == Large));
 
@@ -40,48 +33,35 @@ public sealed class CrowdedOutTests
         cluster.Pass(TimeSpan.FromSeconds(0.3), AskAgain, step);
 
         // 3. The friends fill the backups' room.
-        var rounds = 0;
         var filling = new List<Request>();
         Fill();
 
-        // 4. The victim asks all replicas again and again, as clients do. Now and then the primary has the friends' requests executed, and they send more.
-        var wanted = Make.Request(1, ids[Make.Client(Victim)].First(), Victim);
+        // 4. The victim asks all replicas again and again, as clients do.
+        var wanted = Make.Request(1, session: 1, Victim);
         var began = cluster.Now;
-        for (var second = 0; second < 20 && !IsNoticed(); second++)
+        for (var second = 0; second < 7 && !IsExecuted(); second++)
         {
-            if (second is 0 or 1 or 3 or 7 or 15) cluster.Submit(wanted);
-            if (second is 10)
-            {
-                for (var i = 0; i < 30 && cluster[1].Replica.Pending > 0; i++)
-                {
-                    foreach (var request in filling.Where(one => cluster[1].State.Answer(one, default, default) is null)) cluster.Submit(request, to: 0);
-                    cluster.Pass(TimeSpan.FromMilliseconds(100), AskAgain, step);
-                }
-
-                Fill();
-            }
-
-            cluster.Pass(TimeSpan.FromSeconds(1), () => AskAgain() || IsNoticed(), step);
+            if (second is 0 or 1 or 3) cluster.Submit(wanted);
+            cluster.Pass(TimeSpan.FromSeconds(1), () => AskAgain() || IsExecuted(), step);
         }
 
-        Assert.True(IsNoticed(), $"after {cluster.Now.Since(began)}: {cluster}; {cluster[1].Replica.Pending} wait");
+        Assert.True(IsExecuted(), $"after {cluster.Now.Since(began)}: {cluster}; {cluster[1].Replica.Pending} wait");
+        Assert.Equal(new View(1), cluster[1].Replica.View);
 
-        bool IsNoticed() => cluster[1].Replica.View != View.Initial || cluster[1].State.Answer(wanted, default, default) is not null;
+        bool IsExecuted() => cluster[1].State.Answer(wanted, default, default) is not null;
 
         void Fill()
         {
-            filling.Clear();
             for (var client = 1; client <= friends; client++)
             {
                 var count = 1 << Math.Max(0, 8 - client);
                 for (var i = 0; i < count; i++)
                 {
-                    var id = Make.Id((64 * rounds) + (i % 64) + 1, ids[Make.Client(client)].ElementAt(1 + (i / 64)), client);
+                    var id = Make.Id((i % 64) + 1, session: 2 + (i / 64), client);
                     filling.Add(new(id, [new byte[1]], new byte[Large]));
                 }
             }
 
-            rounds++;
             foreach (var request in filling)
             {
                 for (var to = 1; to < 4; to++) cluster.Submit(request, to);
@@ -90,20 +70,20 @@ public sealed class CrowdedOutTests
             cluster.Pass(2 * step, AskAgain, step);
         }
 
-        void Ask(int client) => cluster.Submit(Make.Request(++next[client], ids[Make.Client(client)].First(), client), to: 0);
+        void Ask(int client) => cluster.Submit(Make.Request(++next[client], session: 1, client), to: 0);
 
         bool AskAgain()
         {
             foreach (var reply in cluster.RepliesOf(1).ToArray())
             {
-                if (reply is { Status: ReplyStatus.Executed } && reply.Request.Session.Value == ids[reply.Request.Client].First()) Ask((int)reply.Request.Client.Value);
+                if (reply is { Status: ReplyStatus.Executed } && reply.Request.Session == Make.Session() && reply.Request.Client != Make.Client(Victim)) Ask((int)reply.Request.Client.Value);
             }
 
             foreach (var reply in cluster.RepliesOf(0).ToArray())
             {
                 var client = (int)reply.Request.Client.Value;
-                if (reply.Status != ReplyStatus.Busy || reply.Request.Session.Value != ids[reply.Request.Client].First()) continue;
-                cluster.Submit(Make.Request(reply.Request.Number, reply.Request.Session.Value, client), to: 0);
+                if (reply.Status != ReplyStatus.Busy || reply.Request.Session != Make.Session()) continue;
+                cluster.Submit(Make.Request(reply.Request.Number, session: 1, client), to: 0);
             }
 
             cluster.ForgetAll(); // no restarts here

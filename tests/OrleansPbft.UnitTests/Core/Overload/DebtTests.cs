@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A client in debt (deficit round robin, C-6) could wait longer for its turn than VC-10 allows. The correct primary must not be replaced for that.</summary>
+/// <summary>A client in debt (deficit round robin) may wait long for its turn. The correct primary must not be replaced for that.</summary>
 public sealed class DebtTests
 {
     private const int Others = 900; // honest; each has one request at a time
@@ -18,16 +18,14 @@ public sealed class DebtTests
     {
         var step = TimeSpan.FromMilliseconds(10);
         var cluster = new ClusterUnderTest(configure: o => o with { CheckpointInterval = 128, LogWindow = 256, BatchMax = batchMax }) { Latency = step };
-        for (var client = 1; client <= 1 + Others; client++) cluster.Submit(Make.Open(client), to: 0);
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[1].State.Sessions == 1 + Others, step), cluster.ToString());
-        var own = cluster.RepliesOf(1).First(static reply => reply.Request.Client == Make.Client(1)).Session.Value;
+        cluster.WarmUp(1, step);
         var others = new HonestClients(cluster, first: 2, Others) { Makes = id => Of(id, ofOthers) };
         cluster.Forget();
         others.Ask();
         cluster.Pass(TimeSpan.FromSeconds(0.5), others.AskAgain, step); // now it is busy
         Assert.Equal(View.Initial, cluster[1].Replica.View);
 
-        foreach (var request in new[] { Of(Make.Id(1, own), bytes), Of(Make.Id(2, own), bytes: 100) })
+        foreach (var request in new[] { Of(Make.Id(1), bytes), Of(Make.Id(2), bytes: 100) })
         {
             for (var to = 0; to < 4; to++) cluster.Submit(request, to);
         }

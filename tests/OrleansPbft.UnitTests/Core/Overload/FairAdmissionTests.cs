@@ -1,9 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>C-6 at every replica: which client gets room, and which is told Busy (ADR 0015).</summary>
+/// <summary>Which client gets room at a replica, and which is told Busy (ADR 0015).</summary>
 public sealed class FairAdmissionTests
 {
-    /// <summary>C-6: a client gets at most as many places as are still free. So one that floods gets half of the room, however many sessions it uses.</summary>
+    /// <summary>A client gets at most as many places as are still free. So one that floods gets half of the room, however many sessions it uses.</summary>
     [Fact]
     public void One_flooding_client_gets_half_of_the_room()
     {
@@ -13,7 +13,7 @@ public sealed class FairAdmissionTests
         Assert.Equal(15, Flood(backup, client: 2, sessions: 1000));
     }
 
-    /// <summary>C-6: even while many clients flood, there is room for the first request of another one.</summary>
+    /// <summary>Even while many clients flood, there is room for the first request of another one.</summary>
     [Fact]
     public void A_new_client_finds_room_while_many_others_flood()
     {
@@ -27,7 +27,7 @@ public sealed class FairAdmissionTests
         }
     }
 
-    /// <summary>C-6: shares become equal as clients that have more than theirs are served.</summary>
+    /// <summary>Shares become equal as clients that have more than theirs are served.</summary>
     [Fact]
     public void Clients_get_equal_shares_over_time()
     {
@@ -54,7 +54,7 @@ public sealed class FairAdmissionTests
         }
     }
 
-    /// <summary>C-6: a session that floods leaves room for the other sessions of its client.</summary>
+    /// <summary>A session that floods leaves room for the other sessions of its client.</summary>
     [Fact]
     public void One_flooding_session_leaves_room_for_the_others_of_its_client()
     {
@@ -66,7 +66,7 @@ public sealed class FairAdmissionTests
         Assert.Empty(backup.Replies);
     }
 
-    /// <summary>C-6: bytes are shared in the same way as places.</summary>
+    /// <summary>Bytes are shared in the same way as places.</summary>
     [Fact]
     public void A_client_with_large_requests_leaves_bytes_for_others()
     {
@@ -79,11 +79,11 @@ public sealed class FairAdmissionTests
         Assert.Equal(11, backup.Replica.Pending);
     }
 
-    /// <summary>C-6: an executed request makes room again, and nothing is kept of a client that has none left.</summary>
+    /// <summary>An executed request makes room again, and nothing is kept of a client that has none left.</summary>
     [Fact]
     public void Executed_requests_make_room()
     {
-        var backup = Backup(places: 3).WithSession();
+        var backup = Backup(places: 3).WithFirstBatch();
         for (var number = 1; number <= 9; number++)
         {
             backup.Step(Make.Request(number));
@@ -93,45 +93,19 @@ public sealed class FairAdmissionTests
         }
     }
 
-    /// <summary>C-2, C-6: a client that opens one session after another takes at most half of all sessions. After that it ends its own.</summary>
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void A_client_that_keeps_opening_sessions_does_not_end_the_sessions_of_others(bool usesThem)
+    /// <summary>A client that begins one session after another gets a quarter of the table. After that only its own new sessions wait.</summary>
+    [Fact]
+    public void A_client_that_keeps_beginning_sessions_does_not_end_the_sessions_of_others()
     {
-        var backup = new ReplicaUnderTest(configure: static o => o with { SessionsMax = 8, CheckpointInterval = 64, LogWindow = 256 });
-        backup.Execute(Make.PrePrepare(1, Make.Open(client: 1), Make.Open(client: 2)));
-        for (var nonce = 1; nonce <= 100; nonce++)
-        {
-            var open = Make.Open(client: 9, nonce);
-            backup.Execute(Make.PrePrepare(1 + nonce, usesThem ? [open, Make.Request(1, session: 2 + nonce, client: 9)] : [open]));
-        }
+        var backup = new ReplicaUnderTest(configure: static o => o with { SessionsMax = 8 });
+        backup.Execute(Make.PrePrepare(1, Make.Request(1, client: 1), Make.Request(1, client: 2)));
 
-        backup.Execute(Make.PrePrepare(102, Make.Request(1, session: 1, client: 1), Make.Request(1, session: 2, client: 2)));
-        Assert.All(backup.Replies, static reply => Assert.Equal(ReplyStatus.Executed, reply.Status));
+        backup.Execute(Make.PrePrepare(2, [.. Enumerable.Range(1, 100).Select(static session => Make.Request(1, session, client: 9))]));
+        Assert.Equal(98, backup.Replies.Count(static reply => reply.Status == ReplyStatus.Busy));
 
-        // A client that has less than half of them can open one as before.
-        backup.Execute(Make.PrePrepare(103, Make.Open(client: 3), Make.Request(1, session: 102, client: 9)));
-        Assert.Equal([ReplyStatus.SessionOpened, ReplyStatus.Executed], backup.Replies.Select(static reply => reply.Status));
-        Assert.Equal(8, backup.State.Sessions);
-    }
-
-    /// <summary>C-2: a faulty primary orders old openings right behind each new one. If they are of a few clients, they end one another, and the
-    /// new session lasts until it is used.</summary>
-    [Theory]
-    [InlineData(2)]
-    [InlineData(7)] // with the new one, as many as there is room for
-    public void Old_openings_of_a_few_clients_do_not_end_a_new_session(int clients)
-    {
-        var backup = new ReplicaUnderTest(configure: static o => o with { SessionsMax = 32, CheckpointInterval = 64, LogWindow = 256 });
-        Request[] old = [.. Enumerable.Range(1, 40).SelectMany(nonce => Enumerable.Range(2, clients).Select(client => Make.Open(client, nonce)))];
-        for (var client = 101; client <= 124; client++) backup.Execute(Make.PrePrepare(client - 100, Make.Open(client), Make.Request(1, client - 100, client)));
-        backup.Execute(Make.PrePrepare(25, old));
-
-        backup.Execute(Make.PrePrepare(26, [Make.Open(client: 1), .. old]));
-        backup.Execute(Make.PrePrepare(27, Make.Request(1, backup.Replies.First().Session.Value, client: 1)));
-
-        Assert.Equal(ReplyStatus.Executed, Assert.Single(backup.Replies).Status);
+        backup.Execute(Make.PrePrepare(3, Make.Request(2, client: 1), Make.Request(2, client: 2), Make.Request(1, client: 3), Make.Request(2, session: 2, client: 9)));
+        Assert.Equal(Enumerable.Repeat(ReplyStatus.Executed, 4), backup.Replies.Select(static reply => reply.Status));
+        Assert.Equal(5, backup.State.Sessions);
     }
 
     private static ReplicaUnderTest Backup(int places) =>

@@ -1,11 +1,11 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>C-6 at the primary: whose turn it is (ADR 0015).</summary>
+/// <summary>Whose turn it is at the primary (ADR 0015).</summary>
 public sealed class FairQueueTests
 {
     private readonly RequestQueue _queue = new();
 
-    /// <summary>C-6: a client with a thousand requests gets one turn for each turn of a client with one.</summary>
+    /// <summary>A client with a thousand requests gets one turn for each turn of a client with one.</summary>
     [Fact]
     public void Clients_take_turns_however_many_requests_they_have()
     {
@@ -15,18 +15,18 @@ public sealed class FairQueueTests
         Assert.Equal([1, 2, 1, 2, 1, 2, 1, 1], Take(8).Select(static r => (int)r.Id.Client.Value));
     }
 
-    /// <summary>C-6: the sessions of a client take turns within its turns. Each session keeps its own order.</summary>
+    /// <summary>The sessions of a client take turns within its turns. Each session keeps its own order.</summary>
     [Fact]
     public void Sessions_of_a_client_take_turns()
     {
         for (var i = 1; i <= 3; i++) Add(client: 1, session: 10, number: i);
         for (var i = 1; i <= 2; i++) Add(client: 1, session: 11, number: i);
 
-        Assert.Equal([(10L, 1L), (11, 1), (10, 2), (11, 2), (10, 3)], Take(5).Select(static r => (r.Id.Session.Value, r.Id.Number)));
+        Assert.Equal([(10L, 1L), (11, 1), (10, 2), (11, 2), (10, 3)], Take(5).Select(static r => (r.Id.Session.Value & int.MaxValue, r.Id.Number)));
         Assert.Null(_queue.Peek());
     }
 
-    /// <summary>C-6: a client whose requests are sixteen times as large gets one turn in sixteen, so that bytes are shared evenly.</summary>
+    /// <summary>A client whose requests are sixteen times as large gets one turn in sixteen, so that bytes are shared evenly.</summary>
     [Fact]
     public void A_large_request_costs_several_turns()
     {
@@ -41,7 +41,7 @@ public sealed class FairQueueTests
         Assert.InRange(bytes[1] / (double)bytes[2], 0.9, 1.1);
     }
 
-    /// <summary>C-10: an operation takes time however short it is. So a request that a thousand calls share is not one turn.</summary>
+    /// <summary>An operation takes time however short it is. So a request that a thousand calls share is not one turn.</summary>
     [Fact]
     public void A_request_with_many_operations_costs_several_turns()
     {
@@ -51,7 +51,7 @@ public sealed class FairQueueTests
         Assert.InRange(Take(102).FindLastIndex(static request => request.Operations.Length > 1), 30, 34);
     }
 
-    /// <summary>C-6: small requests cost one turn each, whatever their size.</summary>
+    /// <summary>Small requests cost one turn each, whatever their size.</summary>
     [Fact]
     public void Small_requests_cost_a_turn_each()
     {
@@ -61,7 +61,7 @@ public sealed class FairQueueTests
         Assert.Equal([1, 2, 1, 2, 1, 2], Take(6).Select(static r => (int)r.Id.Client.Value));
     }
 
-    /// <summary>C-6: while others wait, a client keeps its debt even if it asks for nothing for a moment.</summary>
+    /// <summary>While others wait, a client keeps its debt even if it asks for nothing for a moment.</summary>
     [Fact]
     public void A_client_that_sends_large_requests_one_at_a_time_pays_for_them_too()
     {
@@ -96,7 +96,7 @@ public sealed class FairQueueTests
         Assert.Equal([1, 2], Take(2).Select(static r => (int)r.Id.Client.Value));
     }
 
-    /// <summary>C-6, ADR 0017: the others ask for one request at a time. A client that asks for much gets one too, plus 8 divided by their
+    /// <summary>ADR 0017: the others ask for one request at a time. A client that asks for much gets one too, plus 8 divided by their
     /// number, because a batch by itself costs as much as 8 requests.</summary>
     [Theory]
     [InlineData(0, 100)]
@@ -120,7 +120,7 @@ public sealed class FairQueueTests
         Assert.Throws<InvalidOperationException>(() => _queue.Take());
     }
 
-    /// <summary>C-6, ADR 0017: clients that all ask for much get much, however unequal their numbers are.</summary>
+    /// <summary>ADR 0017: clients that all ask for much get much, however unequal their numbers are.</summary>
     [Fact]
     public void Clients_get_large_shares_if_all_of_them_have_many_requests()
     {
@@ -136,7 +136,7 @@ public sealed class FairQueueTests
         Assert.Equal(31 + 32 + 33 + (17 * 34), TakeAll().Count);
     }
 
-    /// <summary>C-6, ADR 0017: requests in flight count, and a client that was just answered still counts for a while.</summary>
+    /// <summary>ADR 0017: requests in flight count, and a client that was just answered still counts for a while.</summary>
     [Fact]
     public void Shares_include_requests_in_flight_and_clients_that_were_just_answered()
     {
@@ -157,7 +157,7 @@ public sealed class FairQueueTests
         Assert.Equal(99, _queue.Ready); // nobody else is here any more
     }
 
-    /// <summary>N-7, ADR 0017: a request that was held back counts as waiting only since it came within its client's share.</summary>
+    /// <summary>ADR 0017: a request that was held back counts as waiting only since it came within its client's share.</summary>
     [Fact]
     public void A_held_back_request_counts_as_waiting_only_once_it_is_within_the_share()
     {
@@ -187,7 +187,7 @@ public sealed class FairQueueTests
         Assert.Equal((120, 120), (_queue.Ready, TakeAll().Count));
     }
 
-    /// <summary>C-6: a client pays a debt by letting turns pass. It pays nothing while it is held back because its share is in flight.</summary>
+    /// <summary>A client pays a debt by letting turns pass. It pays nothing while it is held back because its share is in flight.</summary>
     [Fact]
     public void A_client_pays_no_debt_while_it_is_held_back()
     {

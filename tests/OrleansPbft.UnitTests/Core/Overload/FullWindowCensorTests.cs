@@ -5,7 +5,7 @@ public sealed class FullWindowCensorTests
 {
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>VC-10, C-5: a correct client's request is executed, or the primary is replaced, within a time that the primary can not stretch at will.</summary>
+    /// <summary>A correct client's request is executed under the next primary, within a time that the primary can not stretch at will.</summary>
     /// <param name="isNothing">True if the primary proposes only batches without requests.</param>
     [Theory]
     [InlineData(false)]
@@ -14,7 +14,7 @@ public sealed class FullWindowCensorTests
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = Step };
         cluster.Loses = static (from, to, input) => to == 0 || (from == 0 && input.Kind is not (InputKind.PrePrepare or InputKind.Vote)); // the test speaks for it
-        var asked = Make.Open(client: 1);
+        var asked = Make.Ping(client: 1);
         var proposed = 0L;
         var held = 0;
         var made = new Dictionary<long, PrePrepare>();
@@ -25,18 +25,23 @@ public sealed class FullWindowCensorTests
         var began = cluster.Now;
 
         var isOver = cluster.Pass(
-            TimeSpan.FromSeconds(90),
+            TimeSpan.FromSeconds(8),
             () =>
             {
-                Propose();
-                Feed();
+                if (cluster[1].Replica.View == View.Initial)
+                {
+                    Propose();
+                    Feed();
+                }
+
                 cluster.Forget();
                 if (cluster[1].Replica.LastExecuted.Value >= cluster[1].Replica.StableCheckpoint.Value + 256) held++;
-                return cluster[1].Replica.View != View.Initial;
+                return cluster[1].State.Answer(asked, default, default) is not null;
             },
             Step);
 
-        Assert.True(isOver, $"After {cluster.Now.Since(began)}, {held * Step} of them with a full window, nobody but 3 suspects it: {cluster}");
+        Assert.True(isOver, $"After {cluster.Now.Since(began)}, {held * Step} of them with a full window, the request still waits: {cluster}");
+        Assert.Equal(new View(1), cluster[1].Replica.View);
 
         // Sends replica 3 just enough that it makes progress, and does not notice how far it is behind.
         void Feed()
@@ -52,7 +57,7 @@ public sealed class FullWindowCensorTests
             for (; proposed < cluster[1].Replica.StableCheckpoint.Value + 512 && proposed < cluster[2].Replica.StableCheckpoint.Value + 512;)
             {
                 var n = ++proposed;
-                var request = n == 1 ? Make.Open(client: 2) : Make.Request(n - 1, session: 1, client: 2);
+                var request = n == 1 ? Make.Ping(client: 2) : Make.Request(n - 1, session: 1, client: 2);
                 var proposal = Make.PrePrepare(n, Make.Batch(cluster.Now.Plus(TimeSpan.FromMicroseconds(n)), isNothing ? [] : [request]));
                 made.Add(n, proposal);
                 for (var to = 1; to <= 2; to++)

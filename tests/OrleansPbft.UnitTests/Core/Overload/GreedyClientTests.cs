@@ -6,13 +6,13 @@ public sealed class GreedyClientTests
 {
     private const int Others = 10;
 
-    /// <summary>N-7, VC-10: a correct primary waits for more requests after each batch. A backup that sees the long queue must not take that for idleness.</summary>
+    /// <summary>A correct primary waits for more requests after each batch. A backup that sees the long queue must not take that for idleness.</summary>
     [Fact]
     public void A_client_with_many_requests_does_not_get_the_primary_suspected()
     {
         var step = TimeSpan.FromMilliseconds(1);
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = step };
-        for (var client = 1; client <= 1 + Others; client++) cluster.Submit(Make.Open(client), to: 0);
+        for (var client = 1; client <= 1 + Others; client++) cluster.Submit(Make.Ping(client), to: 0);
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].State.Sessions == 1 + Others, step));
         var others = new HonestClients(cluster, first: 2, Others);
         cluster.Forget();

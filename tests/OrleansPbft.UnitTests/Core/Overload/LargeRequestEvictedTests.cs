@@ -8,41 +8,38 @@ public sealed class LargeRequestEvictedTests
     private const int Small = 180; // bytes: no signed request is much smaller
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>C-6, ADR 0015: to admit the first request of a client, a replica evicts the last request of the client that has most. A primary
-    /// that does not order the victim's request is suspected.</summary>
+    /// <summary>ADR 0015: to admit the first request of a client, a replica evicts the last request of the client that has most.</summary>
     /// <param name="friends">Faulty clients, which share the places evenly: 315 each if there are 12, and 1,365 each if there are 2.</param>
     /// <param name="bytes">The size of the victim's request. It is larger than all that waits of each friend together.</param>
-    /// <param name="isEvicted">True if the first friend, which has openings waiting, sends another request once the victim's request is there. False is the control.</param>
+    /// <param name="isEvicted">True if the first friend, which has requests waiting, sends another request once the victim's request is there. False is the control.</param>
     [Theory]
     [InlineData(12, 64 << 10, false)]
     [InlineData(12, 1 << 10, true)] // control: others have more
     [InlineData(12, 64 << 10, true)]
     [InlineData(2, 256 << 10, true)] // RequestBytesMax
-    public void A_censor_is_suspected_even_if_the_request_of_its_victim_is_large(int friends, int bytes, bool isEvicted)
+    public void A_censored_request_executes_under_the_next_primary_even_if_it_is_large(int friends, int bytes, bool isEvicted)
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = Step };
         Assert.Equal((4096, 64 << 20), (cluster[1].Options.PendingMax, cluster[1].Options.PendingBytesMax)); // defaults
-        cluster.Submit(Make.Open(Victim), to: 0);
-        cluster.Pass(TimeSpan.FromSeconds(0.1), step: Step);
-        var session = cluster.RepliesOf(1).Single().Session.Value;
+        cluster.WarmUp(Victim, Step);
 
         // 1. From now on the primary hears neither the victim nor what backups forward.
-        var wanted = new Request(Make.Id(1, session, Victim), [new byte[1]], new byte[bytes]);
+        var wanted = new Request(Make.Id(1, client: Victim), [new byte[1]], new byte[bytes]);
         cluster.Loses = (from, to, input) => to == 0 && input.Kind == InputKind.Request && (from > 0 || input.Request.Id == wanted.Id);
 
-        // 2. The client asks all replicas: after 1 s, 3 s, 7 s, 15 s, and every 8 s from then on, as ClientSession does.
+        // 2. The client asks all replicas: after 1 s, 3 s and 7 s, as ClientSession does.
         var began = cluster.Now;
         var (wait, next, made) = (1.0, 1.0, 0L);
-        while (!IsOver() && cluster.Now.Since(began) < TimeSpan.FromSeconds(200))
+        while (!IsOver() && next < 8)
         {
-            Pass(next - 0.2 - cluster.Now.Since(began).TotalSeconds);
+            if (cluster.Pass(TimeSpan.FromSeconds(next - 0.2) - cluster.Now.Since(began), IsOver, Step)) break;
 
-            // 3. Just before that, the friends take their share of the backups' places: the first with openings, the others with requests in sessions that do not exist.
-            var openings = new List<Request>();
+            // 3. Just before that, the friends take their share of the backups' places.
+            var ofFirst = new List<Request>();
             for (var i = 0; i < (friends == 2 ? 1365 : 330); i++)
             {
-                openings.Add(Sized(new(Make.Client(10), SessionId.None, ++made)));
-                cluster.SubmitToBackups(openings[^1]);
+                ofFirst.Add(Sized(Make.Id(1, 1_000_000 + ++made, 10)));
+                cluster.SubmitToBackups(ofFirst[^1]);
                 if (i % 256 == 255) Pass(0.005);
             }
 
@@ -58,21 +55,23 @@ public sealed class LargeRequestEvictedTests
             cluster.SubmitToBackups(wanted);
             Pass(0.02);
 
-            // 4. The first friend sends another request. Then the primary has that friend's openings executed, in time.
+            // 4. The first friend sends another request. Then the primary has that friend's requests executed, in time.
             if (isEvicted) cluster.SubmitToBackups(Sized(Make.Id(1, 1_000_000 + ++made, 10)));
             Pass(0.02);
-            foreach (var open in openings) cluster.Submit(open, to: 0);
+            foreach (var request in ofFirst) cluster.Submit(request, to: 0);
             Pass(0.1);
 
             wait = Math.Min(8, 2 * wait);
             next += wait;
         }
 
+        cluster.Pass(TimeSpan.FromSeconds(2), IsOver, Step);
         Assert.True(IsOver(), $"after {cluster.Now.Since(began)}: {cluster}; {cluster[1].Replica.Pending} wait");
+        Assert.Equal(new View(1), cluster[1].Replica.View);
 
-        bool IsOver() => cluster[1].Replica.View > View.Initial || cluster[1].State.Answer(wanted, default, default) is not null;
+        bool IsOver() => cluster[1].State.Answer(wanted, default, default) is not null;
 
-        static Request Sized(RequestId id) => new(id, id.Session == SessionId.None ? [] : [new byte[1]], new byte[Small]);
+        static Request Sized(RequestId id) => new(id, [new byte[1]], new byte[Small]);
 
         void Pass(double seconds) => cluster.PassUnrecorded(seconds, Step);
     }

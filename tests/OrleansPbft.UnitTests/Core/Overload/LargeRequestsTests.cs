@@ -1,6 +1,8 @@
+using System.Runtime.InteropServices;
+
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>N-9: one client cannot have a correct primary replaced by sending more bytes than the links between the replicas carry (ADR 0038).</summary>
+/// <summary>One client cannot have a correct primary replaced by sending more bytes than the links between the replicas carry (ADR 0038).</summary>
 public sealed class LargeRequestsTests
 {
     private const int Seconds = 10;
@@ -26,6 +28,7 @@ public sealed class LargeRequestsTests
     /// <summary>The client sends bursts of any size to any replicas at any time.</summary>
     /// <remarks>Sometimes a backup is down or hides its votes from another, or the links are wide at first.</remarks>
     [Fact]
+    [Trait("Category", "Long")]
     public void On_links_of_20_megabits_no_burst_has_anybody_suspected()
     {
         byte[][] envelopes = [.. ((int[])[100, 4000, 30_000, 60_000, 130_000, 200_000, 261_000, 261_000]).Select(static bytes => new byte[bytes])];
@@ -38,7 +41,7 @@ public sealed class LargeRequestsTests
             var cluster = new ClusterUnderTest(replicas, static o => Usual(o) with { SessionWindow = 1024 }) { Latency = Step };
             var (delay, far) = (Step * Pick(0, 4, 9, 19), Pick(-1, -1, 0, 1)); // all replicas are far apart, or one is far from the others
             cluster.Delay = (from, to) => from >= 0 && from != to && (far < 0 || from == far || to == far) ? delay : default;
-            cluster.Open(1, Step);
+            cluster.WarmUp(1, Step);
             var (megabits, narrowsAt) = (Pick(20, 20, 20, 20, 40, 60), Pick(0, 0, 20));
             var fault = random.Next(3);
             if (fault == 1) cluster.Cut.Add(replicas - 1);
@@ -72,7 +75,7 @@ public sealed class LargeRequestsTests
     public void A_client_gains_nothing_by_raising_the_limit_first(int operations, int bytes, int megabitsBefore, int megabits, int latency)
     {
         var cluster = new ClusterUnderTest(configure: Usual) { Latency = TimeSpan.FromMilliseconds(latency) };
-        cluster.Open(1, Step);
+        cluster.WarmUp(1, Step);
         cluster.Holds = Narrow(cluster, megabitsBefore);
         for (var i = 1; i <= 60; i++) cluster.Submit(new(Make.Id(i), [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(new byte[1], operations)], new byte[bytes]), to: 0);
         cluster.Pass(TimeSpan.FromSeconds(4), step: Step);
@@ -98,7 +101,7 @@ public sealed class LargeRequestsTests
     {
         var cluster = new ClusterUnderTest(configure: Usual) { Latency = TimeSpan.FromMilliseconds(100) };
         var envelope = new byte[261_000];
-        cluster.Open(1, Step);
+        cluster.WarmUp(1, Step);
         for (var i = 1; i <= 100; i++) cluster.Submit(new(Make.Id(i), [new byte[1]], envelope), to: 0);
         cluster.Pass(TimeSpan.FromSeconds(Seconds), () => cluster[0].Service.Applied.Count > 50, Step);
 
@@ -116,7 +119,7 @@ public sealed class LargeRequestsTests
     public void Bundles_of_short_operations_fill_a_batch_from_the_start()
     {
         var cluster = new ClusterUnderTest { Latency = Step };
-        cluster.Open(1, Step);
+        cluster.WarmUp(1, Step);
 
         for (var i = 1; i <= 60; i++) cluster.Submit(new(Make.Id(i), [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(new byte[1], 64)], new byte[1000]), to: 0);
         cluster.Pass(20 * Step, step: Step);
@@ -127,7 +130,7 @@ public sealed class LargeRequestsTests
     [Fact]
     public void The_limit_grows_in_steps_and_falls_at_once_when_a_batch_was_slow()
     {
-        var inFlight = new BytesInFlight(new() { Cluster = new(4) });
+        var inFlight = new CongestionWindow(new() { Cluster = new(4) });
 
         int[] rooms = [Carry(50_000, 1), Carry(100_000, 1), Carry(1_000_000, 1), Carry(1_000_000, 402), Carry(100_000, 5000)];
 
@@ -144,7 +147,7 @@ public sealed class LargeRequestsTests
     [Fact]
     public void A_short_batch_behind_a_long_one_does_not_raise_the_limit()
     {
-        var inFlight = new BytesInFlight(new() { Cluster = new(4) });
+        var inFlight = new CongestionWindow(new() { Cluster = new(4) });
         inFlight.Finish(inFlight.Add(100, Make.Noon), Make.Noon.Plus(Step));
 
         var (large, small) = (inFlight.Add(250_000, Make.Noon), inFlight.Add(100, Make.Noon.Plus(49 * Step)));
@@ -158,7 +161,7 @@ public sealed class LargeRequestsTests
     [Fact]
     public void Late_votes_do_not_raise_the_limit()
     {
-        var inFlight = new BytesInFlight(new() { Cluster = new(4) });
+        var inFlight = new CongestionWindow(new() { Cluster = new(4) });
         inFlight.Finish(inFlight.Add(100, Make.Noon), Make.Noon.Plus(Step));
         var (first, large) = (inFlight.Add(100, Make.Noon), inFlight.Add(250_000, Make.Noon));
 
@@ -169,28 +172,16 @@ public sealed class LargeRequestsTests
         Assert.InRange(inFlight.Room, 65_536, 125_000);
     }
 
-    /// <summary>On a link of 20 Mbit/s and 100 ms, the vote for a full batch is back after 620 ms.</summary>
-    [Theory]
-    [InlineData(1000, 1)]
-    [InlineData(250_000, 2)]
-    [InlineData(1_000_000, 3)]
-    public void A_larger_proposal_is_sent_again_later(int bytes, int intervals)
-    {
-        var primary = new ReplicaUnderTest(self: 0).WithSession();
-        primary.Step(Make.PrePrepare(2, new Request(Make.Id(1), [new byte[1]], new byte[bytes])));
-
-        Assert.Equal(intervals, Enumerable.Range(1, 8).First(_ => primary.Tick(primary.Options.StatusInterval).Any(static effect => effect.Kind == EffectKind.Relay)));
-    }
-
     [Fact]
-    public void The_wait_between_copies_of_a_proposal_doubles()
+    public void The_wait_between_requests_for_a_proposal_doubles_up_to_the_request_time_out()
     {
-        var primary = new ReplicaUnderTest(self: 0).WithSession();
-        primary.Step(Make.PrePrepare(2, Make.Request(1)));
+        var backup = new ReplicaUnderTest().WithFirstBatch();
+        backup.Step(new Status(View.Initial, true, new(0), new(1), new(0)) { HighestOpen = new(2) });
+        Assert.Single(backup.Sent<FetchBatch>(0));
 
-        int[] intervals = [.. Enumerable.Range(1, 20).Where(_ => primary.Tick(primary.Options.StatusInterval).Any(static effect => effect.Kind == EffectKind.Relay))];
+        int[] intervals = [.. Enumerable.Range(1, 24).Where(_ => backup.Tick(backup.Options.StatusInterval).Length > 0 && backup.Sent<FetchBatch>(0).Any())];
 
-        Assert.Equal([1, 2, 4, 8, 16], intervals);
+        Assert.Equal([1, 3, 7, 15, 23], intervals);
     }
 
     /// <summary>One backup is down, and the primary's links to the others lose a proposal as they reconnect.</summary>
@@ -198,7 +189,7 @@ public sealed class LargeRequestsTests
     public void A_large_proposal_that_was_lost_is_sent_again_before_anybody_suspects()
     {
         var cluster = new ClusterUnderTest(down: 3) { Latency = Step };
-        cluster.Open(1, Step);
+        cluster.WarmUp(1, Step);
         var lostUntil = cluster.Now.Plus(10 * Step);
         cluster.Submit(Make.Request(1), to: 0);
         cluster.Pass(2 * Step, step: Step);
@@ -210,23 +201,44 @@ public sealed class LargeRequestsTests
         Assert.Empty(cluster.Events(1, ProtocolEventKind.Suspected));
     }
 
+    /// <summary>One backup is down, and another loses four large proposals in a row.</summary>
     [Fact]
-    public void Large_proposals_behind_a_lost_one_are_sent_again_with_it()
+    public void Several_lost_proposals_are_fetched_before_anybody_suspects()
     {
-        var primary = new ReplicaUnderTest(self: 0).WithSession();
-        foreach (var n in new[] { 2, 3 }) primary.Step(Make.PrePrepare(n, new Request(Make.Id(n), [new byte[1]], new byte[250_000])));
+        var cluster = new ClusterUnderTest(configure: Usual, down: 3) { Latency = Step };
+        cluster.WarmUp(1, Step);
+        cluster.Submit(new(Make.Id(1), [new byte[1]], new byte[261_000]), to: 0); // raises the limit
+        cluster.Pass(10 * Step, step: Step);
+        cluster.Holds = Narrow(cluster, megabits: 20);
+        var copies = new Dictionary<SequenceNumber, int>();
+        cluster.Loses = (_, to, input) => to == 2 && input.Kind == InputKind.PrePrepare && ++CollectionsMarshal.GetValueRefOrAddDefault(copies, input.PrePrepare.Sequence, out var _) == 1;
 
-        primary.Tick(primary.Options.StatusInterval);
+        for (var i = 2; i <= 5; i++)
+        {
+            cluster.Submit(new(Make.Id(i), [new byte[1]], new byte[261_000]), to: 0);
+            cluster.Pass(6 * Step, step: Step);
+        }
 
-        Assert.Equal(2, primary.Tick(primary.Options.StatusInterval).Count(static effect => effect is { Kind: EffectKind.Relay, To.Index: 1 }));
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(1.5), () => cluster[2].Service.Applied.Count == 5, Step));
+        cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
+        Assert.Equal([2, 2, 2, 2], copies.Values);
+        Assert.False(IsAnybodySuspected(cluster));
     }
+
+    /// <summary>Each change of the primary makes the backups forward again what waits, and the new primary begins with a low limit.</summary>
+    [Theory]
+    [InlineData(4, Target.Primary)]
+    [InlineData(4, Target.All)]
+    [InlineData(7, Target.All)]
+    public void On_links_of_10_megabits_primaries_take_turns_without_other_suspicions(int replicas, Target target) =>
+        Assert.InRange(Flood(replicas, target, latency: 50, megabits: 10, rotates: true), 4.5, 10);
 
     /// <summary>The others execute a proposal that one link lost, which takes a while.</summary>
     [Fact]
     public void The_wait_for_a_lost_proposal_does_not_begin_again_when_it_is_executed()
     {
         var cluster = new ClusterUnderTest { Latency = TimeSpan.FromMilliseconds(100) };
-        cluster.Open(1, Step);
+        cluster.WarmUp(1, Step);
         cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
         cluster.Holds = Narrow(cluster, megabits: 20);
         var copies = 0;
@@ -242,7 +254,7 @@ public sealed class LargeRequestsTests
     public void A_new_primary_that_lacks_large_batches_keeps_its_view()
     {
         var cluster = new ClusterUnderTest(configure: Usual) { Latency = 4 * Step };
-        cluster.Open(1, Step);
+        cluster.WarmUp(1, Step);
         cluster.Loses = static (_, to, input) => to == 1 && input.Kind == InputKind.PrePrepare && input.PrePrepare.View == View.Initial;
         for (var i = 1; i <= 16; i++) cluster.Submit(new(Make.Id(i), [new byte[1]], new byte[261_000]), to: 0);
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[2].Service.Applied.Count == 16, Step));
@@ -255,49 +267,28 @@ public sealed class LargeRequestsTests
         Assert.Equal(new View(1), Assert.Single(cluster.Events(2, ProtocolEventKind.ViewEntered)).View);
     }
 
-    /// <summary>A peer asks four times a second. At 20 Mbit/s a million bytes take 380 ms, but the link may also be wide, and have lost them.</summary>
-    [Theory]
-    [InlineData(16, 1000, 1)]
-    [InlineData(16, 60_000, 3)]
-    [InlineData(1, 1_000_000, 3)]
-    [InlineData(3, 1_000_000, 6)]
-    [InlineData(12, 1_000_000, 8)]
-    public void Batches_can_be_fetched_again_once_they_have_had_time_to_arrive(int batches, int bytes, int intervals)
-    {
-        var backup = new ReplicaUnderTest(self: 3, configure: Usual);
-        var first = Make.PrePrepare(1, new Request(Make.Id(1), [new byte[1]], new byte[bytes])); // a liar can propose one batch many times
-        PrePrepare[] proposals = [.. Enumerable.Range(1, batches).Reverse().Select(n => new PrePrepare(first.View, new(n), first.Batch, first.Sender))];
-        foreach (var proposal in proposals) backup.Step(proposal);
-        Assert.All(proposals, proposal => Assert.True(IsServed(proposal, to: 1)));
-        Assert.True(IsServed(proposals[0], to: 2));
-
-        Assert.Equal(intervals, Enumerable.Range(1, 20).First(_ =>
-        {
-            backup.Now = backup.Now.Plus(backup.Options.StatusInterval);
-            return IsServed(proposals[0], to: 1);
-        }));
-        Assert.All(proposals[1..], proposal => Assert.True(IsServed(proposal, to: 1)));
-
-        bool IsServed(PrePrepare proposal, int to) => backup
-            .Step(new FetchBatch(proposal.Sequence, proposal.Digest, new(to)))
-            .Any(static effect => effect is { Kind: EffectKind.Send, IsVote: false, Message: FetchedBatch });
-    }
-
     /// <summary>The client keeps 32 requests of 250 kB unanswered. Returns how many Mbit of them were executed in a second.</summary>
-    private static double Flood(int replicas, Target target, int latency, int megabits, bool withOthers = true)
+    private static double Flood(int replicas, Target target, int latency, int megabits, bool withOthers = true, bool rotates = false)
     {
-        var cluster = new ClusterUnderTest(replicas, Usual) { Latency = TimeSpan.FromMilliseconds(latency) };
-        var session = cluster.Open(1, Step);
-        for (var client = 2; client <= 5; client++) cluster.Open(client, Step);
+        var cluster = new ClusterUnderTest(replicas, o => rotates ? Usual(o) with { PrimaryTerm = o.PrimaryTerm } : Usual(o)) { Latency = TimeSpan.FromMilliseconds(latency) };
+        cluster.WarmUp(1, Step);
         var others = new HonestClients(cluster, first: 2, withOthers ? 4 : 0);
         cluster.Holds = Narrow(cluster, megabits);
+        var (arrived, total) = (new HashSet<(int, SequenceNumber)>(), 0);
+        cluster.Loses = (_, to, input) =>
+        {
+            if (input.Kind is not (InputKind.PrePrepare or InputKind.Batch)) return false;
+            arrived.Add((to, input.Kind == InputKind.Batch ? input.Batch.Sequence : input.PrePrepare.Sequence));
+            total++;
+            return false;
+        };
         cluster.Forget();
         others.Ask();
 
         var (envelope, sent, executed) = (new byte[250_000], 0, 0);
         for (var passed = TimeSpan.Zero; passed.TotalSeconds < Seconds; passed += Step)
         {
-            while (sent - executed < 32) Send(cluster, new(Make.Id(++sent, session), [new byte[1]], envelope), target);
+            while (sent - executed < 32) Send(cluster, new(Make.Id(++sent), [new byte[1]], envelope), target);
             cluster.Pass(Step, step: Step);
             Assert.False(IsAnybodySuspected(cluster));
             Assert.DoesNotContain(cluster.Events(0, ProtocolEventKind.Proposed), static proposed => proposed.Amount == 0);
@@ -306,6 +297,7 @@ public sealed class LargeRequestsTests
             cluster.ForgetAll();
         }
 
+        Assert.InRange(total - arrived.Count, 0, rotates ? arrived.Count / 10 : 0);
         return 8e-6 * executed * envelope.Length / Seconds;
     }
 
@@ -319,9 +311,9 @@ public sealed class LargeRequestsTests
     }
 
     private static bool IsAnybodySuspected(ClusterUnderTest cluster) =>
-        cluster.Log.Exists(one => one.Effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Suspected } && !cluster.Cut.Contains(one.Of));
+        cluster.Log.Exists(one => one.Effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Suspected, Event.Amount: not (long)SuspicionCause.TermEnded } && !cluster.Cut.Contains(one.Of));
 
-    private static ProtocolOptions Usual(ProtocolOptions options) => options with { CheckpointInterval = 128, LogWindow = 256 };
+    private static ProtocolOptions Usual(ProtocolOptions options) => options with { CheckpointInterval = 128, LogWindow = 256, PrimaryTerm = TimeSpan.FromDays(1) };
 
     /// <summary>Each link from one replica to another carries one message after another.</summary>
     private static Func<int, int, Input, TimeSpan> Narrow(ClusterUnderTest cluster, int megabits)

@@ -1,13 +1,13 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A faulty primary censors a client. Others get its only request evicted at the backups, which were about to notice.</summary>
+/// <summary>A faulty primary censors a client. Others get its only request evicted at the backups.</summary>
 public sealed class OnlyRequestEvictedTests
 {
     private const int Victim = 1000;
     private const int Large = 256 << 10; // RequestBytesMax; 256 of them fill PendingBytesMax
     private const int Friends = 256;
 
-    /// <summary>C-5, VC-10: a backup keeps a separate timer for each request that it admitted, until the request is executed.</summary>
+    /// <summary>The term ends whatever the backups hold, and the victim asks again.</summary>
     /// <param name="bytes">The size of the requests that fill the room: the same as the censored one, or smaller, so that only the censored one is evicted.</param>
     /// <param name="later">The size of the request that the last friend sends once the room is full. 0 if it sends none (control).</param>
     [Theory]
@@ -16,20 +16,12 @@ public sealed class OnlyRequestEvictedTests
     [InlineData(Large, 10)]
     [InlineData(Large - 1, 0)]
     [InlineData(Large - 1, Large - 1)]
-    public void A_censor_is_suspected_even_if_others_want_the_room_of_its_victim(int bytes, int later)
+    public void A_censored_request_executes_under_the_next_primary_even_if_others_want_its_room(int bytes, int later)
     {
         var step = TimeSpan.FromMilliseconds(5);
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = step };
         Assert.Equal((64 << 20, Large), (cluster[1].Options.PendingBytesMax, cluster[1].Options.RequestBytesMax)); // defaults
-        for (var client = 1; client <= Friends; client++)
-        {
-            for (var nonce = 1; nonce <= 2; nonce++) cluster.Submit(Make.Open(client, nonce), to: 0);
-            if (client % 100 == 0) cluster.Pass(TimeSpan.FromMilliseconds(100), step: step);
-        }
-
-        cluster.Submit(Make.Open(Victim), to: 0);
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[1].State.Sessions == (2 * Friends) + 1, step), cluster[1].State.Sessions.ToString());
-        var ids = cluster.RepliesOf(1).ToLookup(static reply => reply.Request.Client, static reply => reply.Session.Value);
+        cluster.WarmUp(Victim, step);
         var friends = new HonestClients(cluster, first: 1, Friends);
         cluster.Forget();
 
@@ -52,17 +44,18 @@ public sealed class OnlyRequestEvictedTests
 
         // 4. The victim asks again, as clients do.
         var began = cluster.Now;
-        for (var second = 1; second <= 8 && !IsNoticed(); second++)
+        for (var second = 1; second <= 8 && !IsExecuted(); second++)
         {
-            cluster.Pass(TimeSpan.FromSeconds(1), () => AskAgain() || IsNoticed(), step);
+            cluster.Pass(TimeSpan.FromSeconds(1), () => AskAgain() || IsExecuted(), step);
             if (second is 1 or 3 or 7) cluster.SubmitToBackups(wanted);
         }
 
-        Assert.True(IsNoticed(), $"after {cluster.Now.Since(began)}: {cluster}; {cluster[1].Replica.Pending} wait");
+        Assert.True(IsExecuted(), $"after {cluster.Now.Since(began)}: {cluster}; {cluster[1].Replica.Pending} wait");
+        Assert.Equal(new View(1), cluster[1].Replica.View);
 
-        Request Of(int client, int bytes) => new(Make.Id(1, ids[Make.Client(client)].Last(), client), [new byte[1]], new byte[bytes]);
+        static Request Of(int client, int bytes) => new(Make.Id(1, session: 2, client), [new byte[1]], new byte[bytes]);
 
-        bool IsNoticed() => cluster[1].Replica.View != View.Initial;
+        bool IsExecuted() => cluster[1].State.Answer(wanted, default, default) is not null;
 
         bool AskAgain()
         {

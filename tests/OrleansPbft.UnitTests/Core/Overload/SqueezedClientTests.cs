@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>C-6: clients with one large request each fill the room in bytes. One client has two small requests.</summary>
+/// <summary>Clients with one large request each fill the room in bytes. One client has two small requests.</summary>
 public sealed class SqueezedClientTests
 {
     /// <summary>The client that has most makes room: not one with 2 KiB while others have 16 KiB each.</summary>

@@ -1,13 +1,13 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>As <see cref="TransferCensorTests"/>, but the faulty primary makes a backup fetch the state just when a request there becomes
-/// overdue. The backup then blames nobody, and starts the timer again.</summary>
+/// <summary>As <see cref="TransferCensorTests"/>, but the faulty primary makes a backup fetch the state just when its time-out is about to
+/// expire. The backup then blames nobody, and starts the timer again.</summary>
 public sealed class TimedTransferCensorTests
 {
     private const int Interval = 128;
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>C-5, VC-10: a correct client's request is executed, or the primary is replaced, within a time that the primary can not stretch at will.</summary>
+    /// <summary>A correct client's request is executed under the next primary, within a time that the primary can not stretch at will.</summary>
     /// <param name="leavesOut">True if the primary does so to backups 1 and 2, each at its time. Otherwise it is just as silent towards clients,
     /// but fair to its backups (control).</param>
     [Theory]
@@ -32,7 +32,7 @@ public sealed class TimedTransferCensorTests
         };
         var made = new List<PrePrepare>();
         var log = new List<string>();
-        var asked = Make.Open(client: 1);
+        var asked = Make.Ping(client: 1);
         for (var to = 1; to < 4; to++) cluster.Submit(asked, to);
         var began = cluster.Now;
         Instant[] due = [default, began.Plus(options.RequestTimeout), began.Plus(options.RequestTimeout)];
@@ -40,13 +40,13 @@ public sealed class TimedTransferCensorTests
         var (isPassed, isApart) = (true, false);
 
         var isOver = cluster.Pass(
-            TimeSpan.FromSeconds(60),
+            TimeSpan.FromSeconds(7),
             () =>
             {
-                for (var i = 0; i < 4 && made.Count < cluster[0].Replica.StableCheckpoint.Value + (2 * Interval); i++) ProposeOne();
+                for (var i = 0; i < 4 && cluster[0].Replica.View == View.Initial && made.Count < cluster[0].Replica.StableCheckpoint.Value + (2 * Interval); i++) ProposeOne();
                 for (var i = 1; leavesOut && i <= 2; i++)
                 {
-                    if (cluster.Events(i, ProtocolEventKind.RequestOverdue).Any())
+                    if (cluster.Now >= due[i])
                     {
                         due[i] = cluster.Now.Plus(options.RequestTimeout);
                         isPassed |= i == leftOut;
@@ -74,12 +74,12 @@ public sealed class TimedTransferCensorTests
                 }
 
                 cluster.ForgetAll(); // no restarts here
-                return cluster[1].Replica.View != View.Initial || cluster[1].State.Sessions > 0;
+                return cluster[1].State.Sessions > 0;
             },
             Step);
 
         Assert.True(isOver, $"After {cluster.Now.Since(began)} nothing was executed, and the primary leads on: {cluster}\n{string.Join("\n", log.Take(30))}");
-        Assert.True(cluster.Now.Since(began) < TimeSpan.FromSeconds(20), $"{cluster.Now.Since(began)}\n{string.Join("\n", log)}");
+        Assert.Equal(new View(1), cluster[1].Replica.View);
 
         void ProposeOne()
         {
@@ -89,17 +89,17 @@ public sealed class TimedTransferCensorTests
         }
     }
 
-    /// <summary>C-5: the backup executes no batch itself, so it cannot count any. Only the timer of its request exposes the primary.</summary>
+    /// <summary>The backup executes no batch itself, so it cannot count any. Its wait begins again after each transfer, but the term does not.</summary>
     [Fact]
-    public void Only_the_first_transfer_excuses_a_timer_that_expires_in_it()
+    public void Transfers_do_not_prolong_the_term()
     {
         var cluster = new ClusterUnderTest { Latency = Step };
-        cluster.Open(2, Step);
+        cluster.WarmUp(2, Step);
         var (isSlow, number) = (false, 0);
         cluster.Loses = (from, to, input) => to == 1
             ? input.Kind is InputKind.PrePrepare or InputKind.Vote || (isSlow && input.Kind == InputKind.Chunks)
             : from == 1 && input.Kind == InputKind.Request;
-        cluster.Submit(Make.Open(client: 1), to: 1);
+        cluster.Submit(Make.Ping(client: 1), to: 1);
         GoAhead();
         AwaitTransfer();
 
@@ -110,7 +110,13 @@ public sealed class TimedTransferCensorTests
         isSlow = false;
         AwaitTransfer();
 
-        Assert.Contains(cluster.Events(1, ProtocolEventKind.Suspected), static one => one.Amount == (long)SuspicionCause.RequestOverdue);
+        while (cluster.Now < Make.Noon.Plus(cluster[1].Options.PrimaryTerm) && cluster[0].Replica.View == View.Initial)
+        {
+            GoAhead();
+            cluster.Pass(TimeSpan.FromSeconds(0.5), step: Step);
+        }
+
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(0.5), () => cluster[1].Replica.View > View.Initial || cluster.Events(1, ProtocolEventKind.Suspected).Any(), Step));
 
         void GoAhead()
         {

@@ -1,12 +1,12 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A faulty primary orders nothing, and makes two of its backups fetch the state in turn. Each then forgets how long its clients have waited.</summary>
+/// <summary>A faulty primary orders nothing, and makes two of its backups fetch the state in turn. A backup does not blame the primary for that time.</summary>
 public sealed class TransferCensorTests
 {
     private const int Interval = 128; // K, as configured by default
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>C-5, VC-10: a correct client's request is executed, or the primary is replaced, within a time that the primary can not stretch at will.</summary>
+    /// <summary>A correct client's request is executed under the next primary, within a time that the primary can not stretch at will.</summary>
     /// <param name="leavesOut">True if the primary leaves out backups 1 and 2 in turn. Otherwise it is just as silent towards clients, but fair
     /// to its backups (control).</param>
     [Theory]
@@ -19,12 +19,12 @@ public sealed class TransferCensorTests
         cluster.Loses = (from, to, input) => (to == 0 && input.Kind == InputKind.Request) || (from == 0 && to == leftOut && input.Kind != InputKind.Chunks);
         var made = new List<PrePrepare>();
         var transfers = 0;
-        var asked = Make.Open(client: 1);
+        var asked = Make.Ping(client: 1);
         for (var to = 1; to < 4; to++) cluster.Submit(asked, to);
         var began = cluster.Now;
 
         var isOver = cluster.Pass(
-            TimeSpan.FromSeconds(60),
+            TimeSpan.FromSeconds(7),
             () =>
             {
                 Propose();
@@ -39,16 +39,17 @@ public sealed class TransferCensorTests
                 }
 
                 cluster.ForgetAll(); // no restarts here
-                return cluster[1].Replica.View != View.Initial || cluster[1].State.Sessions > 0;
+                return cluster[1].State.Sessions > 0;
             },
             Step);
 
         Assert.True(isOver, $"After {cluster.Now.Since(began)} and {transfers} transfers nothing was executed, and the primary leads on: {cluster}");
+        Assert.Equal(new View(1), cluster[1].Replica.View);
 
         // Proposes four batches without requests in each step, 800 a second, as far as the window allows.
         void Propose()
         {
-            for (var i = 0; i < 4 && made.Count < cluster[0].Replica.StableCheckpoint.Value + (2 * Interval); i++) ProposeOne();
+            for (var i = 0; i < 4 && cluster[0].Replica.View == View.Initial && made.Count < cluster[0].Replica.StableCheckpoint.Value + (2 * Interval); i++) ProposeOne();
         }
 
         void ProposeOne()

@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>C-11: one client cannot make a batch take long, and nobody is blamed for the time that it does take (ADR 0037).</summary>
+/// <summary>One client cannot make a batch take long, and nobody is blamed for the time that it does take (ADR 0037).</summary>
 public sealed class WorkTests
 {
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);
@@ -12,21 +12,21 @@ public sealed class WorkTests
     [InlineData("failures", 4)]
     [InlineData("results", 42)]
     [InlineData("misfits", 32)]
-    public void Once_a_client_has_caused_enough_work_in_a_batch_its_other_requests_are_put_off(string kind, int executed)
+    public void Once_a_client_has_caused_enough_work_in_a_batch_its_other_requests_are_deferred(string kind, int executed)
     {
-        var backup = new ReplicaUnderTest(secondService: kind == "steps" ? new CountedService() : null).WithSession();
+        var backup = new ReplicaUnderTest(secondService: kind == "steps" ? new CountedService() : null).WithFirstBatch();
 
         backup.Execute(Make.PrePrepare(2, [.. Enumerable.Range(1, 50).Select(number => Expensive(number, kind))]));
 
         Assert.Equal(Enumerable.Range(1, executed), backup.Replies.Select(static reply => (int)reply.Request.Number));
-        var report = Assert.Single(backup.Events(ProtocolEventKind.PutOff));
+        var report = Assert.Single(backup.Events(ProtocolEventKind.Deferred));
         Assert.Equal((50 - executed, Make.Client().ToString()), (report.Amount, report.Detail));
     }
 
     [Fact]
-    public void What_was_put_off_is_executed_once_in_a_later_batch()
+    public void What_was_deferred_is_executed_once_in_a_later_batch()
     {
-        var backup = new ReplicaUnderTest().WithSession();
+        var backup = new ReplicaUnderTest().WithFirstBatch();
         var late = Make.Request(5, operations: "late");
 
         backup.Execute(Make.PrePrepare(2, [.. EnoughWork(), late]));
@@ -38,11 +38,11 @@ public sealed class WorkTests
 
     /// <summary>Otherwise a faulty primary could censor a request by what it puts before it, and backups would see nothing wrong.</summary>
     [Fact]
-    public void The_work_of_another_client_puts_nothing_off()
+    public void The_work_of_another_client_defers_nothing()
     {
-        var backup = new ReplicaUnderTest().WithSession();
+        var backup = new ReplicaUnderTest().WithFirstBatch();
 
-        backup.Execute(Make.PrePrepare(2, [Make.Open(client: 2), .. EnoughWork(), Make.Request(1, session: 2, client: 2, "other")]));
+        backup.Execute(Make.PrePrepare(2, [Make.Ping(client: 2), .. EnoughWork(), Make.Request(1, session: 2, client: 2, "other")]));
 
         Assert.Equal(["other"], backup.Service.Applied);
     }
@@ -51,10 +51,10 @@ public sealed class WorkTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Replicas_keep_what_was_put_off_and_blame_nobody(int to)
+    public void Replicas_keep_what_was_deferred_and_blame_nobody(int to)
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { ClientWorkMax = 1, CheckpointInterval = 128, LogWindow = 256 }) { Latency = 20 * Ms };
-        cluster.Open(1, 20 * Ms);
+        var cluster = new ClusterUnderTest(configure: static o => o with { ClientWorkMax = 1, CheckpointInterval = 128, LogWindow = 256, PrimaryTerm = TimeSpan.FromDays(1) }) { Latency = 20 * Ms };
+        cluster.WarmUp(1, 20 * Ms);
 
         for (var number = 1; number <= 60; number++) cluster.Submit(Make.Request(number), to);
 
@@ -66,10 +66,10 @@ public sealed class WorkTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void What_was_put_off_goes_before_younger_requests(int to)
+    public void What_was_deferred_goes_before_younger_requests(int to)
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { ClientWorkMax = 1, BatchMax = 4, Pipeline = 1 }) { Latency = Ms };
-        cluster.Open(1, Ms);
+        cluster.WarmUp(1, Ms);
         string[] operations = [.. Enumerable.Range(1, 12).Select(static number => $"{number}")];
 
         for (var number = 1; number <= 12; number++) cluster.Submit(Make.Request(number, operations: $"{number}"), to);
@@ -79,23 +79,25 @@ public sealed class WorkTests
     }
 
     [Fact]
-    public void A_primary_hands_its_leader_again_what_was_put_off()
+    public void A_primary_tells_its_leader_what_was_deferred()
     {
-        var primary = new ReplicaUnderTest(self: 0, configure: static o => o with { ClientWorkMax = 1 }).WithSession();
+        var primary = new ReplicaUnderTest(self: 0, configure: static o => o with { ClientWorkMax = 1 }).WithFirstBatch();
         Request[] requests = [.. Enumerable.Range(1, 3).Select(static number => Make.Request(number))];
         foreach (var request in requests) primary.Step(request);
 
         primary.Execute(Make.PrePrepare(2, requests));
 
-        Assert.Equal(requests[1..], primary.Effects.Where(static effect => effect.Kind == EffectKind.Order).Select(static effect => effect.Request));
+        var update = Assert.Single(primary.Effects, static effect => effect.Kind == EffectKind.InformLeader).LeaderUpdate;
+        Assert.Equal([2L, 3L], update.Deferred!.Select(static id => id.Number).Order());
+        Assert.Equal(2, primary.Replica.Pending);
     }
 
     /// <summary>Each batch had all that was left of the client's requests, so a small upload kept the links full.</summary>
     [Fact]
-    public void What_was_put_off_does_not_fill_batch_after_batch()
+    public void What_was_deferred_does_not_fill_batch_after_batch()
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256, SessionWindow = 1024 }) { Latency = Ms };
-        cluster.Open(1, Ms);
+        cluster.WarmUp(1, Ms);
         cluster.Forget();
 
         for (var number = 1; number <= 40; number++) cluster.Submit(Make.Request(number, operations: [.. Enumerable.Repeat("reject", 256)]), to: 0);
@@ -105,30 +107,6 @@ public sealed class WorkTests
         var batches = cluster.Events(1, ProtocolEventKind.Executed).Select(static executed => executed.Amount).ToArray();
         Assert.InRange(batches.Sum(), 541, 3 * 540);
         Assert.InRange(batches.Length, 40, 100); // the cheap ones share batches again
-    }
-
-    /// <summary>Each batch takes 200 ms to execute, and the next one comes right after it. The backup took all that time for idleness of the primary.</summary>
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void A_backup_does_not_take_its_own_work_for_idleness_of_the_primary(bool isItsWork)
-    {
-        var backup = new ReplicaUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }).WithSession();
-        backup.Step(Make.Request(60));
-        var suspicions = 0;
-
-        for (var n = 2; n <= 8; n++)
-        {
-            var proposal = Make.PrePrepare(n, Expensive(n, "failures"));
-            backup.Step(proposal);
-            foreach (var vote in (Vote[])[Make.Prepare(proposal, 2), Make.Commit(proposal, 0), Make.Commit(proposal, 2)]) backup.Step(vote);
-            Assert.Equal(proposal.Sequence, backup.Replica.LastExecuted);
-            if (isItsWork) backup.Now = backup.Now.Plus(200 * Ms);
-            backup.Tick(isItsWork ? Ms : 201 * Ms);
-            suspicions += backup.Broadcast<Suspect>().Count();
-        }
-
-        Assert.Equal(isItsWork, suspicions == 0);
     }
 
     private static IEnumerable<Request> EnoughWork() => Enumerable.Range(1, 4).Select(static number => Expensive(number, "failures"));

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Rules VC-11 to VC-13: a primary that resigns, is gone or is silent is replaced quickly, and no other is.</summary>
+/// <summary>A primary that resigns, is gone or is silent is replaced quickly, and no other is.</summary>
 public sealed class AbsenceTests
 {
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
@@ -49,7 +49,7 @@ public sealed class AbsenceTests
     public void A_primary_that_has_just_suspected_itself_still_resigns_at_once()
     {
         var primary = new ReplicaUnderTest(self: 0);
-        primary.Step(Make.Open());
+        primary.Step(Make.Ping());
         primary.Tick(primary.Options.RequestTimeout);
         Assert.False(Assert.Single(primary.Broadcast<Suspect>()).IsFinal);
 
@@ -58,17 +58,16 @@ public sealed class AbsenceTests
         Assert.True(Assert.Single(primary.Broadcast<Suspect>()).IsFinal);
     }
 
-    /// <summary>Only the time-outs that double apply to such a view (VC-7).</summary>
     [Fact]
-    public void Nobody_leaves_a_view_that_has_not_begun_because_its_primary_is_absent()
+    public void A_view_that_has_not_begun_is_suspected_if_its_primary_is_gone_but_nobody_resigns_from_it()
     {
         var (backup, primary) = (new ReplicaUnderTest(self: 3), new ReplicaUnderTest(self: 1));
         foreach (var one in new[] { backup, primary }) one.StepAll(Claims.GivesUp(0), Claims.GivesUp(2));
 
         primary.Step(Input.Resign);
         backup.Step(Input.Gone(new(1)));
-        backup.Step(Claims.Of(1, view: 9));
 
+        Assert.Equal((long)SuspicionCause.PrimaryGone, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
         Assert.All([backup, primary], static one => Assert.Equal((new View(1), false), (one.Replica.View, one.HasGivenUp)));
     }
 
@@ -121,54 +120,6 @@ public sealed class AbsenceTests
     }
 
     [Fact]
-    public void Backups_allow_twice_the_longest_silence_that_a_primary_ended_lately()
-    {
-        var cluster = Working();
-        Interrupt(cluster, TimeSpan.FromMilliseconds(500));
-        Assert.InRange(TimeToReplace(cluster), TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1.6));
-
-        cluster = Working();
-        Interrupt(cluster, TimeSpan.FromMilliseconds(500));
-        cluster.Pass(TimeSpan.FromSeconds(31), step: Step);
-        Assert.InRange(TimeToReplace(cluster), TimeSpan.Zero, TimeSpan.FromMilliseconds(760));
-
-        cluster = Working();
-        Interrupt(cluster, TimeSpan.FromSeconds(3)); // an outage says nothing about a running primary
-        Assert.InRange(TimeToReplace(cluster), TimeSpan.Zero, TimeSpan.FromMilliseconds(760));
-    }
-
-    /// <summary>One that has just started may have had no connection, and one that led has only heard itself.</summary>
-    [Fact]
-    public void A_replica_learns_nothing_from_the_time_before_it_first_heard_a_primary_other_than_itself()
-    {
-        var cluster = new ClusterUnderTest(down: 0);
-        cluster.Pass(TimeSpan.FromSeconds(1.5), step: Step);
-        cluster.Cut.Clear();
-        cluster.Submit(Make.Open());
-        cluster.Pass(TimeSpan.FromSeconds(1.5), step: Step);
-        cluster.Submit(Make.Request(1));
-        Assert.InRange(TimeToReplace(cluster, number: 2), TimeSpan.Zero, TimeSpan.FromMilliseconds(760));
-
-        cluster.Pass(TimeSpan.FromSeconds(3), step: Step);
-        cluster.Cut.Clear();
-        cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
-        TimeToReplace(cluster, number: 3);
-
-        Assert.Contains(cluster.BroadcastBy<Suspect>(0), static suspect => suspect.View == new View(1));
-    }
-
-    [Fact]
-    public void After_a_false_alarm_the_next_primary_has_more_time()
-    {
-        var cluster = Working();
-        TimeToReplace(cluster);
-        cluster.Cut.Clear();
-        cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
-
-        Assert.InRange(TimeToReplace(cluster, number: 2), TimeSpan.FromSeconds(1.2), TimeSpan.FromSeconds(2.1));
-    }
-
-    [Fact]
     public void A_backup_that_was_woken_late_listens_again_before_it_suspects()
     {
         var backup = Listening();
@@ -197,47 +148,40 @@ public sealed class AbsenceTests
         Assert.Single(backup.Broadcast<Suspect>());
     }
 
-    /// <summary>VC-7: on any network, however slow, some view has time enough.</summary>
+    /// <summary>On any network, however slow, some view has time enough.</summary>
     [Fact]
-    public void After_two_views_without_progress_silence_is_no_cause()
+    public void Each_further_view_without_progress_doubles_the_silence_time_out()
     {
         var backup = Listening();
         backup.Step(Make.Request(1));
         for (var view = 1; view <= 2; view++)
         {
-            backup.Step(Claims.NewView(backup.Options.Cluster, backup.Options.LogWindow, Claims.Of(0, view: view), Claims.Of(1, view: view), Claims.Of(2, view: view)));
+            backup.Step(Claims.NewView(backup.Options.Cluster, Claims.Of(0, view: view), Claims.Of(1, view: view), Claims.Of(2, view: view)));
         }
 
         Assert.Equal((new View(2), true), (backup.Replica.View, backup.Replica.IsActive));
 
-        backup.Tick(TimeSpan.FromSeconds(3.9));
-
+        backup.Tick(TimeSpan.FromMilliseconds(1499));
         Assert.Empty(backup.Broadcast<Suspect>());
+        backup.Tick(TimeSpan.FromMilliseconds(1));
+
+        Assert.Equal((long)SuspicionCause.PrimarySilent, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
     }
 
-    private static ReplicaUnderTest Listening() => new ReplicaUnderTest(self: 3, configure: static o => o with { SilenceTimeout = TimeSpan.FromMilliseconds(750) }).WithSession();
+    private static ReplicaUnderTest Listening() => new ReplicaUnderTest(self: 3, configure: static o => o with { SilenceTimeout = TimeSpan.FromMilliseconds(750) }).WithFirstBatch();
 
     private static ClusterUnderTest Working(int replicas = 4)
     {
         var cluster = new ClusterUnderTest(replicas);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         return cluster;
     }
 
-    /// <summary>Nobody hears the primary for a while, and then all do again.</summary>
-    private static void Interrupt(ClusterUnderTest cluster, TimeSpan length)
-    {
-        cluster.Cut.Add(0);
-        cluster.Pass(length, step: Step);
-        cluster.Cut.Clear();
-        cluster.Pass(TimeSpan.FromMilliseconds(250), step: Step);
-    }
-
-    private static TimeSpan TimeToReplace(ClusterUnderTest cluster, int number = 1)
+    private static TimeSpan TimeToReplace(ClusterUnderTest cluster)
     {
         var (view, began) = (cluster[3].Replica.View, cluster.Now);
         cluster.Cut.Add((int)view.Number);
-        cluster.Submit(Make.Request(number));
+        cluster.Submit(Make.Request(1));
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[3].Replica.View > view, Step));
         return cluster.Now.Since(began);
     }

@@ -4,22 +4,24 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>N-8: limits the work that one peer can cause for a primary that has not begun its view yet.</summary>
+/// <summary>One peer can cause only limited work for a primary that has not begun its view yet.</summary>
 public sealed class AskedAgainTests
 {
-    /// <summary>VC-4, N-8: VIEW-CHANGEs for later views do not help this view to begin, and one liar can send any number of them.</summary>
+    /// <summary>VIEW-CHANGEs for later views do not help this view to begin, and one Byzantine replica can send any number of them.</summary>
     [Fact]
-    public void View_changes_of_one_liar_do_not_repeat_the_requests_for_missing_batches()
+    public void View_changes_of_one_Byzantine_replica_do_not_repeat_the_requests_for_missing_batches()
     {
         var primary = new ReplicaUnderTest(self: 1);
         Leave(primary);
         primary.StepAll(Naming(2, Known, prepared: true), Naming(3, Known));
         Assert.False(primary.Replica.IsActive);
-        Assert.Single(primary.Sent<FetchBatch>(2));
+        Assert.Equal(1, Fetches());
 
         primary.StepAll(Enumerable.Range(2, 1000).Select(static view => Of(sender: 0, view: view)));
 
         Assert.False(primary.Replica.IsActive);
-        Assert.InRange(primary.Sent<FetchBatch>(2).Count(), 0, 10);
+        Assert.Equal(0, Fetches());
+
+        int Fetches() => primary.Sent<FetchBatch>(2).Count() + primary.Sent<FetchBatch>(3).Count();
     }
 }

@@ -4,28 +4,27 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Batches that a view change chose and this replica lacks: rules VC-4 (A3), VC-6, N-8.</summary>
+/// <summary>A replica pulls the batches that it lacks: re-proposed ones, lost proposals, and those that others voted for (ADR 0043).</summary>
 public sealed class BatchFetchTests
 {
-    /// <summary>VC-6: a replica fetches a batch that it lacks from all replicas that name it, and from no others. It ignores wrong batches.</summary>
+    /// <summary>A replica fetches a batch that it lacks from the replicas that name it, one after the other, and from no others. It ignores wrong batches.</summary>
     [Fact]
     public void A_missing_batch_is_fetched_from_the_replicas_that_name_it()
     {
         var backup = new ReplicaUnderTest(self: 3);
         Leave(backup, 0, 2);
         backup.Step(Choosing(backup, Known.Digest));
-        Assert.Equal([1, 2], backup.Effects.Where(static e => e is { Kind: EffectKind.Send, IsVote: false, Message: FetchBatch }).Select(static e => e.To.Index));
-        Assert.Equal(new FetchBatch(new(1), Known.Digest, new(3)), Assert.Single(backup.Sent<FetchBatch>(2)));
+        Assert.Equal([(1, 1L, Known.Digest)], Asked(backup));
         Assert.Empty(backup.Votes);
 
-        backup.Step(new FetchedBatch(new(1), Make.Batch(Make.Noon, Make.Open(2)), new(1)));
+        backup.Step(new FetchedBatch(new(1), Make.Batch(Make.Noon, Make.Ping(2)), new(1)));
         backup.Step(new FetchedBatch(new(2), Known.Batch, new(1)));
         backup.Step(new FetchedBatch(new(1000), Known.Batch, new(1)));
         Assert.Equal([IgnoreReason.NotWanted], backup.Ignored);
         Assert.Empty(backup.Votes);
 
         backup.Tick(backup.Options.StatusInterval); // the first request was lost
-        Assert.Single(backup.Sent<FetchBatch>(1));
+        Assert.Equal([(2, 1L, Known.Digest)], Asked(backup));
         backup.Step(new FetchedBatch(new(1), Known.Batch, new(2)));
 
         Assert.Equal([Known.Digest], backup.Votes.Select(static v => v.Digest));
@@ -34,7 +33,7 @@ public sealed class BatchFetchTests
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>VC-4 (A3): a primary that lacks a batch fetches it before it begins the view.</summary>
+    /// <summary>A primary that lacks a batch fetches it before it begins the view.</summary>
     [Fact]
     public void A_primary_fetches_missing_batches_before_it_begins_the_view()
     {
@@ -42,41 +41,30 @@ public sealed class BatchFetchTests
         Leave(primary);
         primary.StepAll(Naming(2, Known, prepared: true), Naming(3, Known));
         Assert.False(primary.Replica.IsActive);
-        Assert.Equal([Known.Digest], primary.Sent<FetchBatch>(2).Select(static f => f.Digest));
-        Assert.Single(primary.Sent<FetchBatch>(3));
-        Assert.Empty(primary.Sent<FetchBatch>(0));
+        Assert.Equal([(2, 1L, Known.Digest)], Asked(primary));
 
         primary.Step(new FetchedBatch(new(1), Known.Batch, new(3)));
 
         Assert.True(primary.Replica.IsActive);
-        Assert.Equal([Known.Digest], Assert.Single(primary.Broadcast<NewView>()).Decision.Choices);
+        Assert.Equal([Known.Digest], Assert.Single(primary.Broadcast<NewView>()).Decision.Reproposals);
     }
 
-    /// <summary>VC-4, K-1: the primary fetched a state that is later than the batch it lacks. When that state's checkpoint becomes stable, nothing is missing.</summary>
+    /// <summary>A checkpoint after the batch that the primary lacks becomes stable. Then nothing is missing.</summary>
     [Fact]
     public void A_primary_begins_the_view_when_its_window_moves_past_the_missing_batch()
     {
-        ReplicaUnderTest[] donors = [.. new[] { 0, 1, 2 }.Select(static i => VotesTests.Donor(i, replicas: 4, last: 4))];
-        var primary = new ReplicaUnderTest(self: 3);
-        var digest = donors[0].State.ComputeDigest();
-        primary.StepAll(new Checkpoint(new(4), digest, new(0)), new Checkpoint(new(4), digest, new(1)));
-        primary.KeepsStates = false;
-        primary.Tick(TimeSpan.FromMilliseconds(300));
-        VotesTests.ServeTo(primary, donors, TransferTests.Fetches(primary).ToArray(), self: 3);
-        Assert.Equal((4L, 0L), (primary.Replica.LastExecuted.Value, primary.Replica.StableCheckpoint.Value));
-        for (var view = 0; view < 3; view++) Leave(primary, 0, 1);
-        LogEntry entry = new(new(1), Known.Digest, View.Initial);
-        primary.StepAll(new[] { 1, 2 }.Select(i => new ViewChange(new(3), new(0), [Held(0)], [entry], [entry], new(i), Make.Bytes($"naming {i}"))));
-        Assert.Single(primary.Sent<FetchBatch>(1));
+        var primary = new ReplicaUnderTest(self: 1);
+        Leave(primary);
+        primary.StepAll(Naming(2, Known, prepared: true), Naming(3, Known));
+        Assert.False(primary.Replica.IsActive);
 
-        primary.Step(new Checkpoint(new(4), digest, new(2)));
-        Assert.Equal(4, primary.Replica.StableCheckpoint.Value);
+        TransferTests.Certify(primary, Held(4));
         primary.Tick(primary.Options.StatusInterval);
 
-        Assert.True(primary.Replica.IsActive);
+        Assert.Equal((4L, true), (primary.Replica.StableCheckpoint.Value, primary.Replica.IsActive));
     }
 
-    /// <summary>VC-6, N-8: a replica serves the batches that its Q names, a limited number of times to each peer. It does not serve others.</summary>
+    /// <summary>A replica serves the batches that its Q names, a limited number of times to each peer. It does not serve others.</summary>
     [Fact]
     public void A_replica_serves_its_batches_a_limited_number_of_times_to_each_peer()
     {
@@ -101,4 +89,90 @@ public sealed class BatchFetchTests
         backup.Step(new FetchBatch(new(1), Known.Digest, new(1)));
         Assert.Single(backup.Sent<FetchedBatch>(1));
     }
+
+    /// <summary>Links keep their order, so a proposal is lost if the primary's STATUS overtakes it. A backup's STATUS shows nothing.</summary>
+    [Fact]
+    public void Lost_proposals_are_fetched_from_the_primary_one_at_a_time()
+    {
+        var backup = new ReplicaUnderTest(self: 3);
+        backup.Step(Make.PrePrepare(2, Make.Request(1)));
+        backup.Step(Proposed(upTo: 3, sender: 1));
+        Assert.Empty(Asked(backup));
+
+        backup.Step(Proposed(upTo: 3));
+        Assert.Equal([(0, 1L, FetchBatch.AnyProposal)], Asked(backup));
+        backup.Step(Proposed(upTo: 3));
+        Assert.Empty(Asked(backup));
+        backup.Step(Known);
+        Assert.Equal([(0, 3L, FetchBatch.AnyProposal)], Asked(backup));
+        backup.Step(Make.PrePrepare(3, Make.Request(2)));
+        Assert.Empty(Asked(backup));
+    }
+
+    /// <summary>The primary leaves one backup out. A voter relays the signed proposal, so that backup can vote too.</summary>
+    [Fact]
+    public void A_batch_that_a_peer_voted_for_is_fetched_after_an_interval_without_progress()
+    {
+        var (voter, backup) = (new ReplicaUnderTest(self: 1), new ReplicaUnderTest(self: 3));
+        voter.Step(Known);
+        backup.Remember([.. backup.Step(Make.Prepare(Known, 1)), .. backup.Step(Make.Prepare(Known, 2))]);
+        Assert.Empty(Asked(backup)); // it may be on its way
+
+        backup.Tick(backup.Options.StatusInterval);
+        Assert.Equal([(1, 1L, Known.Digest)], Asked(backup));
+        voter.Step(backup.Sent<FetchBatch>(1).Single());
+        backup.Step(Assert.Single(voter.Effects, static e => e.Kind == EffectKind.Relay).Message);
+
+        Assert.Equal([Make.Prepare(Known, 3), Make.Commit(Known, 3)], backup.Votes);
+    }
+
+    /// <summary>A BATCH has no signature of the primary, so one Byzantine replica could have made it up.</summary>
+    [Fact]
+    public void A_fetched_batch_is_used_only_if_f_plus_1_commits_name_it()
+    {
+        var backup = new ReplicaUnderTest(self: 3);
+        backup.Step(Make.Commit(Known, 1));
+        backup.Step(new FetchedBatch(new(1), Known.Batch, new(1)));
+        Assert.Equal([IgnoreReason.NotWanted], backup.Ignored);
+        backup.Step(Make.Commit(Known, 2));
+        Assert.Empty(backup.Votes);
+
+        backup.Step(new FetchedBatch(new(1), Known.Batch, new(1)));
+
+        Assert.Equal([Make.Prepare(Known, 3)], backup.Votes);
+    }
+
+    /// <summary>The answer may be large and the link narrow, so each repetition waits twice as long, up to the request time-out.</summary>
+    [Fact]
+    public void Unanswered_requests_are_repeated_less_and_less_often()
+    {
+        var backup = new ReplicaUnderTest(self: 3);
+        backup.Step(Proposed(upTo: 1));
+        List<int> intervals = [];
+        for (var i = 1; i <= 24; i++)
+        {
+            backup.Tick(backup.Options.StatusInterval);
+            if (Asked(backup).Any()) intervals.Add(i);
+        }
+
+        Assert.Equal([1, 3, 7, 15, 23], intervals);
+    }
+
+    /// <summary>The primary never answers, and one voter never does. That must not keep the replica from asking the other voter.</summary>
+    [Fact]
+    public void Peers_that_do_not_answer_do_not_keep_a_batch_from_being_fetched()
+    {
+        var backup = new ReplicaUnderTest(self: 3);
+        backup.Step(Proposed(upTo: 1));
+        foreach (var i in new[] { 1, 2 }) backup.Step(Make.Prepare(Known, i));
+
+        backup.Tick(backup.Options.StatusInterval * 2);
+
+        Assert.Equal([1, 2], Asked(backup).Select(static one => one.To));
+    }
+
+    private static Status Proposed(long upTo, int sender = 0) => new(View.Initial, true, new(0), new(0), new(sender)) { HighestOpen = new(upTo) };
+
+    private static IEnumerable<(int To, long Sequence, Digest Digest)> Asked(ReplicaUnderTest replica) =>
+        Enumerable.Range(0, 4).SelectMany(to => replica.Sent<FetchBatch>(to).Select(fetch => (to, fetch.Sequence.Value, fetch.Digest)));
 }

@@ -3,10 +3,10 @@ using static OrleansPbft.Core.Tests.TransferTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Whole clusters that lose a primary, messages or connections, and then continue: rules VC-6, VC-7, VC-9 (LESSONS B27 ... B36).</summary>
+/// <summary>Whole clusters that lose a primary, messages or connections, and then continue.</summary>
 public sealed class CatchUpTests
 {
-    /// <summary>VC-6 (B31): ten requests wait when their primary dies. The next view executes each of them once.</summary>
+    /// <summary>Ten requests wait when their primary dies. The next view executes each of them once.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
@@ -15,7 +15,7 @@ public sealed class CatchUpTests
     public void Requests_that_waited_at_a_dead_primary_run_exactly_once(int replicas)
     {
         var cluster = new ClusterUnderTest(replicas);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(0);
         cluster.Submit([.. Enumerable.Range(1, 10).Select(static i => Make.Request(i))]);
         var living = Enumerable.Range(1, replicas - 1).ToArray();
@@ -30,25 +30,25 @@ public sealed class CatchUpTests
         Assert.Equal(new View(1), cluster[0].Replica.View);
     }
 
-    /// <summary>VC-7: f dead primaries in a row cost f view changes, not more.</summary>
+    /// <summary>f dead primaries in a row cost f view changes, not more.</summary>
     [Fact]
     public void F_dead_primaries_in_a_row_cost_f_view_changes()
     {
         var cluster = new ClusterUnderTest(7);
         cluster.Cut.UnionWith([0, 1]);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
 
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => Enumerable.Range(2, 5).All(i => cluster[i].Replica.LastExecuted == new SequenceNumber(1))));
 
         Assert.All(Enumerable.Range(2, 5), i => Assert.Equal(new View(2), cluster[i].Replica.View));
     }
 
-    /// <summary>VC-9 (B27): all messages of a view change are lost. When the network works again, they are sent again.</summary>
+    /// <summary>All messages of a view change are lost. When the network works again, they are sent again.</summary>
     [Fact]
     public void A_view_change_completes_after_all_its_messages_were_lost()
     {
         var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(0);
         cluster.Submit(Make.Request(1));
         cluster.Loses = static (_, _, input) => input.Kind is InputKind.ViewChange or InputKind.NewView or InputKind.Status;
@@ -58,12 +58,12 @@ public sealed class CatchUpTests
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(4), () => Enumerable.Range(1, 3).All(i => cluster[i].Service.Applied.Count == 1)));
     }
 
-    /// <summary>VC-9 (B27): a lost SUSPECT is sent again, so f + 1 of them count at the same time.</summary>
+    /// <summary>A lost SUSPECT is sent again, so f + 1 of them count at the same time.</summary>
     [Fact]
     public void Lost_suspicions_are_sent_again()
     {
         var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(0);
         cluster.Loses = static (_, _, input) => input.Kind == InputKind.Suspect;
         cluster.Submit(Make.Request(1));
@@ -74,12 +74,12 @@ public sealed class CatchUpTests
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(3), () => cluster[1].Service.Applied.Count == 1));
     }
 
-    /// <summary>VC-9 (B28): a replica that missed several views and checkpoints catches up, even if the cluster is idle.</summary>
+    /// <summary>A replica that missed several views and checkpoints catches up, even if the cluster is idle.</summary>
     [Fact]
     public void A_replica_that_missed_views_and_checkpoints_catches_up()
     {
         var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(3);
         var number = 0;
         for (var view = 0; view < 3; view++)
@@ -103,9 +103,10 @@ public sealed class CatchUpTests
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].Service.Applied.Count == number));
     }
 
-    /// <summary>VC-9: a replica missed a view change, and fetches states faster than it sends STATUS. Others tell it of the view only after a STATUS.</summary>
+    /// <summary>A replica missed a view change, and fetches states faster than it sends STATUS. The others' votes show it the view, but it gets the
+    /// NEW-VIEW only after a STATUS.</summary>
     [Fact]
-    public void A_replica_that_fetches_states_in_an_old_view_still_sends_its_status()
+    public void A_replica_that_missed_a_view_change_and_fetches_states_still_sends_its_status()
     {
         var donors = Donors(last: 4, operations: 1);
         var behind = new ReplicaUnderTest(self: 3);
@@ -116,7 +117,7 @@ public sealed class CatchUpTests
             for (var i = 1; i < 3; i++) behind.Step(new Vote(VotePhase.Commit, new(1), new(at), D("x"), new(i)));
             Announce(behind, donors, at);
             Serve(behind, donors);
-            Assert.Equal((at, 0L), (behind.Replica.LastExecuted.Value, behind.Replica.View.Number));
+            Assert.Equal((at, 1L, false), (behind.Replica.LastExecuted.Value, behind.Replica.View.Number, behind.Replica.IsActive));
             behind.Tick(behind.Options.StatusInterval * 0.8);
             said += behind.Broadcast<Status>().Count();
         }
@@ -124,13 +125,13 @@ public sealed class CatchUpTests
         Assert.InRange(said, 5, 10);
     }
 
-    /// <summary>B35: a batch that committed at only one replica is executed by all others at the same n, in whatever view.</summary>
+    /// <summary>A batch that committed at only one replica is executed by all others at the same n, in whatever view.</summary>
     [Fact]
     public void A_batch_that_committed_at_one_replica_is_carried_over_to_the_next_view()
     {
         var cluster = new ClusterUnderTest();
         cluster.Loses = static (_, to, input) => to != 2 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         Assert.Equal([0, 0, 1, 0], cluster.Members.Select(static m => m.Replica.LastExecuted.Value));
         cluster.Cut.Add(2); // replica 2 can tell nobody
         cluster.Loses = static (_, _, _) => false;
@@ -143,13 +144,13 @@ public sealed class CatchUpTests
         Assert.Single(cluster.RepliesOf(2).DistinctBy(static r => r.Request));
     }
 
-    /// <summary>B29: with one replica down, one view change is enough.</summary>
+    /// <summary>With one replica down, one view change is enough.</summary>
     [Fact]
     public void One_dead_backup_does_not_keep_views_changing()
     {
-        var cluster = new ClusterUnderTest();
+        var cluster = new ClusterUnderTest(configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
         cluster.Cut.Add(3);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         Depose(cluster, 0);
         for (var i = 1; i <= 20; i++)
         {
@@ -160,21 +161,21 @@ public sealed class CatchUpTests
         Assert.All(Enumerable.Range(0, 3), i => Assert.Equal((new View(1), 20), (cluster[i].Replica.View, cluster[i].Service.Applied.Count)));
     }
 
-    /// <summary>VC-7 (B34): after a long outage of more than f replicas, the first commit comes within two maximal time-outs after the network works again.</summary>
+    /// <summary>After a long outage of more than f replicas, the first commit comes within two maximal time-outs after the network works again.</summary>
     [Fact]
     public void Requests_commit_within_two_maximal_time_outs_after_a_long_outage()
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { ViewChangeTimeoutMax = TimeSpan.FromSeconds(8) });
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Cut.UnionWith([0, 1]);
         cluster.Submit(Make.Request(1));
-        Assert.False(cluster.Pass(TimeSpan.FromMinutes(10), () => cluster[2].Service.Applied.Count > 0, TimeSpan.FromMilliseconds(250)));
+        Assert.False(cluster.Pass(TimeSpan.FromMinutes(5), () => cluster[2].Service.Applied.Count > 0, TimeSpan.FromMilliseconds(250)));
         cluster.Cut.Clear();
 
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(16), () => cluster.Members.All(static m => m.Service.Applied.Count == 1)));
     }
 
-    /// <summary>VC-9: a peer in an earlier view, or one that waits for ours to begin, gets the NEW-VIEW as its primary signed it. A peer in a later view gets our status.</summary>
+    /// <summary>A peer in an earlier view, or one that waits for ours to begin, gets the NEW-VIEW as its primary signed it. A peer in a later view gets our status.</summary>
     [Fact]
     public void A_peer_in_an_earlier_view_is_sent_the_new_view()
     {
@@ -196,7 +197,7 @@ public sealed class CatchUpTests
         Assert.Equal(new(2), Assert.Single(backup.Sent<Status>(1)).View);
     }
 
-    /// <summary>VC-9: the primary sends its own NEW-VIEW again, with a new seal.</summary>
+    /// <summary>The primary sends its own NEW-VIEW again, with a new seal.</summary>
     [Fact]
     public void The_primary_sends_its_new_view_again()
     {
@@ -209,7 +210,7 @@ public sealed class CatchUpTests
         Assert.Equal(new(1), Assert.Single(primary.Sent<NewView>(0)).View);
     }
 
-    /// <summary>VC-9: while no view is active, a replica sends its VIEW-CHANGE to peers in earlier views, and to all with each status.</summary>
+    /// <summary>While no view is active, a replica sends its VIEW-CHANGE to peers in earlier views, and to all with each status.</summary>
     [Fact]
     public void A_view_change_is_sent_again_until_the_view_begins()
     {
@@ -226,16 +227,16 @@ public sealed class CatchUpTests
         Assert.Empty(backup.Broadcast<ViewChange>());
     }
 
-    /// <summary>VC-9: a replica answers one status of each peer in half an interval, and sends only what the peer lacks.</summary>
+    /// <summary>A replica answers one status of each peer in half an interval, and sends only what the peer lacks.</summary>
     [Fact]
     public void A_status_is_answered_with_what_its_sender_lacks()
     {
-        var backup = new ReplicaUnderTest().WithSession();
+        var backup = new ReplicaUnderTest().WithFirstBatch();
         for (var n = 2; n <= 3; n++) backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
 
         backup.Step(new Status(View.Initial, true, new(0), new(2), new(2)));
         Assert.Equal([3, 3], backup.Effects.Where(static e => e is { Kind: EffectKind.Send, IsVote: true }).Select(static e => e.Vote.Sequence.Value));
-        Assert.Equal(new SequenceNumber(3), ((PrePrepare)Assert.Single(backup.Effects, static e => e.Kind == EffectKind.Relay).Message).Sequence);
+        Assert.DoesNotContain(backup.Effects, static e => e.Kind == EffectKind.Relay); // it pulls the proposal if it lacks that too
         backup.Step(new Status(View.Initial, true, new(0), new(2), new(2)));
         Assert.Equal([IgnoreReason.TooSoon], backup.Ignored);
         backup.Step(new Status(View.Initial, true, new(0), new(3), new(3)));
@@ -244,60 +245,49 @@ public sealed class CatchUpTests
         Assert.DoesNotContain(backup.Effects, static e => e.IsVote);
     }
 
-    /// <summary>VC-4, VC-9: only one correct replica holds a checkpoint. A lying primary sends a NEW-VIEW with this base to that replica alone, and is silent from then on. The
-    /// others cannot begin a view: too few of them accept the old base, and too few hold the new one. They can once they get the proof of the new base.</summary>
+    /// <summary>A Byzantine primary sends its NEW-VIEW to one replica, and falls silent. Only that replica has the certificate of the starting checkpoint. Its next
+    /// VIEW-CHANGE carries it to the others.</summary>
     [Fact]
-    public void A_base_that_only_one_correct_replica_knows_is_sent_to_the_others()
+    public void A_certificate_that_only_one_correct_replica_has_starts_the_next_view()
     {
-        var cluster = new ClusterUnderTest(); // K = 4; replica 3 is the liar
+        var cluster = new ClusterUnderTest(); // K = 4; replica 3 is Byzantine
         cluster.Cut.Add(3);
-        cluster.Loses = static (_, to, input) => to != 0 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
-        cluster.Submit(Make.Open());
-        for (var i = 1; i <= 3; i++) cluster.Submit(Make.Request(i));
-        Assert.Equal([4, 0, 0], cluster.Members[..3].Select(static m => m.Replica.LastExecuted.Value));
-        cluster.Loses = static (_, _, _) => false;
+        cluster.Loses = static (_, to, input) => to == 2 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+        for (var i = 1; i <= 4; i++) cluster.Submit(Make.Request(i));
+        Assert.Equal([4, 4, 0], cluster.Members[..3].Select(static m => m.Replica.LastExecuted.Value));
+        cluster.Loses = static (_, _, input) => input.Kind == InputKind.StableCheckpoint;
         for (var view = 0; view < 3; view++)
         {
             for (var i = 0; i < 3; i++) cluster[i].StepAll(GivesUp(3, view), GivesUp((i + 1) % 3, view));
         }
 
-        var lied = Of(3, checkpoints: "", view: 3, held: new(new(4), cluster[0].State.ComputeDigest()), stable: 4);
-        var newView = NewView(cluster[0].Options.Cluster, 8, cluster[0].Broadcast<ViewChange>().Last(), cluster[1].Broadcast<ViewChange>().Last(), lied);
-        Assert.Equal(new(4), newView.Decision.Base.Sequence);
-        cluster[0].Step(newView);
-        Assert.Equal((new View(3), true, new SequenceNumber(4)), (cluster[0].Replica.View, cluster[0].Replica.IsActive, cluster[0].Replica.StableCheckpoint));
-        for (var i = 1; i < 3; i++) cluster[i].StepAll(GivesUp(3, view: 3), GivesUp(3 - i, view: 3));
+        var secret = Of(3, view: 3, held: new(new(4), cluster[0].State.ComputeDigest()));
+        cluster[1].Step(NewView(cluster[0].Options.Cluster, cluster[0].Broadcast<ViewChange>().Last(), cluster[1].Broadcast<ViewChange>().Last(), secret));
+        Assert.Equal((new View(3), true, new SequenceNumber(4)), (cluster[1].Replica.View, cluster[1].Replica.IsActive, cluster[1].Replica.StableCheckpoint));
+        foreach (var i in new[] { 0, 2 }) cluster[i].StepAll(GivesUp(3, view: 3), GivesUp(2 - i, view: 3));
 
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(20), () => cluster.Members[..3].All(static m => m.Replica is { IsActive: true, LastExecuted.Value: >= 4 })));
-        cluster.Submit(Make.Request(4));
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster.Members[..3].All(static m => m.Service.Applied.Count == 4)));
+        Assert.Equal(new(4), Assert.Single(cluster.BroadcastBy<NewView>(0)).Decision.Start.Sequence);
+        cluster.Submit(Make.Request(5));
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster.Members[..3].All(static m => m.Service.Applied.Count == 5)));
     }
 
     /// <summary>Ends <paramref name="view"/>: all replicas that are not cut off suspect it.</summary>
     private static void Depose(ClusterUnderTest cluster, long view)
     {
-        for (var i = 0; i < cluster.Members.Length; i++)
-        {
-            for (var j = 0; j < cluster.Members.Length; j++)
-            {
-                if (i != j) cluster.Send(i, j, new Suspect(new(view), new(i)));
-            }
-        }
-
+        cluster.Suspect(new(view), [.. Enumerable.Range(0, cluster.Members.Length)]);
         cluster.Settle();
     }
 
-    /// <summary>VC-9: each fetched state delayed the STATUS, so the replica never asked for a NEW-VIEW that was lost.</summary>
-    [Trait("Category", "Nightly")]
+    /// <summary>Each fetched state delayed the STATUS, so the replica never asked for a NEW-VIEW that was lost.</summary>
     [Fact]
-    [Trait("Category", "Nightly")]
     public void A_replica_that_keeps_fetching_states_still_asks_for_the_new_view()
     {
         var donors = Donors();
         var behind = new ReplicaUnderTest(self: 3);
         ViewChangeTests.Leave(behind, 0, 1);
         var said = 0;
-        for (var last = 20; last < 2000; last += 20)
+        for (var last = 20; last <= 100; last += 20)
         {
             if (last > 20) foreach (var donor in donors) Run(donor, last - 19, last);
             Announce(behind, donors, last);
@@ -308,30 +298,28 @@ public sealed class CatchUpTests
             said += behind.Broadcast<Status>().Count();
         }
 
-        Assert.True(said > 0, "In 20 s it never said that it is in no view.");
+        Assert.True(said > 0, "In a second it never said that it is in no view.");
     }
 
-    /// <summary>VC-9: a large proposal may still be on its way. One backup sent 64 MiB again in 2 s, although only 4 MiB were in flight.</summary>
+    /// <summary>A large proposal may still be on its way, so a STATUS that shows a peer to be behind brings it no copies.</summary>
     [Fact]
-    public void Repeated_proposals_leave_bandwidth_for_new_ones()
+    public void Proposals_are_sent_again_only_to_a_peer_that_asks_for_them()
     {
-        var backup = new ReplicaUnderTest().WithSession();
-        for (var n = 2; n <= 5; n++) backup.Step(Make.PrePrepare(n, Make.Request(n - 1, operations: ["".PadRight(1 << 20)]))); // one pipeline of full batches
-        var first = 4L << 20;
-        var again = 0L;
+        var backup = new ReplicaUnderTest().WithFirstBatch();
+        for (var n = 2; n <= 5; n++) backup.Step(Make.PrePrepare(n, Make.Request(n - 1)));
         for (var i = 0; i < 8; i++)
         {
-            var said = backup.Tick(TimeSpan.FromMilliseconds(250)); // 2 s: no time-out has passed
-            backup.Remember([.. said, .. backup.Step(new Status(View.Initial, true, SequenceNumber.Zero, new(1), new(2)))]); // a peer that lacks them asks each time
-            again += backup.Effects.Where(static e => e is { Kind: EffectKind.Relay, Message: PrePrepare })
-                .Sum(static e => (long)((PrePrepare)e.Message).Batch.Requests[0].Operations[0].Length);
+            backup.Remember([.. backup.Tick(backup.Options.StatusInterval), .. backup.Step(new Status(View.Initial, true, SequenceNumber.Zero, new(1), new(2)))]);
+            Assert.DoesNotContain(backup.Effects, static e => e is { Kind: EffectKind.Relay or EffectKind.Send, IsVote: false, Message: PrePrepare or FetchedBatch });
         }
 
-        Assert.True(again >= first, "Whoever asks for what it lacks gets it.");
-        Assert.True(again <= 2 * 2 * first, $"In 2 s one backup sent {again >> 20} MiB again, of {first >> 20} MiB that are under way.");
+        backup.Step(new FetchBatch(new(2), FetchBatch.AnyProposal, new(2)));
+
+        Assert.Single(backup.Effects, static e => e is { Kind: EffectKind.Relay, Message: PrePrepare { Sequence.Value: 2 } });
     }
 
-    /// <summary>A liar says at each new checkpoint that it has nothing. The replica used to start again each time, and dropped what honest donors were sending.</summary>
+    /// <summary>A Byzantine replica says at each new checkpoint that it has nothing. The replica used to start again each time, and dropped what
+    /// honest donors were sending.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

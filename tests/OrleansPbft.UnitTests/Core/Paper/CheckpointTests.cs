@@ -1,9 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Checkpoints and the window: PBFT 4.3, rules K-1 ... K-4, and what replicas send again in the normal case (VC-9).</summary>
+/// <summary>Checkpoints and the window (OSDI 1999, section 4.3), and what replicas send again in the normal case.</summary>
 public sealed class CheckpointTests
 {
-    /// <summary>K-1: after executing a multiple of K, a replica sends the digest of its state. q equal digests move the window.</summary>
+    /// <summary>After executing a multiple of K, a replica sends the digest of its state. q equal digests move the window.</summary>
     [Fact]
     public void Q_equal_checkpoints_become_stable_and_move_the_window()
     {
@@ -19,14 +19,16 @@ public sealed class CheckpointTests
         backup.Step(Input.Of(own with { Sender = new(3) }));
 
         Assert.Equal(new(4), backup.Replica.StableCheckpoint);
-        Assert.Contains(backup.Effects, e => e.Kind == EffectKind.Persist && e.Record.Kind == JournalRecordKind.StableCheckpoint);
-        backup.Step(Make.PrePrepare(4, Make.Open()));
+        var records = backup.Effects.Where(static e => e.Kind == EffectKind.Persist).Select(static e => e.Record).ToArray();
+        Assert.Equal([JournalRecordKind.Certificate, JournalRecordKind.StableState], records.Select(static r => r.Kind));
+        Assert.Equal([own, own with { Sender = new(2) }, own with { Sender = new(3) }], Assert.IsType<StableCheckpoint>(records[0].Subject).Certificate.Checkpoints);
+        backup.Step(Make.PrePrepare(4, Make.Ping()));
         Assert.Equal([IgnoreReason.BelowWindow], backup.Ignored);
-        backup.Step(Make.PrePrepare(12, Make.Open()));
+        backup.Step(Make.PrePrepare(12, Make.Ping()));
         Assert.Single(backup.Votes);
     }
 
-    /// <summary>K-1: checkpoints with different digests do not add up. A replica that sends two different ones is accused.</summary>
+    /// <summary>Checkpoints with different digests do not add up. A replica that sends two different ones is accused.</summary>
     [Fact]
     public void Different_digests_do_not_make_a_checkpoint_stable()
     {
@@ -38,12 +40,11 @@ public sealed class CheckpointTests
         backup.Step(Input.Of(own with { Sender = new(3) }));
 
         Assert.Equal(SequenceNumber.Zero, backup.Replica.StableCheckpoint);
-        Assert.Equal([IgnoreReason.Contradiction], backup.Ignored);
         Assert.Equal(EvidenceKind.EquivocatingCheckpoint, Assert.Single(backup.Accusations).Kind);
         Assert.Equal(1, backup.Replica.Snapshot().Evidence);
     }
 
-    /// <summary>S-1: f replicas may differ. If more do, the window cannot move, and the event says so.</summary>
+    /// <summary>f replicas may differ. If more do, the window cannot move, and the event says so.</summary>
     [Fact]
     public void More_different_states_than_faulty_replicas_are_reported()
     {
@@ -54,13 +55,13 @@ public sealed class CheckpointTests
         Assert.DoesNotContain(backup.Effects, IsReport);
         backup.Step(Input.Of(own with { Sender = new(3), Digest = Make.Digest("y") }));
         Assert.Equal(new(4), Assert.Single(backup.Effects, IsReport).Event.Sequence);
-        backup.Step(Input.Of(own with { Sender = new(3), Digest = Make.Digest("z"), At = own.At.Plus(TimeSpan.FromSeconds(1)) }));
-        Assert.DoesNotContain(backup.Effects, IsReport); // a liar could fill the log
+        backup.Step(Input.Of(own with { Sender = new(3), Digest = Make.Digest("z") }));
+        Assert.DoesNotContain(backup.Effects, IsReport); // a Byzantine replica could fill the log
 
         static bool IsReport(Effect effect) => effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.StatesDiffer };
     }
 
-    /// <summary>K-4: a replica remembers checkpoints that the others reached first. They count when it gets there itself.</summary>
+    /// <summary>A replica remembers checkpoints that the others reached first. They count when it gets there itself.</summary>
     [Fact]
     public void Checkpoints_of_faster_peers_count_when_the_replica_gets_there()
     {
@@ -75,13 +76,13 @@ public sealed class CheckpointTests
         Assert.Equal(new(4), backup.Replica.StableCheckpoint);
     }
 
-    /// <summary>LESSONS B16, K-4: proposals beyond the window are kept. They get their vote when the window moves.</summary>
+    /// <summary>Proposals beyond the window are kept. They get their vote when the window moves.</summary>
     [Fact]
     public void Proposals_ahead_of_the_window_get_their_vote_when_it_moves()
     {
         var backup = new ReplicaUnderTest();
         var own = RunTo(backup, 4);
-        var ahead = Make.PrePrepare(9, Make.Open(client: 9));
+        var ahead = Make.PrePrepare(9, Make.Ping(client: 9));
         backup.Step(ahead);
         Assert.Empty(backup.Votes);
 
@@ -91,20 +92,20 @@ public sealed class CheckpointTests
         Assert.Equal([new Vote(VotePhase.Prepare, View.Initial, new(9), ahead.Digest, new(1))], backup.Votes);
     }
 
-    /// <summary>K-4: when the window moves, votes go up to the new h + L and no further.</summary>
+    /// <summary>When the window moves, votes go up to the new h + L and no further.</summary>
     [Fact]
     public void Proposals_ahead_get_their_vote_up_to_the_new_high_watermark()
     {
         var backup = new ReplicaUnderTest(); // L = 8
         var own = RunTo(backup, 4);
-        foreach (var n in new[] { 12, 13 }) backup.Step(Make.PrePrepare(n, Make.Open(client: n)));
+        foreach (var n in new[] { 12, 13 }) backup.Step(Make.PrePrepare(n, Make.Ping(client: n)));
 
         foreach (var sender in new[] { 0, 3 }) backup.Step(Input.Of(own with { Sender = new(sender) }));
 
         Assert.Equal([new SequenceNumber(12)], backup.Votes.Select(static vote => vote.Sequence));
     }
 
-    /// <summary>N-2: the leader learns at once that the window has moved.</summary>
+    /// <summary>The leader learns at once that the window has moved.</summary>
     [Fact]
     public void The_leader_is_told_when_the_window_moves()
     {
@@ -115,12 +116,12 @@ public sealed class CheckpointTests
         Assert.Contains(primary.Effects, static e => e.Kind == EffectKind.InformLeader && e.LeaderUpdate.StableCheckpoint == new SequenceNumber(4));
     }
 
-    /// <summary>K-3: a replica whose state differs from the certified one raises an alarm, and stops voting and replying.</summary>
+    /// <summary>A replica whose state differs from the certified one raises an alarm, and stops voting and replying.</summary>
     [Fact]
     public void A_replica_whose_state_differs_from_the_certified_one_falls_silent()
     {
         var correct = RunTo(new ReplicaUnderTest(self: 2), 4);
-        var backup = new ReplicaUnderTest(self: 1).WithSession();
+        var backup = new ReplicaUnderTest(self: 1).WithFirstBatch();
         backup.Service.Corrupt();
         for (var n = 2; n <= 4; n++) backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         backup.Step(Make.Request(3));
@@ -136,12 +137,12 @@ public sealed class CheckpointTests
         Assert.Empty(backup.Replies);
     }
 
-    /// <summary>K-3: it also notices if the others certified the checkpoint before it got there.</summary>
+    /// <summary>It also notices if the others certified the checkpoint before it got there.</summary>
     [Fact]
     public void A_late_replica_notices_that_its_state_differs_from_the_certified_one()
     {
         var correct = RunTo(new ReplicaUnderTest(self: 2), 4);
-        var backup = new ReplicaUnderTest(self: 1).WithSession();
+        var backup = new ReplicaUnderTest(self: 1).WithFirstBatch();
         backup.Service.Corrupt();
         foreach (var sender in new[] { 0, 2, 3 }) backup.Step(Input.Of(correct with { Sender = new(sender) }));
 
@@ -151,7 +152,7 @@ public sealed class CheckpointTests
         Assert.Contains(backup.Effects, e => e is { Kind: EffectKind.Send, IsVote: false, Message: FetchChunks { Sequence.Value: 4 } });
     }
 
-    /// <summary>K-1: only multiples of K above the last stable checkpoint are checkpoints, and only replicas send them.</summary>
+    /// <summary>Only multiples of K above the last stable checkpoint are checkpoints, and only replicas send them.</summary>
     [Fact]
     public void Invalid_checkpoints_are_ignored()
     {
@@ -165,7 +166,7 @@ public sealed class CheckpointTests
         Assert.Equal([IgnoreReason.UnknownReplica], backup.Ignored);
     }
 
-    /// <summary>LESSONS B19: the checkpoint deletes the log, but not the reply cache.</summary>
+    /// <summary>The checkpoint deletes the log, but not the reply cache.</summary>
     [Fact]
     public void A_request_is_answered_from_the_cache_after_its_checkpoint()
     {
@@ -179,12 +180,12 @@ public sealed class CheckpointTests
         Assert.Equal((ReplyStatus.Executed, new SequenceNumber(2)), backup.Replies.Select(r => (r.Status, r.Sequence)).Single());
     }
 
-    /// <summary>VC-9: a replica without progress sends its status and its open votes again. A peer answers with what is missing.</summary>
+    /// <summary>A replica without progress sends its status and its open votes again. A peer answers with what is missing.</summary>
     [Fact]
     public void A_stalled_replica_asks_for_missing_messages_and_gets_them()
     {
         var stalled = new ReplicaUnderTest(self: 1);
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         stalled.Step(proposal);
         stalled.Tick(stalled.Options.StatusInterval);
         var status = Assert.Single(stalled.Effects, e => e is { Kind: EffectKind.Broadcast, Message: Status }).Message;
@@ -194,18 +195,18 @@ public sealed class CheckpointTests
         peer.Execute(proposal);
         peer.Step(Input.Of((Status)status));
 
-        Assert.Same(proposal, Assert.Single(peer.Effects, e => e.Kind == EffectKind.Relay).Message);
+        Assert.DoesNotContain(peer.Effects, static e => e.Kind == EffectKind.Relay); // proposals are pulled
         Assert.Equal(
             [Make.Prepare(proposal, 2), Make.Commit(proposal, 2)], peer.Effects.Where(e => e is { Kind: EffectKind.Send, IsVote: true }).Select(e => e.Vote));
         peer.Step(Input.Of((Status)status));
         Assert.Equal([IgnoreReason.TooSoon], peer.Ignored);
     }
 
-    /// <summary>VC-9: an idle replica asks for nothing, but sends its status now and then. That helps a peer that missed the last messages.</summary>
+    /// <summary>An idle replica asks for nothing, but sends its status now and then. That helps a peer that missed the last messages.</summary>
     [Fact]
     public void An_idle_replica_sends_only_its_status()
     {
-        var backup = new ReplicaUnderTest().WithSession();
+        var backup = new ReplicaUnderTest().WithFirstBatch();
 
         Assert.DoesNotContain(backup.Tick(TimeSpan.FromMinutes(5)), e => e.Kind is EffectKind.Broadcast or EffectKind.Send);
         var heartbeat = Assert.Single(backup.Tick(backup.Options.HeartbeatInterval), e => e.Kind is EffectKind.Broadcast or EffectKind.Send);
@@ -217,15 +218,15 @@ public sealed class CheckpointTests
             new Status(View.Initial, true, SequenceNumber.Zero, SequenceNumber.Zero, new(2)), Assert.Single(missedIt.Effects, e => e.Kind == EffectKind.Send).Message);
     }
 
-    /// <summary>K-2: equal histories give equal digests. Any difference in the service, the sessions or the replies changes the digest.</summary>
+    /// <summary>Equal histories give equal digests. Any difference in the service, the sessions or the replies changes the digest.</summary>
     [Fact]
     public void The_state_digest_covers_service_sessions_and_replies()
     {
         var digests = new List<Digest>();
-        foreach (var second in new[] { Make.Request(1), Make.Request(1, operations: "other"), Make.Request(2), Make.Open(nonce: 99) })
+        foreach (var second in new[] { Make.Request(1), Make.Request(1, operations: "other"), Make.Request(2), Make.Ping(session: 99) })
         {
-            var one = new ReplicaUnderTest(self: 1).WithSession();
-            var two = new ReplicaUnderTest(self: 2).WithSession();
+            var one = new ReplicaUnderTest(self: 1).WithFirstBatch();
+            var two = new ReplicaUnderTest(self: 2).WithFirstBatch();
             one.Execute(Make.PrePrepare(2, second));
             two.Execute(Make.PrePrepare(2, second));
             Assert.Equal(one.State.ComputeDigest(), two.State.ComputeDigest());
@@ -235,7 +236,7 @@ public sealed class CheckpointTests
         Assert.Equal(digests.Count, digests.Distinct().Count());
     }
 
-    /// <summary>K-1: a repeated checkpoint counts once, and the repetition is counted as ignored.</summary>
+    /// <summary>A repeated checkpoint counts once, and the repetition is counted as ignored.</summary>
     [Fact]
     public void A_repeated_checkpoint_is_ignored()
     {
@@ -249,7 +250,7 @@ public sealed class CheckpointTests
         Assert.Equal([IgnoreReason.Duplicate], backup.Ignored);
     }
 
-    /// <summary>K-1: each stable checkpoint is reported to operators once, with its digest.</summary>
+    /// <summary>Each stable checkpoint is reported to operators once, with its digest.</summary>
     [Fact]
     public void A_stable_checkpoint_is_reported()
     {
@@ -279,15 +280,15 @@ public sealed class CheckpointTests
         Assert.Equal(2, backup.Replica.Snapshot().InFlight);
     }
 
-    /// <summary>K-1: replica 1 follows the others although its clock is an hour ahead. Replicas whose clocks are wrong in opposite directions count for each other.</summary>
+    /// <summary>Replica 1 follows the others although its clock is an hour ahead. Replicas whose clocks are wrong in opposite directions count for each other.</summary>
     [Theory]
     [InlineData(3600, 0, -1, 0)]
     [InlineData(3600, 0, -1, 30)]
     [InlineData(20, -20, 3, 0)]
     public void Checkpoints_count_even_if_clocks_are_wrong(int ahead, int behind, int down, int missed)
     {
-        var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open());
+        var cluster = new ClusterUnderTest(configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
+        cluster.Submit(Make.Ping());
         cluster[1].Step(Input.WallClock(cluster.Now.Plus(TimeSpan.FromSeconds(ahead))));
         cluster[2].Step(Input.WallClock(cluster.Now.Plus(TimeSpan.FromSeconds(behind))));
         cluster.Cut.Add(down);
@@ -304,9 +305,98 @@ public sealed class CheckpointTests
         Assert.All(cluster.Members[..3], static member => Assert.Equal((View.Initial, 40L), (member.Replica.View, member.Replica.StableCheckpoint.Value)));
     }
 
+    /// <summary>The log may still lead to a certified checkpoint, so the window stays as long as batches are executed.</summary>
+    [Fact]
+    public void A_certificate_within_the_log_moves_the_window_only_after_an_interval_without_progress()
+    {
+        var backup = new ReplicaUnderTest();
+        TransferTests.Certify(backup, Claims.Held(16)); // h + 2L
+        for (var n = 1; n <= 3; n++)
+        {
+            backup.Tick(backup.Options.StatusInterval * 0.9);
+            backup.Execute(Make.PrePrepare(n, Make.Request(n)));
+        }
+
+        backup.Tick(backup.Options.StatusInterval * 0.9);
+        Assert.Equal((ReplicaCondition.Normal, 0L), (backup.Replica.Condition, backup.Replica.StableCheckpoint.Value));
+
+        backup.Tick(backup.Options.StatusInterval * 0.2);
+
+        Assert.Equal((ReplicaCondition.Behind, 16L), (backup.Replica.Condition, backup.Replica.StableCheckpoint.Value));
+        Assert.Equal(Claims.Held(16).Digest, Assert.Single(backup.Events(ProtocolEventKind.TransferStarted)).Digest);
+    }
+
+    [Fact]
+    public void A_certificate_beyond_the_log_moves_the_window_at_once_and_an_older_one_never_moves_it_back()
+    {
+        var backup = new ReplicaUnderTest();
+
+        TransferTests.Certify(backup, Claims.Held(20));
+        Assert.Equal(new(20), backup.Replica.StableCheckpoint);
+
+        TransferTests.Certify(backup, Claims.Held(16));
+        backup.Tick(backup.Options.StatusInterval);
+        Assert.Equal(new(20), backup.Replica.StableCheckpoint);
+    }
+
+    /// <summary>The CHECKPOINTs were lost, and the peers have dropped them. Their certificate does the same.</summary>
+    [Fact]
+    public void A_peer_with_an_older_stable_checkpoint_is_sent_the_certificate()
+    {
+        var (ahead, behind) = (new ReplicaUnderTest(self: 1), new ReplicaUnderTest(self: 2));
+        var own = RunTo(ahead, 4);
+        ahead.StepAll(own with { Sender = new(0) }, own with { Sender = new(3) });
+        RunTo(behind, 4);
+        behind.Tick(behind.Options.StatusInterval);
+        Assert.Single(behind.Broadcast<Checkpoint>()); // it repeats its own
+
+        ahead.Step(Assert.Single(behind.Broadcast<Status>()));
+        behind.Step(Assert.Single(ahead.Sent<StableCheckpoint>(2)));
+
+        Assert.Equal((ReplicaCondition.Normal, 4L), (behind.Replica.Condition, behind.Replica.StableCheckpoint.Value));
+        ahead.Step(new Status(View.Initial, true, new(4), new(4), new(3)));
+        Assert.Empty(ahead.Sent<StableCheckpoint>(3));
+    }
+
+    /// <summary>A certificate promises that its correct signers can serve the state, also after a crash.</summary>
+    [Fact]
+    public void No_checkpoint_is_signed_until_the_fetched_state_before_it_is_saved()
+    {
+        var donors = TransferTests.Donors();
+        var behind = TransferTests.Behind(donors);
+        behind.KeepsStates = false;
+        TransferTests.Serve(behind, donors);
+        for (var n = 21; n <= 24; n++) behind.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        Assert.Empty(behind.Broadcast<Checkpoint>());
+        behind.Tick(behind.Options.StatusInterval);
+        Assert.Empty(behind.Broadcast<Checkpoint>());
+        behind.Step(Input.StateSaved(new(16))); // an older state
+        Assert.Empty(behind.Broadcast<Checkpoint>());
+
+        behind.Step(Input.StateSaved(new(20)));
+
+        Assert.Equal([new(new(24), behind.State.ComputeDigest(), new(3))], behind.Broadcast<Checkpoint>());
+    }
+
+    /// <summary>The replica drops the log at the certificate. If it moved at each one, a download that outlasts a checkpoint would never end.</summary>
+    [Fact]
+    public void A_later_certificate_does_not_interrupt_a_transfer()
+    {
+        var donors = TransferTests.Donors();
+        var behind = TransferTests.Behind(donors);
+        var asked = TransferTests.Fetches(behind).ToArray();
+        TransferTests.Certify(behind, Claims.Held(100));
+        behind.Tick(behind.Options.StatusInterval);
+        Assert.Equal(new(20), behind.Replica.StableCheckpoint);
+
+        TransferTests.Serve(behind, donors, asked);
+
+        Assert.Equal((20L, 100L), (behind.Replica.LastExecuted.Value, behind.Replica.StableCheckpoint.Value));
+    }
+
     internal static Checkpoint RunTo(ReplicaUnderTest replica, int last)
     {
-        replica.WithSession();
+        replica.WithFirstBatch();
         for (var n = 2; n <= last; n++) replica.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         return new(new(last), replica.State.ComputeDigest(), replica.Replica.Snapshot().Id);
     }

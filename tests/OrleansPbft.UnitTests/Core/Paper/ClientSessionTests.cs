@@ -1,21 +1,20 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The client's side: rules C-3, C-4.</summary>
+/// <summary>The client's side of the protocol.</summary>
 public sealed class ClientSessionTests
 {
     private readonly List<ClientEffect> _effects = [];
     private readonly ClientSession _session = new(
-        Make.Client(), new() { Cluster = new(4), Window = 4, RetransmitAfter = TimeSpan.FromSeconds(1), RetransmitAfterMax = TimeSpan.FromSeconds(3) }, nonce: 7);
+        Make.Client(), new() { Cluster = new(4), Window = 4, RetransmitAfter = TimeSpan.FromSeconds(1), RetransmitAfterMax = TimeSpan.FromSeconds(3) }, Make.Session());
 
     private Instant _now = Make.Noon;
 
     private ClientEffect? Completed => _effects.Cast<ClientEffect?>().SingleOrDefault(e => e!.Value.Kind == ClientEffectKind.Complete);
 
-    /// <summary>C-4: a request needs f + 1 equal replies of different replicas. Several replies of one replica count once (LESSONS B12).</summary>
+    /// <summary>A request needs f + 1 equal replies of different replicas. Several replies of one replica count once.</summary>
     [Fact]
     public void F_plus_1_equal_replies_of_distinct_replicas_complete_a_request()
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
 
         for (var i = 0; i < 10; i++) Reply(number, sender: 3, "lie");
@@ -28,11 +27,10 @@ public sealed class ClientSessionTests
         Assert.Equal("truth"u8, Completed.Value.Accepted.Reply.Results.Span);
     }
 
-    /// <summary>C-4: replies are equal only if sequence number, status and results are equal.</summary>
+    /// <summary>Replies are equal only if sequence number, status and results are equal.</summary>
     [Fact]
     public void Replies_that_differ_in_sequence_number_status_or_results_do_not_add_up()
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
 
         Reply(number, sender: 0, "r", sequence: 5);
@@ -47,7 +45,6 @@ public sealed class ClientSessionTests
     [Fact]
     public void Late_replies_change_nothing()
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
         Reply(number, 0, "r");
         Reply(number, 1, "r");
@@ -59,11 +56,10 @@ public sealed class ClientSessionTests
         Assert.Empty(_effects);
     }
 
-    /// <summary>C-4: the client asks the primary that it knows of first, then all replicas. Its waits double up to a limit.</summary>
+    /// <summary>The client asks the primary that it knows of first, then all replicas. Its waits double up to a limit.</summary>
     [Fact]
     public void Unanswered_requests_go_to_all_replicas_with_waits_that_double_up_to_a_limit()
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
         Assert.Equal([0], _effects.Single(e => e.Kind == ClientEffectKind.Send).To.ToIndexes());
 
@@ -85,11 +81,10 @@ public sealed class ClientSessionTests
         Assert.Equal([1, 2, 3, 3], waits);
     }
 
-    /// <summary>C-4, LESSONS B52: the client believes a newer view only if f + 1 replicas name one, and never returns to an older view.</summary>
+    /// <summary>The client believes a newer view only if f + 1 replicas name one, and never returns to an older view.</summary>
     [Fact]
     public void One_replica_cannot_change_the_view_that_the_client_believes()
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
 
         Reply(number, sender: 3, "r", view: 99);
@@ -104,11 +99,10 @@ public sealed class ClientSessionTests
         Assert.Equal([1], _effects.Single(e => e.Kind == ClientEffectKind.Send).To.ToIndexes());
     }
 
-    /// <summary>C-4: the client believes the (f + 1)-th newest view, whichever replicas name it.</summary>
+    /// <summary>The client believes the (f + 1)-th newest view, whichever replicas name it.</summary>
     [Fact]
     public void The_client_believes_the_newest_view_that_f_plus_1_replicas_have_reached()
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
 
         Reply(number, sender: 0, "r", view: 5);
@@ -125,18 +119,18 @@ public sealed class ClientSessionTests
     [Fact]
     public void A_session_asks_to_be_woken_when_its_next_wait_ends()
     {
-        _session.Open(_now, _effects);
+        _session.Begin(_now, _effects);
         Assert.Equal([1.0], Wakes());
-        AnswerOpening();
+        Complete(1);
 
         At(0.5);
         _session.Begin(_now, _effects);
         Assert.Equal([], Wakes()); // an earlier wake-up is due
         At(1);
         _session.Tick(_now, _effects);
-        Assert.Equal([1.425], Wakes()); // the opening was answered at once, so the wait has become shorter
+        Assert.Equal([1.425], Wakes()); // the first request was answered at once, so the wait has become shorter
         At(1.5);
-        _session.Tick(_now, _effects); // the first request goes to all, then waits two more seconds
+        _session.Tick(_now, _effects); // the second request goes to all, then waits two more seconds
         Assert.Equal([3.5], Wakes());
         At(2);
         _session.Begin(_now, _effects);
@@ -148,11 +142,10 @@ public sealed class ClientSessionTests
         Assert.Equal([3.5, 2.925], Wakes());
     }
 
-    /// <summary>C-6: the session wakes up at the time that a busy primary's hint names, but not before the shortest wait, which doubles each time.</summary>
+    /// <summary>The session wakes up at the time that a busy primary's hint names, but not before the shortest wait, which doubles each time.</summary>
     [Fact]
     public void A_retry_hint_is_followed_but_not_below_the_shortest_wait()
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
         _effects.Clear();
 
@@ -172,11 +165,10 @@ public sealed class ClientSessionTests
         Assert.Equal([0.13], Wakes());
     }
 
-    /// <summary>C-6: the client asks all replicas after a fixed time. A later hint does not delay that.</summary>
+    /// <summary>The client asks all replicas after a fixed time. A later hint does not delay that.</summary>
     [Fact]
     public void A_late_retry_hint_does_not_delay_the_request_to_all_replicas()
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
         _effects.Clear();
 
@@ -188,11 +180,10 @@ public sealed class ClientSessionTests
         Assert.Equal([5.0], Wakes());
     }
 
-    /// <summary>C-6: f + 1 busy backups are believed. One is not, however often it repeats itself. But only the primary's hint decides when to ask the primary again.</summary>
+    /// <summary>f + 1 busy backups are believed. One is not, however often it repeats itself. But only the primary's hint decides when to ask the primary again.</summary>
     [Fact]
     public void F_plus_1_busy_backups_are_believed()
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
         var soon = RetryHint.Encode(TimeSpan.FromMilliseconds(50));
         _effects.Clear();
@@ -205,29 +196,10 @@ public sealed class ClientSessionTests
         Assert.False(_session.IsRefusedBusy(number + 1));
     }
 
-    /// <summary>C-2: only the replies to its own opening request open a session.</summary>
-    [Fact]
-    public void A_reply_to_another_opening_does_not_open_this_session()
-    {
-        _session.Open(_now, _effects);
-
-        foreach (var sender in new[] { 0, 1, 2 })
-        {
-            _session.OnReply(
-                _now, new(View.Initial, new(Make.Client(), SessionId.None, 8), new(1), new(1), ReplyStatus.SessionOpened, default, new(sender)), _effects);
-        }
-
-        Assert.Equal(SessionId.None, _session.Id);
-        AnswerOpening();
-        Assert.Equal(1, _session.Begin(_now, _effects));
-        Assert.Equal((2, 1), ((int)_session.NextNumber, _session.InFlight));
-    }
-
-    /// <summary>C-3: at most W requests are in flight. The window moves when the oldest of them is answered.</summary>
+    /// <summary>At most W requests are in flight. The window moves when the oldest of them is answered.</summary>
     [Fact]
     public void The_window_waits_for_the_oldest_request()
     {
-        OpenSession();
         for (var i = 0; i < 4; i++) _session.Begin(_now, _effects);
         Assert.False(_session.CanBegin);
 
@@ -244,11 +216,10 @@ public sealed class ClientSessionTests
         Assert.Throws<InvalidOperationException>(() => _session.Begin(_now, _effects));
     }
 
-    /// <summary>C-3: when all requests are answered, the whole window is free again.</summary>
+    /// <summary>When all requests are answered, the whole window is free again.</summary>
     [Fact]
     public void An_idle_session_has_its_whole_window()
     {
-        OpenSession();
         for (var number = 1; number <= 3; number++)
         {
             _session.Begin(_now, _effects);
@@ -260,11 +231,10 @@ public sealed class ClientSessionTests
         Assert.Equal((4, false), (_session.InFlight, _session.CanBegin));
     }
 
-    /// <summary>C-6: the hint of a busy primary says when to try again. The hint of one busy backup has no effect.</summary>
+    /// <summary>The hint of a busy primary says when to try again. The hint of one busy backup has no effect.</summary>
     [Fact]
     public void A_refused_request_is_sent_again_after_the_retry_hint()
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
         var soon = RetryHint.Encode(TimeSpan.FromMilliseconds(50));
 
@@ -281,14 +251,16 @@ public sealed class ClientSessionTests
         Assert.Contains(_effects, e => e.Kind == ClientEffectKind.Send && e.Number == number);
     }
 
-    /// <summary>C-2: a session that the cluster no longer knows is lost for good.</summary>
+    /// <summary>A session that the cluster has refused is lost for good.</summary>
     [Theory]
+    [InlineData(ReplyStatus.SessionExpired)]
     [InlineData(ReplyStatus.SessionUnknown)]
+    [InlineData(ReplyStatus.ExpiryTooFar)]
+    [InlineData(ReplyStatus.NotListed)]
     [InlineData(ReplyStatus.BelowWindow)]
     [InlineData(ReplyStatus.AboveWindow)]
     internal void A_refused_session_is_lost(ReplyStatus refusal)
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
 
         Reply(number, 0, [], refusal, sequence: 0);
@@ -303,37 +275,18 @@ public sealed class ClientSessionTests
     [Fact]
     public void Replies_that_are_not_ours_are_ignored()
     {
-        OpenSession();
         var number = _session.Begin(_now, _effects);
         _effects.Clear();
 
         foreach (var sender in new[] { 0, 1, 2 })
         {
-            _session.OnReply(_now, new(View.Initial, Make.Id(number, client: 2), new(1), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
-            _session.OnReply(_now, new(View.Initial, Make.Id(number, session: 2), new(2), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
-            _session.OnReply(_now, new(View.Initial, Make.Id(number + 1), new(1), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
-            _session.OnReply(_now, new(View.Initial, Make.Id(number), new(1), new(2), ReplyStatus.Executed, default, new(sender + 4)), _effects);
+            _session.OnReply(_now, new(View.Initial, Make.Id(number, client: 2), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
+            _session.OnReply(_now, new(View.Initial, Make.Id(number, session: 2), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
+            _session.OnReply(_now, new(View.Initial, Make.Id(number + 1), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
+            _session.OnReply(_now, new(View.Initial, Make.Id(number), new(2), ReplyStatus.Executed, default, new(sender + 4)), _effects);
         }
 
         Assert.Empty(_effects);
-    }
-
-    private void OpenSession()
-    {
-        _session.Open(_now, _effects);
-        AnswerOpening();
-    }
-
-    private void AnswerOpening()
-    {
-        foreach (var sender in new[] { 0, 1 })
-        {
-            _session.OnReply(
-                _now, new(View.Initial, new(Make.Client(), SessionId.None, 7), new(1), new(1), ReplyStatus.SessionOpened, default, new(sender)), _effects);
-        }
-
-        Assert.Equal(new SessionId(1), _session.Id);
-        _effects.Clear();
     }
 
     private void At(double seconds) => _now = Make.Noon.Plus(TimeSpan.FromSeconds(seconds));
@@ -356,5 +309,5 @@ public sealed class ClientSessionTests
         Reply(number, sender, Make.Bytes(result), status, sequence, view);
 
     private void Reply(long number, int sender, byte[] result, ReplyStatus status, long sequence, long view = 0) =>
-        _session.OnReply(_now, new(new(view), Make.Id(number), new(1), new(sequence), status, result, new(sender)), _effects);
+        _session.OnReply(_now, new(new(view), Make.Id(number), new(sequence), status, result, new(sender)), _effects);
 }

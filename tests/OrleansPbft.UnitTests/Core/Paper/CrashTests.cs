@@ -3,17 +3,17 @@ using static OrleansPbft.Core.Tests.TransferTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>What a crash, a transfer or a repair must not lose or leave behind: rules D-1, D-3, K-3, VC-2, VC-5.</summary>
+/// <summary>What a crash, a transfer or a repair must not lose or leave behind.</summary>
 public sealed class CrashTests
 {
     private const int Far = 20;
 
-    /// <summary>D-3: a replica votes for a batch above a target state that it is still fetching. After a crash it still remembers this vote.</summary>
+    /// <summary>A replica votes for a batch above a target state that it is still fetching. After a crash it still remembers this vote.</summary>
     [Fact]
     public void No_vote_cast_during_a_transfer_is_contradicted_after_a_crash()
     {
         var behind = new ReplicaUnderTest(self: 3);
-        behind.StepAll(new Checkpoint(new(Far), D("x"), new(0)), new Checkpoint(new(Far), D("x"), new(1)));
+        Certify(behind, new(new(Far), D("x")));
         var a = Make.PrePrepare(Far + 1, Make.Request(1));
         behind.Step(a);
         var first = Assert.Single(behind.Votes);
@@ -27,7 +27,6 @@ public sealed class CrashTests
         Assert.Equal([VotePhase.Prepare, VotePhase.Commit], before.Select(static v => v.Phase));
 
         var again = new ReplicaUnderTest(self: 3, journal: behind.Journal);
-        again.StepAll(new Checkpoint(new(Far), D("x"), new(0)), new Checkpoint(new(Far), D("x"), new(1)));
         var b = Make.PrePrepare(Far + 1, Make.Request(2));
         List<Vote> after = [];
         again.Step(b);
@@ -41,12 +40,12 @@ public sealed class CrashTests
         Assert.DoesNotContain(after, v => v.Digest != a.Digest);
     }
 
-    /// <summary>D-3, VC-2: after such a crash, P of its VIEW-CHANGE still names the batch that it sent a COMMIT for.</summary>
+    /// <summary>After such a crash, P of its VIEW-CHANGE still names the batch that it sent a COMMIT for.</summary>
     [Fact]
     public void A_batch_committed_to_during_a_transfer_is_still_in_P_after_a_crash()
     {
         var behind = new ReplicaUnderTest(self: 3);
-        behind.StepAll(new Checkpoint(new(Far), D("x"), new(0)), new Checkpoint(new(Far), D("x"), new(1)));
+        Certify(behind, new(new(Far), D("x")));
         var a = Make.PrePrepare(Far + 1, Make.Request(1));
         behind.Step(a);
         var committed = false;
@@ -59,17 +58,16 @@ public sealed class CrashTests
         Assert.True(committed);
 
         var again = new ReplicaUnderTest(self: 3, journal: behind.Journal);
-        again.StepAll(new Checkpoint(new(Far), D("x"), new(0)), new Checkpoint(new(Far), D("x"), new(1)));
         ViewChangeTests.Leave(again, 0, 2);
         var said = again.Broadcast<ViewChange>().Last();
         Assert.Equal(a.Digest, said.PreparedAt(new(Far + 1))?.Digest);
     }
 
-    /// <summary>D-3, VC-5: a replica crashes while it fetches the base of a NEW-VIEW. Afterwards it does not vote against a choice of that NEW-VIEW.</summary>
+    /// <summary>A replica crashes while it fetches the starting checkpoint of a NEW-VIEW. Afterwards it does not vote against a re-proposal of that NEW-VIEW.</summary>
     [Fact]
-    public void After_a_crash_during_the_fetch_of_a_base_no_vote_contradicts_a_choice()
+    public void After_a_crash_during_the_fetch_of_a_starting_checkpoint_no_vote_contradicts_a_reproposal()
     {
-        HeldCheckpoint held = new(new(Far), D("x"));
+        CheckpointId held = new(new(Far), D("x"));
         var behind = new ReplicaUnderTest(self: 3);
         behind.Step(ViewChangeTests.NewView(
             behind,
@@ -81,19 +79,18 @@ public sealed class CrashTests
 
         var again = new ReplicaUnderTest(self: 3, journal: behind.Journal);
         Assert.Equal((new View(1), true), (again.Replica.View, again.Replica.IsActive));
-        again.StepAll(new Checkpoint(new(Far), D("x"), new(0)), new Checkpoint(new(Far), D("x"), new(1)));
         again.Step(Make.PrePrepare(Far + 1, Make.Batch(Make.Noon.Plus(TimeSpan.FromMilliseconds(1)), Make.Request(1)), sender: 1, view: 1));
         Assert.Empty(again.Votes);
     }
 
-    /// <summary>VC-2, found by simulation (seed 20, with journals): a replica was fetching a later state that too few had confirmed, so its window did not move to the base of a
-    /// new view. It voted for the last choices of that view beyond the window, and no VIEW-CHANGE named them.</summary>
+    /// <summary>Too few replicas have signed a later checkpoint. That must not keep the window from moving to where a new view starts, or the replica would vote
+    /// beyond its window, and no VIEW-CHANGE would name those votes.</summary>
     [Fact]
-    public void Q_names_the_choices_of_a_new_view_even_while_a_later_state_is_fetched()
+    public void Q_names_the_reproposals_of_a_new_view_even_if_f_plus_1_signed_a_later_checkpoint()
     {
         var behind = new ReplicaUnderTest(self: 6, replicas: 7);
         behind.StepAll(Enumerable.Range(0, 3).Select(static i => new Checkpoint(new(Far), D("x"), new(i))));
-        HeldCheckpoint held = new(new(16), D("y"));
+        CheckpointId held = new(new(16), D("y"));
         behind.Step(ViewChangeTests.NewView(
             behind, 1, [.. Enumerable.Range(0, 5).Select(i => Of(i, "24:null@0", "24:null@0", 16, view: 1, held: held))]));
         Assert.Equal(24, behind.Votes.Max(static vote => vote.Sequence.Value));
@@ -105,14 +102,14 @@ public sealed class CrashTests
         Assert.Equal(BatchEncoding.Null.Digest, Assert.Single(said.PrePreparedAt(new(24)).ToArray()).Digest);
     }
 
-    /// <summary>VC-9: if a replica is the only one that adopted the base of a NEW-VIEW, it sends this NEW-VIEW to the others, also after a restart.</summary>
+    /// <summary>If a replica is the only one that has the certificate from a NEW-VIEW, it sends that to the others, also after a restart.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void The_proof_of_an_uncertified_base_survives_a_restart(bool restarted)
+    public void The_certificate_of_a_starting_checkpoint_survives_a_restart(bool restarted)
     {
         var donors = Donors();
-        HeldCheckpoint held = new(new(Far), donors[0].State.ComputeDigest());
+        CheckpointId held = new(new(Far), donors[0].State.ComputeDigest());
         var replica = new ReplicaUnderTest(self: 3);
         replica.Step(ViewChangeTests.NewView(replica, 1, Of(0, stable: Far, held: held, view: 1), Of(1, stable: Far, held: held, view: 1), Of(2, view: 1)));
         Serve(replica, donors);
@@ -123,20 +120,20 @@ public sealed class CrashTests
         replica.Tick(TimeSpan.FromSeconds(1));
         replica.Step(new Status(new(2), false, SequenceNumber.Zero, SequenceNumber.Zero, new(0)));
 
-        Assert.Contains(replica.Effects, static e => e.Kind == EffectKind.Relay && e.To.Index == 0 && e.AsInput().Kind == InputKind.NewView);
+        Assert.Equal(held, Assert.Single(replica.Sent<StableCheckpoint>(0)).Certificate.Id);
     }
 
-    /// <summary>D-1: the journal ends between the NEW-VIEW and the records of its accepted choices.</summary>
+    /// <summary>The journal ends between the NEW-VIEW and the records of its accepted re-proposals.</summary>
     [Fact]
-    public void A_replica_votes_for_the_choices_again_if_a_crash_lost_the_records_of_its_votes()
+    public void A_replica_votes_for_the_reproposals_again_if_a_crash_lost_the_records_of_its_votes()
     {
         var replica = new ReplicaUnderTest(self: 3);
-        var d = Make.PrePrepare(1, Make.Open());
+        var d = Make.PrePrepare(1, Make.Ping());
         replica.Step(d);
         ViewChangeTests.Leave(replica, 0, 2);
         LogEntry entry = new(new(1), d.Digest, View.Initial);
-        var said = new[] { 0, 1, 2 }.Select(i => new ViewChange(new(1), new(0), [Held(0)], [entry], [entry], new(i), Make.Bytes($"vc {i}")));
-        replica.Step(Claims.NewView(replica.Options.Cluster, 8, [.. said]));
+        var said = new[] { 0, 1, 2 }.Select(i => new ViewChange(new(1), CheckpointCertificate.Genesis, [entry], [entry], new(i), Make.Bytes($"vc {i}")));
+        replica.Step(Claims.NewView(replica.Options.Cluster, [.. said]));
         Assert.Single(replica.Votes);
         var entered = replica.Journal.FindIndex(static r => r.Kind == JournalRecordKind.ViewEntered);
 
@@ -151,12 +148,12 @@ public sealed class CrashTests
         Assert.NotEmpty(votes);
     }
 
-    /// <summary>K-3: a replica with a damaged state repairs itself even if the others certified the checkpoint before it got there, and nothing is ordered afterwards.</summary>
+    /// <summary>A replica with a damaged state repairs itself even if the others certified the checkpoint before it got there, and nothing is ordered afterwards.</summary>
     [Fact]
     public void A_late_replica_with_a_damaged_state_repairs_itself()
     {
         var donors = Donors(last: 4);
-        var rotten = new ReplicaUnderTest(self: 3).WithSession();
+        var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
         Announce(rotten, donors, 4);
         rotten.Service.Corrupt();
         for (var n = 2; n <= 4; n++) rotten.Execute(Big(n));
@@ -168,12 +165,12 @@ public sealed class CrashTests
         Assert.Equal(donors[0].State.ComputeDigest(), rotten.State.ComputeDigest());
     }
 
-    /// <summary>K-3: after its repair, a replica does not claim checkpoints with the digest of its damaged state.</summary>
+    /// <summary>After its repair, a replica does not claim checkpoints with the digest of its damaged state.</summary>
     [Fact]
     public void A_repaired_replica_claims_no_checkpoint_of_its_damaged_state()
     {
         var donors = Donors(last: 4);
-        var rotten = new ReplicaUnderTest(self: 3).WithSession();
+        var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
         rotten.Execute(Big(2));
         rotten.Service.Corrupt();
         for (var n = 3; n <= 8; n++) rotten.Execute(Big(n));
@@ -186,18 +183,16 @@ public sealed class CrashTests
         Assert.NotEqual(ReplicaCondition.Diverged, rotten.Replica.Snapshot().Condition);
         Assert.NotEqual(wrong, rotten.State.ComputeDigest());
 
-        rotten.Tick(TimeSpan.FromSeconds(1));
-        rotten.Tick(TimeSpan.FromSeconds(1));
-        var said = rotten.Broadcast<ViewChange>().Last();
-        Assert.DoesNotContain(said.Checkpoints, c => c.Digest == wrong);
+        rotten.Tick(TimeSpan.FromSeconds(2));
+        Assert.Equal([rotten.State.ComputeDigest()], rotten.Broadcast<Checkpoint>().Select(static c => c.Digest).Distinct());
     }
 
-    /// <summary>K-3: it does not do so either if a liar sends it back its old CHECKPOINT, which still has its valid signature.</summary>
+    /// <summary>It does not do so either if a Byzantine replica sends it back its old CHECKPOINT, which still has its valid signature.</summary>
     [Fact]
-    public void A_repaired_replica_ignores_its_own_old_checkpoint_from_a_liar()
+    public void A_repaired_replica_ignores_its_own_old_checkpoint_from_a_Byzantine_replica()
     {
         var donors = Donors(last: 4);
-        var rotten = new ReplicaUnderTest(self: 3).WithSession();
+        var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
         rotten.Execute(Big(2));
         rotten.Service.Corrupt();
         for (var n = 3; n <= 8; n++) rotten.Execute(Big(n));
@@ -207,12 +202,12 @@ public sealed class CrashTests
         Assert.Equal((ReplicaCondition.Normal, 8L), (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value));
 
         rotten.Step(wrong);
-        ViewChangeTests.Leave(rotten, 0, 2);
+        rotten.Tick(rotten.Options.StatusInterval);
 
-        Assert.Equal([new(new(4), donors[0].State.ComputeDigest()), new(new(8), rotten.State.ComputeDigest())], rotten.Broadcast<ViewChange>().Last().Checkpoints);
+        Assert.Equal([wrong with { Digest = rotten.State.ComputeDigest() }], rotten.Broadcast<Checkpoint>());
     }
 
-    /// <summary>K-3: the same after a crash, when its window still begins before that CHECKPOINT.</summary>
+    /// <summary>The same after a crash, when its journal has the batches that led to that CHECKPOINT, and a later state.</summary>
     [Fact]
     public void A_repaired_replica_claims_no_checkpoint_of_its_damaged_state_after_a_crash()
     {
@@ -223,23 +218,25 @@ public sealed class CrashTests
         var wrong = Assert.Single(rotten.Broadcast<Checkpoint>());
         rotten.StepAll(Enumerable.Range(0, 5).Select(static i => new Checkpoint(new(4), VotesTests.Donor(0, replicas: 7, last: 4).State.ComputeDigest(), new(i))));
         Assert.Equal(ReplicaCondition.Diverged, rotten.Replica.Condition);
-        rotten.StepAll(Enumerable.Range(0, 3).Select(i => new Checkpoint(new(12), donors[0].State.ComputeDigest(), new(i))));
+        rotten.StepAll(Enumerable.Range(0, 5).Select(i => new Checkpoint(new(12), donors[0].State.ComputeDigest(), new(i))));
         rotten.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i)))); // nobody keeps that state any more
         VotesTests.ServeTo(rotten, donors, Fetches(rotten).ToArray(), self: 6);
-        Assert.Equal((ReplicaCondition.Normal, 12L, 4L), (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value, rotten.Replica.StableCheckpoint.Value));
+        Assert.Equal((ReplicaCondition.Normal, 12L, 12L), (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value, rotten.Replica.StableCheckpoint.Value));
 
         var again = new ReplicaUnderTest(self: 6, replicas: 7, journal: rotten.Journal);
-        ViewChangeTests.Leave(again);
+        again.Step(new Status(View.Initial, true, new(4), new(4), new(0)));
 
-        Assert.DoesNotContain(again.Broadcast<ViewChange>().Last().Checkpoints, held => held.Digest == wrong.Digest);
+        Assert.Equal(donors[0].State.ComputeDigest(), again.State.ComputeDigest());
+        Assert.DoesNotContain(wrong, again.Sent<Checkpoint>(0));
+        Assert.Equal(new(12), Assert.Single(again.Sent<StableCheckpoint>(0)).Certificate.Sequence);
     }
 
-    /// <summary>N-7, D-3: a primary proposed batches in an earlier view, and later views did not choose them. After a restart, they leave no gap in what it proposes.</summary>
+    /// <summary>A primary proposed batches in an earlier view, and later views did not re-propose them. After a restart, they leave no gap in what it proposes.</summary>
     [Fact]
     public void A_restarted_primary_leaves_no_gap_in_its_proposals()
     {
         var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Loses = static (from, _, input) => from == 0 && input.Kind == InputKind.PrePrepare;
         for (var i = 1; i <= 3; i++)
         {
@@ -250,7 +247,7 @@ public sealed class CrashTests
         cluster.Loses = static (_, _, _) => false;
         for (var view = 0; view < 4; view++)
         {
-            foreach (var to in new[] { 0, 1, 2, 3 }) foreach (var from in new[] { 0, 1, 2, 3 }.Where(i => i != to)) cluster.Send(from, to, new Suspect(new(view), new(from)));
+            cluster.Suspect(new(view), 0, 1, 2, 3);
             cluster.Settle();
         }
 
@@ -262,11 +259,11 @@ public sealed class CrashTests
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].Service.Applied.Count == 4), $"{cluster}");
     }
 
-    /// <summary>K-1, K-3: a repaired replica sends its checkpoint again, and the new one counts.</summary>
+    /// <summary>A repaired replica sends its checkpoint again, and the new one counts.</summary>
     [Fact]
     public void The_checkpoint_of_a_repaired_replica_counts()
     {
-        var replica = new ReplicaUnderTest(self: 0).WithSession();
+        var replica = new ReplicaUnderTest(self: 0).WithFirstBatch();
         for (var n = 2; n <= 4; n++) replica.Execute(Big(n));
         replica.Step(new Checkpoint(new(4), D("rotten"), new(3))); // 3 repairs itself later; 2 has crashed
         replica.Step(new Checkpoint(new(4), replica.State.ComputeDigest(), new(1)));

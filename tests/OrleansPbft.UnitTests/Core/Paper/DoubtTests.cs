@@ -1,19 +1,19 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>In mode Macs, a faulty primary can propose a request that looks authentic to some replicas and not to others (rules A-3, N-2, N-4; LESSONS B47).</summary>
+/// <summary>In mode Macs, a faulty primary can propose a request that looks authentic to some replicas and not to others.</summary>
 public sealed class DoubtTests
 {
     /// <summary>A backup does not vote for a request that it cannot authenticate. The proposal is evidence, because a primary verifies requests before it proposes them.</summary>
     [Fact]
-    public void A_doubtful_proposal_gets_no_vote_and_is_evidence()
+    public void An_unauthenticated_proposal_gets_no_vote_and_is_evidence()
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Doubtful(Make.PrePrepare(1, Make.Open()));
+        var proposal = Unauthenticated(Make.PrePrepare(1, Make.Ping()));
 
         backup.Step(proposal);
 
         Assert.Empty(backup.Votes);
-        Assert.Equal([IgnoreReason.DoubtfulRequest], backup.Ignored);
+        Assert.Equal([IgnoreReason.UnauthenticatedRequest], backup.Ignored);
         var evidence = Assert.Single(backup.Accusations);
         Assert.Equal((EvidenceKind.UnverifiedRequest, new ReplicaId(0), proposal.Digest), (evidence.Kind, evidence.Accused, evidence.First));
         Assert.DoesNotContain(backup.Effects, static effect => effect.Kind == EffectKind.Persist);
@@ -21,10 +21,10 @@ public sealed class DoubtTests
 
     /// <summary>q replicas committed it, so f + 1 correct replicas could authenticate it. This replica executes it too, and does not fall behind.</summary>
     [Fact]
-    public void Q_commits_execute_a_proposal_that_this_replica_doubted()
+    public void Q_commits_execute_a_proposal_that_this_replica_could_not_authenticate()
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Doubtful(Make.PrePrepare(1, Make.Open()));
+        var proposal = Unauthenticated(Make.PrePrepare(1, Make.Ping()));
         backup.Step(proposal);
 
         backup.Step(Make.Commit(proposal, sender: 0));
@@ -36,12 +36,12 @@ public sealed class DoubtTests
         Assert.Single(backup.Replies);
     }
 
-    /// <summary>The votes of f liars and the primary are not enough.</summary>
+    /// <summary>The votes of f Byzantine replicas and the primary are not enough.</summary>
     [Fact]
-    public void A_doubtful_proposal_is_not_prepared()
+    public void An_unauthenticated_proposal_is_not_prepared()
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Doubtful(Make.PrePrepare(1, Make.Open()));
+        var proposal = Unauthenticated(Make.PrePrepare(1, Make.Ping()));
         backup.Step(proposal);
 
         foreach (var sender in new[] { 2, 3 }) backup.Step(Make.Prepare(proposal, sender));
@@ -50,12 +50,12 @@ public sealed class DoubtTests
         Assert.Empty(backup.Replica.Snapshot() is { InFlight: > 0 } ? [] : new[] { "it is open, and not executed" });
     }
 
-    /// <summary>A lying primary invents a client's request, and waits. No replica could authenticate it, but all used to vote for it as soon as the window moved.</summary>
+    /// <summary>A Byzantine primary invents a client's request, and waits. No replica could authenticate it, but all used to vote for it as soon as the window moved.</summary>
     [Fact]
-    public void A_doubtful_proposal_gets_no_vote_when_the_window_moves()
+    public void An_unauthenticated_proposal_gets_no_vote_when_the_window_moves()
     {
         var backup = new ReplicaUnderTest();
-        var made = Doubtful(Make.PrePrepare(5, Make.Request(9)));
+        var made = Unauthenticated(Make.PrePrepare(5, Make.Request(9)));
         backup.Step(made);
 
         var own = CheckpointTests.RunTo(backup, 4);
@@ -65,13 +65,13 @@ public sealed class DoubtTests
         Assert.DoesNotContain(backup.Votes, vote => vote.Digest == made.Digest);
     }
 
-    /// <summary>The replica executed a doubtful batch beyond its window. The others may need its vote if f liars vote only to some, so it votes when its window moves.</summary>
+    /// <summary>The replica executed an unauthenticated batch beyond its window. The others may need its vote if f Byzantine replicas vote only to some, so it votes when its window moves.</summary>
     [Fact]
-    public void A_doubtful_proposal_gets_a_vote_when_the_window_moves_if_q_replicas_committed_it()
+    public void An_unauthenticated_proposal_gets_a_vote_when_the_window_moves_if_q_replicas_committed_it()
     {
         var backup = new ReplicaUnderTest();
         var own = CheckpointTests.RunTo(backup, 8);
-        var next = Doubtful(Make.PrePrepare(9, Make.Request(8)));
+        var next = Unauthenticated(Make.PrePrepare(9, Make.Request(8)));
         backup.Step(next);
         foreach (var sender in new[] { 0, 2, 3 }) backup.Step(Make.Commit(next, sender));
         Assert.Equal((9L, 0L), (backup.Replica.LastExecuted.Value, backup.Replica.StableCheckpoint.Value));
@@ -82,12 +82,12 @@ public sealed class DoubtTests
         Assert.Equal([Make.Prepare(next, 1), Make.Commit(next, 1)], backup.Votes);
     }
 
-    /// <summary>In the next view the choice is what f + 1 replicas named. A replica that doubted it fetches it and accepts it like any other.</summary>
+    /// <summary>In the next view the re-proposal is what f + 1 replicas named. A replica that could not authenticate it fetches it and accepts it like any other.</summary>
     [Fact]
-    public void A_doubtful_proposal_is_left_out_of_Q()
+    public void An_unauthenticated_proposal_is_left_out_of_Q()
     {
         var backup = new ReplicaUnderTest();
-        backup.Step(Doubtful(Make.PrePrepare(1, Make.Open())));
+        backup.Step(Unauthenticated(Make.PrePrepare(1, Make.Ping())));
 
         backup.StepAll(Claims.GivesUp(2), Claims.GivesUp(3));
 
@@ -102,10 +102,10 @@ public sealed class DoubtTests
     {
         ReplicaUnderTest[] backups = [new(1), new(2), new(3)];
         var said = new Queue<(ReplicaUnderTest By, Input Input)>();
-        foreach (var backup in backups) Step(backup, Input.Of(Doubtful(Make.PrePrepare(5, Make.Request(4, operations: "forged")))));
+        foreach (var backup in backups) Step(backup, Input.Of(Unauthenticated(Make.PrePrepare(5, Make.Request(4, operations: "forged")))));
         for (var n = 1; n <= 4; n++)
         {
-            var proposal = Make.PrePrepare(n, n == 1 ? Make.Open() : Make.Request(n - 1));
+            var proposal = Make.PrePrepare(n, n == 1 ? Make.Ping() : Make.Request(n - 1));
             foreach (var backup in backups) Step(backup, Input.Of(proposal));
         }
 
@@ -122,6 +122,6 @@ public sealed class DoubtTests
         }
     }
 
-    private static PrePrepare Doubtful(PrePrepare proposal) =>
-        new(proposal.View, proposal.Sequence, proposal.Batch, proposal.Sender, proposal.Envelope) { IsDoubtful = true };
+    private static PrePrepare Unauthenticated(PrePrepare proposal) =>
+        new(proposal.View, proposal.Sequence, proposal.Batch, proposal.Sender, proposal.Envelope) { IsUnauthenticated = true };
 }

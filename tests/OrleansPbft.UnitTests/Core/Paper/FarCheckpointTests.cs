@@ -3,7 +3,8 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>A replica missed more than the log holds, and the others are never all at the same checkpoint.</summary>
 public sealed class FarCheckpointTests
 {
-    /// <summary>ST-1: n = 7, and replicas 4 and 5 lie. Replica 6 was cut off for longer than the log holds, and is back. The liars send it nothing. They send their COMMITs to 0,
+    /// <summary>n = 7, and replicas 4 and 5 lie. Replica 6 was cut off for longer than the log holds, and is back. The Byzantine replicas send it
+    /// nothing. They send their COMMITs to 0,
     /// 1, 2 and 3 at different times, so no three of these are ever at the same checkpoint. Each of the four sends every checkpoint to 6, but at different times.</summary>
     [Theory]
     [InlineData(false)]
@@ -11,7 +12,7 @@ public sealed class FarCheckpointTests
     public void A_replica_comes_back_though_the_others_reach_each_checkpoint_at_different_times(bool isStaggered)
     {
         int[] lags = isStaggered ? [0, 1, 5, 9] : [0, 0, 0, 0]; // in batches; K = 4, L = 8
-        var cluster = new ClusterUnderTest(7);
+        var cluster = new ClusterUnderTest(7, static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
         var held = new List<(int To, Input Input)>();
         var ordered = 1L;
         bool IsEarly(int to, in Vote vote) => to < 4 && vote.Sequence.Value > Math.Max(1, ordered - Math.Min(lags[to], ordered * lags[to] / 20));
@@ -23,7 +24,7 @@ public sealed class FarCheckpointTests
             held.Add((to, input));
             return true;
         };
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(6);
         for (var i = 1; i <= 1200; i++)
         {
@@ -51,10 +52,10 @@ public sealed class FarCheckpointTests
     [InlineData(500)]
     public void A_replica_comes_back_though_one_link_is_slow(int milliseconds)
     {
-        var cluster = new ClusterUnderTest();
+        var cluster = new ClusterUnderTest(configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
         cluster.Delay = (from, to) => TimeSpan.FromMilliseconds((from, to) == (1, 3) ? milliseconds : 0);
         cluster.Loses = static (from, to, _) => (from, to) == (2, 3);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(3);
         for (var i = 1; i <= 1200; i++)
         {
@@ -68,18 +69,17 @@ public sealed class FarCheckpointTests
         Assert.Fail($"It was back for a minute: {cluster}");
     }
 
-    /// <summary>N-8: such a replica gets no proposals that it cannot keep. They can be large, and would fill the link that its transfer needs.</summary>
+    /// <summary>Such a replica gets no votes that it cannot keep, and no proposals. They would fill the link that its transfer needs.</summary>
     [Fact]
-    public void A_replica_that_missed_more_than_its_log_holds_is_sent_no_proposals()
+    public void A_replica_that_missed_more_than_its_log_holds_is_sent_only_the_certificate()
     {
-        var donor = VotesTests.Donor(0, replicas: 4, last: 16);
-        donor.Step(Make.PrePrepare(17, Make.Request(16)));
+        var donor = VotesTests.Donor(1, replicas: 4, last: 16);
+        var open = Make.PrePrepare(17, Make.Request(16));
+        donor.Step(open);
 
         donor.Step(new Status(View.Initial, true, new(8), new(8), new(2)));
-        Assert.Equal(17, Assert.Single(donor.Effects, IsProposal).Message is PrePrepare { Sequence.Value: var n } ? n : 0);
+        Assert.Equal(Make.Prepare(open, 1), Assert.Single(donor.Effects, static e => e.IsVote).Vote);
         donor.Step(new Status(View.Initial, true, new(0), new(0), new(3)));
-        Assert.DoesNotContain(donor.Effects, IsProposal);
-
-        static bool IsProposal(Effect effect) => effect is { Kind: EffectKind.Send or EffectKind.Relay, IsVote: false, Message: PrePrepare };
+        Assert.IsType<StableCheckpoint>(Assert.Single(donor.Effects, static e => e.Kind is EffectKind.Send or EffectKind.Relay).Message);
     }
 }

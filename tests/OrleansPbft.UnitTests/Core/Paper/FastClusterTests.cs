@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>ST-2: a replica that was away catches up while the others continue, however fast they are. Nobody lies, and no message is lost after its return.</summary>
+/// <summary>A replica that was away catches up while the others continue, however fast they are. Nobody lies, and no message is lost after its return.</summary>
 public sealed class FastClusterTests
 {
     /// <param name="interval">K.</param>
@@ -14,7 +14,7 @@ public sealed class FastClusterTests
     {
         var step = TimeSpan.FromMilliseconds(latency);
         var cluster = new ClusterUnderTest(configure: o => o with { CheckpointInterval = interval, LogWindow = window, Pipeline = 4, BatchMax = 1 }) { Latency = step };
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(2), () => cluster.Members.All(static m => m.Replica.LastExecuted.Value == 1), step));
         cluster.Cut.Add(3);
         var (number, executed, all) = (0, 0, 0);

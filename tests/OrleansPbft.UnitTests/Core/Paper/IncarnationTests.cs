@@ -3,65 +3,65 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>D-5, ADR 0014: when a replica that started without its journal takes part, and what others record about its incarnations. K = 4, L = 8.</summary>
+/// <summary>When a replica that started without its journal takes part, and what others record about its incarnations (ADR 0014). K = 4, L = 8.</summary>
 public sealed class IncarnationTests
 {
     /// <summary>q - 1 peers know no other incarnation of the replica. So it never spoke before, and takes part at once, also in what arrived meanwhile.</summary>
     [Fact]
-    public void A_learner_takes_part_at_once_when_enough_peers_vouch_for_it()
+    public void A_recovering_replica_takes_part_at_once_when_enough_peers_vouch_for_it()
     {
-        var learner = Learner();
-        learner.Step(First);
-        learner.Step(Voucher(0));
-        learner.Step(Voucher(0));
-        learner.Step(Voucher(2) with { Echo = Incarnation + 1 }); // for another incarnation
-        learner.Step(Voucher(2) with { Echo = 0 });
-        Assert.True(learner.Replica.IsLearner);
-        Assert.Empty(learner.Votes);
+        var recovering = Learner();
+        recovering.Step(First);
+        recovering.Step(Voucher(0));
+        recovering.Step(Voucher(0));
+        recovering.Step(Voucher(2) with { Echo = Incarnation + 1 }); // for another incarnation
+        recovering.Step(Voucher(2) with { Echo = 0 });
+        Assert.True(recovering.Replica.IsRecovering);
+        Assert.Empty(recovering.Votes);
 
-        learner.Step(Voucher(3) with { Incarnation = 103 }); // a learner may vouch
+        recovering.Step(Voucher(3) with { Incarnation = 103 }); // a recovering replica may vouch
 
-        Assert.False(learner.Replica.IsLearner);
-        Assert.Equal([First.Digest], learner.Votes.Select(static v => v.Digest));
+        Assert.False(recovering.Replica.IsRecovering);
+        Assert.Equal([First.Digest], recovering.Votes.Select(static v => v.Digest));
         var kept = Array.FindIndex(
-            learner.Effects, static e => e is { Kind: EffectKind.Persist, Record.Subject: KnownIncarnations { Stage: IncarnationStage.Original, Own: Incarnation } });
-        Assert.True(kept >= 0 && kept < Array.FindIndex(learner.Effects, static e => e.IsVote));
-        var took = Assert.Single(learner.Events(ProtocolEventKind.TookPart));
+            recovering.Effects, static e => e is { Kind: EffectKind.Persist, Record.Subject: KnownIncarnations { Stage: IncarnationStage.Original, Own: Incarnation } });
+        Assert.True(kept >= 0 && kept < Array.FindIndex(recovering.Effects, static e => e.IsVote));
+        var took = Assert.Single(recovering.Events(ProtocolEventKind.RecoveryCompleted));
         Assert.Equal((long)IncarnationStage.Original, took.Amount);
-        Assert.Equal(ReplicaCondition.Normal, learner.Replica.Snapshot().Condition);
-        learner.Tick(learner.Options.StatusInterval);
-        learner.Tick(learner.Options.StatusInterval);
-        Assert.All(learner.Broadcast<Status>(), static status => Assert.Equal(0, status.Incarnation));
+        Assert.Equal(ReplicaCondition.Normal, recovering.Replica.Snapshot().Condition);
+        recovering.Tick(recovering.Options.StatusInterval);
+        recovering.Tick(recovering.Options.StatusInterval);
+        Assert.All(recovering.Broadcast<Status>(), static status => Assert.Equal(0, status.Incarnation));
     }
 
     /// <summary>A view change may need the VIEW-CHANGE of such a replica. It may send one, because it never said anything else.</summary>
     [Fact]
-    public void A_learner_vouched_for_during_a_view_change_sends_its_view_change()
+    public void A_recovering_replica_vouched_for_during_a_view_change_sends_its_view_change()
     {
-        var learner = Learner();
-        LeaveWith(learner, 2, 3);
+        var recovering = Learner();
+        LeaveWith(recovering, 2, 3);
 
-        Vouched(learner, 0, 2);
+        Vouched(recovering, 0, 2);
 
-        Assert.Equal(new View(1), Assert.Single(learner.Broadcast<ViewChange>()).View);
-        Assert.Contains(learner.Effects, static e => e is { Kind: EffectKind.Persist, Record.Kind: JournalRecordKind.ViewLeft });
-        Assert.Single(learner.Broadcast<NewView>()); // with its own VIEW-CHANGE there are q
-        Assert.True(learner.Replica.IsActive);
+        Assert.Equal(new View(1), Assert.Single(recovering.Broadcast<ViewChange>()).View);
+        Assert.Contains(recovering.Effects, static e => e is { Kind: EffectKind.Persist, Record.Kind: JournalRecordKind.ViewLeft });
+        Assert.Single(recovering.Broadcast<NewView>()); // with its own VIEW-CHANGE there are q
+        Assert.True(recovering.Replica.IsActive);
     }
 
     /// <summary>If a timer ran while the replica was silent, the replica blames nobody when it takes part.</summary>
     [Fact]
-    public void A_waiting_request_gets_its_full_time_when_the_learner_takes_part()
+    public void A_waiting_request_gets_its_full_time_when_the_recovering_replica_takes_part()
     {
-        var learner = Learner();
-        learner.Step(Make.Open());
-        learner.Tick(learner.Options.RequestTimeout * 0.9);
-        Vouched(learner, 0, 2);
+        var recovering = Learner();
+        recovering.Step(Make.Ping());
+        recovering.Tick(recovering.Options.RequestTimeout * 0.9);
+        Vouched(recovering, 0, 2);
 
-        learner.Tick(learner.Options.RequestTimeout * 0.2);
-        Assert.Empty(learner.Broadcast<Suspect>());
-        learner.Tick(learner.Options.RequestTimeout);
-        Assert.NotEmpty(learner.Broadcast<Suspect>());
+        recovering.Tick(recovering.Options.RequestTimeout * 0.2);
+        Assert.Empty(recovering.Broadcast<Suspect>());
+        recovering.Tick(recovering.Options.RequestTimeout);
+        Assert.NotEmpty(recovering.Broadcast<Suspect>());
     }
 
     [Fact]
@@ -69,12 +69,13 @@ public sealed class IncarnationTests
     {
         var single = new ReplicaUnderTest(self: 0, replicas: 1, incarnation: Incarnation);
 
-        Assert.False(single.Replica.IsLearner);
+        Assert.False(single.Replica.IsRecovering);
         Assert.True(single.Effects.Last(static e => e.Kind == EffectKind.InformLeader).LeaderUpdate.IsPrimary);
         Assert.Empty(single.Broadcast<Status>());
     }
 
-    /// <summary>A replica answers a learner with its incarnation. It vouches for the first one that it hears of, and makes that durable, so it never vouches for two.</summary>
+    /// <summary>A replica answers a recovering replica with its incarnation. It vouches for the first one that it hears of, and makes that durable,
+    /// so it never vouches for two.</summary>
     [Fact]
     public void A_replica_vouches_for_only_one_incarnation_of_a_peer()
     {
@@ -96,7 +97,7 @@ public sealed class IncarnationTests
         Assert.DoesNotContain(original.Effects, static e => e.Kind == EffectKind.Persist);
 
         var again = new ReplicaUnderTest(journal: original.Journal);
-        Assert.False(again.Replica.IsLearner);
+        Assert.False(again.Replica.IsRecovering);
         again.Step(Asking(3, 501));
         Assert.False(again.Sent<Status>(3).Single().Vouches);
         again.Step(Asking(2, 102));
@@ -120,114 +121,114 @@ public sealed class IncarnationTests
     }
 
     [Fact]
-    public void Learners_vouch_for_each_other()
+    public void Recovering_replicas_vouch_for_each_other()
     {
-        var learner = Learner();
+        var recovering = Learner();
 
-        learner.Step(Asking(3, 500));
+        recovering.Step(Asking(3, 500));
 
-        var answer = Assert.Single(learner.Sent<Status>(3));
+        var answer = Assert.Single(recovering.Sent<Status>(3));
         Assert.Equal((500, true, Incarnation), (answer.Echo, answer.Vouches, answer.Incarnation));
     }
 
     /// <summary>H = E + L, from the answers of q peers to this very incarnation.</summary>
     [Fact]
-    public void A_learner_knows_where_to_take_part_again_after_answers_from_q_peers()
+    public void A_recovering_replica_knows_where_to_take_part_again_after_answers_from_q_peers()
     {
-        var learner = Learner();
-        learner.Step(Member(0, prepared: 20, view: 2));
-        learner.Step(Member(2, prepared: 21, view: 3));
-        learner.Step(Member(3, prepared: 30) with { Echo = Incarnation + 1 }); // for another incarnation, or for none
-        learner.Step(Member(3, prepared: 30) with { Echo = 0 });
-        Assert.Null(learner.Replica.Snapshot().SilentUpTo);
+        var recovering = Learner();
+        recovering.Step(Member(0, prepared: 20, view: 2));
+        recovering.Step(Member(2, prepared: 21, view: 3));
+        recovering.Step(Member(3, prepared: 30) with { Echo = Incarnation + 1 }); // for another incarnation, or for none
+        recovering.Step(Member(3, prepared: 30) with { Echo = 0 });
+        Assert.Null(recovering.Replica.Snapshot().SilentUpTo);
 
-        learner.Step(Member(3, prepared: 21, view: 3));
+        recovering.Step(Member(3, prepared: 21, view: 3));
 
-        Assert.Equal(new SequenceNumber(29), learner.Replica.Snapshot().SilentUpTo);
-        Assert.Equal(new SequenceNumber(29), Assert.Single(learner.Events(ProtocolEventKind.LearnerBounded)).Sequence);
-        learner.Step(Member(3, prepared: 90, view: 9));
-        learner.Step(Member(2, prepared: 90, view: 9));
-        Assert.Empty(learner.Events(ProtocolEventKind.LearnerBounded)); // only once
-        Assert.Equal(new SequenceNumber(29), learner.Replica.Snapshot().SilentUpTo);
+        Assert.Equal(new SequenceNumber(29), recovering.Replica.Snapshot().SilentUpTo);
+        Assert.Equal(new SequenceNumber(29), Assert.Single(recovering.Events(ProtocolEventKind.RecoveryBounded)).Sequence);
+        recovering.Step(Member(3, prepared: 90, view: 9));
+        recovering.Step(Member(2, prepared: 90, view: 9));
+        Assert.Empty(recovering.Events(ProtocolEventKind.RecoveryBounded)); // only once
+        Assert.Equal(new SequenceNumber(29), recovering.Replica.Snapshot().SilentUpTo);
     }
 
     /// <summary>The replica is silent up to H. It votes for everything beyond, including what was proposed there earlier.</summary>
     [Fact]
-    public void A_learner_takes_part_again_beyond_its_bound()
+    public void A_recovering_replica_takes_part_again_beyond_its_bound()
     {
-        var learner = Learner();
-        foreach (var i in new[] { 0, 2, 3 }) learner.Step(Member(i, prepared: 0));
-        Assert.Equal(new SequenceNumber(8), learner.Replica.Snapshot().SilentUpTo);
+        var recovering = Learner();
+        foreach (var i in new[] { 0, 2, 3 }) recovering.Step(Member(i, prepared: 0));
+        Assert.Equal(new SequenceNumber(8), recovering.Replica.Snapshot().SilentUpTo);
         var said = new List<Effect>();
-        Stabilise(learner, 4, said);
-        Assert.Equal(new(4), learner.Replica.StableCheckpoint);
-        Follow(learner, 8, from: 5, said: said);
+        Stabilise(recovering, 4, said);
+        Assert.Equal(new(4), recovering.Replica.StableCheckpoint);
+        Follow(recovering, 8, from: 5, said: said);
         var early = Proposal(9);
-        said.AddRange(learner.Step(early));
-        Assert.True(learner.Replica.IsLearner); // executed, but not stable yet
+        said.AddRange(recovering.Step(early));
+        Assert.True(recovering.Replica.IsRecovering); // executed, but not stable yet
         Assert.DoesNotContain(said, static e => e.IsVote || e.Kind is EffectKind.Reply || e is { Kind: EffectKind.Broadcast, Message: Checkpoint });
 
-        StabiliseAt(learner, 8, said);
+        StabiliseAt(recovering, 8, said);
 
-        var took = Assert.Single(learner.Events(ProtocolEventKind.TookPart));
+        var took = Assert.Single(recovering.Events(ProtocolEventKind.RecoveryCompleted));
         Assert.Equal((new SequenceNumber(8), (long)IncarnationStage.Returned), (took.Sequence, took.Amount));
-        Assert.Null(learner.Replica.Snapshot().SilentUpTo);
-        Assert.Equal((View.Initial, new SequenceNumber(9)), (learner.Votes.Single().View, learner.Votes.Single().Sequence));
-        Assert.True(learner.HasGivenUp); // it may have done so before
+        Assert.Null(recovering.Replica.Snapshot().SilentUpTo);
+        Assert.Equal((View.Initial, new SequenceNumber(9)), (recovering.Votes.Single().View, recovering.Votes.Single().Sequence));
+        Assert.True(recovering.HasGivenUp); // it may have done so before
     }
 
     /// <summary>If the others have gone to a later view meanwhile, the replica cannot have given that up.</summary>
     [Fact]
-    public void A_learner_takes_part_at_once_in_a_view_that_it_cannot_have_left()
+    public void A_recovering_replica_takes_part_at_once_in_a_view_that_it_cannot_have_left()
     {
-        var learner = Learner(self: 2);
-        foreach (var i in new[] { 0, 1, 3 }) learner.Step(Member(i));
-        Follow(learner, 4);
-        StabiliseAt(learner, 4, []);
-        var at4 = new HeldCheckpoint(new(4), learner.State.ComputeDigest());
-        learner.Step(NewView(learner, 3, [.. new[] { 0, 1, 3 }.Select(i => At(i, at4, view: 3))]));
+        var recovering = Learner(self: 2);
+        foreach (var i in new[] { 0, 1, 3 }) recovering.Step(Member(i));
+        Follow(recovering, 4);
+        StabiliseAt(recovering, 4, []);
+        var at4 = new CheckpointId(new(4), recovering.State.ComputeDigest());
+        recovering.Step(NewView(recovering, 3, [.. new[] { 0, 1, 3 }.Select(i => At(i, at4, view: 3))]));
         for (var n = 5; n <= 8; n++)
         {
             var proposal = InView3(n);
-            learner.Step(proposal);
-            foreach (var i in new[] { 0, 1, 3 }) learner.Step(Make.Commit(proposal, i));
+            recovering.Step(proposal);
+            foreach (var i in new[] { 0, 1, 3 }) recovering.Step(Make.Commit(proposal, i));
         }
 
-        Assert.True(learner.Replica.IsLearner);
-        StabiliseAt(learner, 8, []);
+        Assert.True(recovering.Replica.IsRecovering);
+        StabiliseAt(recovering, 8, []);
 
-        Assert.False(learner.Replica.IsLearner);
-        Assert.Equal((new View(3), true, false), (learner.Replica.View, learner.Replica.IsActive, learner.HasGivenUp));
-        learner.Step(InView3(9));
-        Assert.Single(learner.Votes);
+        Assert.False(recovering.Replica.IsRecovering);
+        Assert.Equal((new View(3), true, false), (recovering.Replica.View, recovering.Replica.IsActive, recovering.HasGivenUp));
+        recovering.Step(InView3(9));
+        Assert.Single(recovering.Votes);
     }
 
     /// <summary>Otherwise it would send a second VIEW-CHANGE for that view, and as its primary perhaps a second NEW-VIEW.</summary>
     [Fact]
-    public void A_learner_does_not_return_in_a_view_that_has_not_begun()
+    public void A_recovering_replica_does_not_return_in_a_view_that_has_not_begun()
     {
-        var learner = Learner();
-        foreach (var i in new[] { 0, 2, 3 }) learner.Step(Member(i, view: 1));
-        Stabilise(learner, 4, []);
-        Follow(learner, 8, from: 5);
-        learner.StepAll(Claims.Of(2, view: 1), Claims.Of(3, view: 1));
+        var recovering = Learner();
+        foreach (var i in new[] { 0, 2, 3 }) recovering.Step(Member(i, view: 1));
+        Stabilise(recovering, 4, []);
+        Follow(recovering, 8, from: 5);
+        recovering.StepAll(Claims.Of(2, view: 1), Claims.Of(3, view: 1));
 
-        StabiliseAt(learner, 8, []);
+        StabiliseAt(recovering, 8, []);
 
-        Assert.Equal((true, new View(1)), (learner.Replica.IsLearner, learner.Replica.View));
+        Assert.Equal((true, new View(1)), (recovering.Replica.IsRecovering, recovering.Replica.View));
     }
 
-    /// <summary>After a crash, a learner is still a learner, with the incarnation that others know.</summary>
+    /// <summary>After a crash, a recovering replica is still a recovering replica, with the incarnation that others know.</summary>
     [Fact]
-    public void A_learner_is_still_a_learner_after_a_crash()
+    public void A_replica_is_still_recovering_after_a_crash()
     {
-        var learner = Learner();
-        foreach (var i in new[] { 0, 2, 3 }) learner.Step(Member(i, prepared: 3));
-        Follow(learner, 6);
+        var recovering = Learner();
+        foreach (var i in new[] { 0, 2, 3 }) recovering.Step(Member(i, prepared: 3));
+        Follow(recovering, 6);
 
-        var again = new ReplicaUnderTest(journal: learner.Journal);
+        var again = new ReplicaUnderTest(journal: recovering.Journal);
 
-        Assert.True(again.Replica.IsLearner);
+        Assert.True(again.Replica.IsRecovering);
         Assert.Equal(Incarnation, again.Broadcast<Status>().Single().Incarnation);
         Assert.Null(again.Replica.Snapshot().SilentUpTo); // it asks again, and later answers are as good
         again.Step(Proposal(7));
@@ -236,16 +237,16 @@ public sealed class IncarnationTests
         Assert.Contains(again.Votes, static vote => vote.Sequence.Value == 7);
     }
 
-    /// <summary>A replica that returned is still a full member after a crash. It reports what it may have prepared, even before it has fetched its state (C-7).</summary>
+    /// <summary>A replica that returned is still a full member after a crash. It reports what it may have prepared, even before it has fetched its state.</summary>
     [Fact]
     public void A_returned_replica_is_still_a_full_member_after_a_crash()
     {
         var returned = Returned(out var digest);
 
         var again = new ReplicaUnderTest(journal: returned.Journal.Where(static r => r.Kind is JournalRecordKind.Incarnations)
-            .Append(new(JournalRecordKind.StableCheckpoint, View.Initial, new(8), digest, null)));
+            .Append(RecoveryTests.CertificateRecord(new(new(8), digest))));
 
-        Assert.False(again.Replica.IsLearner);
+        Assert.False(again.Replica.IsRecovering);
         Assert.Equal((SequenceNumber.Zero, new SequenceNumber(8)), (again.Replica.LastExecuted, again.Replica.HighestPrepared));
     }
 
@@ -257,11 +258,11 @@ public sealed class IncarnationTests
         Assert.Contains("of 4 replicas, not of 5", refused.Message, StringComparison.Ordinal);
     }
 
-    /// <summary>A peer tells a learner at once how far it is, but not more often than it answers any other peer.</summary>
+    /// <summary>A peer tells a recovering replica at once how far it is, but not more often than it answers any other peer.</summary>
     [Fact]
-    public void A_learner_is_answered_though_it_lacks_nothing()
+    public void A_recovering_replica_is_answered_though_it_lacks_nothing()
     {
-        var peer = new ReplicaUnderTest().WithSession();
+        var peer = new ReplicaUnderTest().WithFirstBatch();
         var ahead = Make.PrePrepare(3, Make.Request(2));
         peer.Step(ahead);
         foreach (var i in new[] { 2, 3 }) peer.Step(Make.Prepare(ahead, i)); // prepared, but not executed: number 2 is missing

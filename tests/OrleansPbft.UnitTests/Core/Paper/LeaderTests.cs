@@ -1,28 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The leader: rules N-1, N-7, C-6.</summary>
-public sealed partial class LeaderTests
+/// <summary>How the leader forms batches and numbers them.</summary>
+public sealed class LeaderTests : LeaderTestBase
 {
-    private readonly Outbox _outbox = new();
-    private Leader _leader;
-    private Instant _wokenAt;
-    private readonly ProtocolOptions _options = new()
-    {
-        Cluster = new(4),
-        CheckpointInterval = 4,
-        LogWindow = 8,
-        BatchMax = 3,
-        Pipeline = 2,
-        BatchDelayMax = TimeSpan.FromMilliseconds(5),
-    };
-
-    private Instant _now = Make.Noon;
-
-    public LeaderTests() => _leader = new(new(0), _options);
-
-    private IEnumerable<PrePrepare> Proposals => _outbox.Effects.ToArray().Where(e => e.Kind == EffectKind.Broadcast).Select(e => (PrePrepare)e.Message);
-
-    /// <summary>N-7: if nothing is in flight, a request is proposed at once. The proposal is durable before it is sent.</summary>
+    /// <summary>If nothing is in flight, a request is proposed at once. The proposal is durable before it is sent.</summary>
     [Fact]
     public void The_first_request_is_proposed_at_once()
     {
@@ -32,7 +13,7 @@ public sealed partial class LeaderTests
 
         var proposal = Assert.Single(Proposals);
         Assert.Equal((View.Initial, new SequenceNumber(1)), (proposal.View, proposal.Sequence));
-        var effects = _outbox.Effects.ToArray();
+        var effects = Outbox.Effects.ToArray();
         Assert.True(
             Array.FindIndex(effects, e => e.Kind == EffectKind.Persist) < Array.FindIndex(effects, e => e.Kind == EffectKind.Broadcast));
     }
@@ -44,25 +25,25 @@ public sealed partial class LeaderTests
         Order(Make.Request(1));
 
         Assert.Empty(Proposals);
-        Assert.Equal(0, _leader.Queued);
+        Assert.Equal(0, Leader.Queued);
     }
 
-    /// <summary>N-8: a leader keeps at most twice as many requests as may wait at its replica. A request that it drops is ordered when it comes again.</summary>
+    /// <summary>A leader keeps at most twice as many requests as may wait at its replica. A request that it drops is ordered when it comes again.</summary>
     [Fact]
     public void A_leader_queues_at_most_twice_as_many_requests_as_its_replica_admits()
     {
-        var leader = new Leader(new(0), _options with { PendingMax = 5, BatchMax = 1, Pipeline = 1 });
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), SequenceNumber.Zero, SequenceNumber.Zero)), _outbox);
-        for (var i = 1; i <= 50; i++) leader.Step(_now, LeaderInput.Of(Make.Request(i)), _outbox);
+        var leader = new Leader(new(0), Options with { PendingMax = 5, BatchMax = 1, Pipeline = 1 });
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), SequenceNumber.Zero, SequenceNumber.Zero)), Outbox);
+        for (var i = 1; i <= 50; i++) leader.Step(Now, LeaderInput.Of(Make.Request(i)), Outbox);
         Assert.Equal((1, 10), (leader.Outstanding, leader.Queued));
 
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), SequenceNumber.Zero)), _outbox);
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), SequenceNumber.Zero)), Outbox);
         Assert.Equal((1, 9), (leader.Outstanding, leader.Queued));
-        leader.Step(_now, LeaderInput.Of(Make.Request(50)), _outbox);
+        leader.Step(Now, LeaderInput.Of(Make.Request(50)), Outbox);
         Assert.Equal(10, leader.Queued);
     }
 
-    /// <summary>N-7: while proposals are in flight, requests wait until a batch is full.</summary>
+    /// <summary>While proposals are in flight, requests wait until a batch is full.</summary>
     [Fact]
     public void A_full_batch_is_proposed_while_another_is_in_flight()
     {
@@ -77,22 +58,22 @@ public sealed partial class LeaderTests
         Assert.Equal([2L, 3L, 4L], Assert.Single(Proposals).Batch.Requests.Select(r => r.Id.Number));
     }
 
-    /// <summary>N-7, LESSONS B22: a request waits for others no longer than BatchDelayMax.</summary>
+    /// <summary>A request waits for others no longer than BatchDelayMax.</summary>
     [Fact]
     public void A_batch_closes_after_its_delay()
     {
         Lead();
         Order(Make.Request(1));
         Order(Make.Request(2));
-        Assert.Equal(_now.Plus(_options.BatchDelayMax), _outbox.Effects.ToArray().Single(e => e.Kind == EffectKind.WakeAt).At);
+        Assert.Equal(Now.Plus(Options.BatchDelayMax), Outbox.Effects.ToArray().Single(e => e.Kind == EffectKind.WakeAt).At);
 
-        _now = _now.Plus(_options.BatchDelayMax);
+        Now = Now.Plus(Options.BatchDelayMax);
         Step(LeaderInput.Tick);
 
         Assert.Single(Proposals);
     }
 
-    /// <summary>N-7: the oldest request decides when a batch closes, whichever client's turn is next.</summary>
+    /// <summary>The oldest request decides when a batch closes, whichever client's turn is next.</summary>
     [Fact]
     public void The_oldest_request_decides_when_a_batch_closes()
     {
@@ -116,7 +97,7 @@ public sealed partial class LeaderTests
         }
     }
 
-    /// <summary>C-6: clients take turns with one request each. A client that was served waits behind the others.</summary>
+    /// <summary>Clients take turns with one request each. A client that was served waits behind the others.</summary>
     [Fact]
     public void The_queue_gives_each_client_its_turn()
     {
@@ -145,14 +126,14 @@ public sealed partial class LeaderTests
         Assert.Null(queue.Peek());
     }
 
-    /// <summary>N-7: at most Pipeline proposals are outstanding. The next one is sent when one is executed.</summary>
+    /// <summary>At most Pipeline proposals are outstanding. The next one is sent when one is executed.</summary>
     [Fact]
     public void The_pipeline_limits_the_outstanding_proposals()
     {
         Lead();
         for (var number = 1; number <= 20; number++) Order(Make.Request(number));
-        Assert.Equal(2, _leader.Outstanding);
-        _now = _now.Plus(TimeSpan.FromHours(1));
+        Assert.Equal(2, Leader.Outstanding);
+        Now = Now.Plus(TimeSpan.FromHours(1));
         Step(LeaderInput.Tick);
         Assert.Empty(Proposals);
 
@@ -161,7 +142,7 @@ public sealed partial class LeaderTests
         Assert.Equal(new(3), Assert.Single(Proposals).Sequence);
     }
 
-    /// <summary>N-2: nothing is proposed beyond h + L.</summary>
+    /// <summary>Nothing is proposed beyond h + L.</summary>
     [Fact]
     public void The_leader_proposes_nothing_beyond_the_window()
     {
@@ -187,10 +168,10 @@ public sealed partial class LeaderTests
         Lead();
         for (var i = 0; i < 1000; i++) Order(Make.Request(1));
 
-        Assert.Equal((1, 0), (_leader.Outstanding, _leader.Queued));
+        Assert.Equal((1, 0), (Leader.Outstanding, Leader.Queued));
     }
 
-    /// <summary>C-6: clients take turns within and between batches.</summary>
+    /// <summary>Clients take turns within and between batches.</summary>
     [Fact]
     public void Clients_take_turns()
     {
@@ -203,26 +184,26 @@ public sealed partial class LeaderTests
         Assert.Equal([(1, 1L), (2, 1L), (1, 2L)], Assert.Single(Proposals).Batch.Requests.Select(r => ((int)r.Id.Client.Value, r.Id.Number)));
     }
 
-    /// <summary>N-1: a batch stays within its limit of bytes, and one request always fits.</summary>
+    /// <summary>A batch stays within its limit of bytes, and one request always fits.</summary>
     [Fact]
     public void A_batch_is_bounded_in_bytes()
     {
-        var options = _options with { RequestBytesMax = 4096, BatchBytesMax = 4096, BatchMax = 100 };
+        var options = Options with { RequestBytesMax = 4096, BatchBytesMax = 4096, BatchMax = 100 };
         var leader = new Leader(new(0), options);
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), _outbox);
-        leader.Step(_now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4000])), _outbox);
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
+        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4000])), Outbox);
         for (var number = 2; number <= 4; number++)
         {
-            leader.Step(_now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[1500])), _outbox);
+            leader.Step(Now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[1500])), Outbox);
         }
 
-        _outbox.Clear();
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), new(0))), _outbox); // that was quick, so more may be in flight
+        Outbox.Clear();
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), new(0))), Outbox); // that was quick, so more may be in flight
 
         Assert.Equal(2, Proposals.First().Batch.Requests.Length);
     }
 
-    /// <summary>N-2: a leader whose clock was corrected does not go on from the wrong time. A time before 1970 could be
+    /// <summary>A leader whose clock was corrected does not go on from the wrong time. A time before 1970 could be
     /// read neither by its peers nor from its own journal.</summary>
     [Theory]
     [InlineData(1_600_000_000_000_000, 1_600_000_000_000_000)]
@@ -248,7 +229,7 @@ public sealed partial class LeaderTests
         Order(Make.Request(2));
 
         Step(LeaderInput.Of(new LeaderUpdate(new(4), true, new(17), new(16), new(16))));
-        Assert.Equal((0, 0), (_leader.Queued, _leader.Outstanding));
+        Assert.Equal((0, 0), (Leader.Queued, Leader.Outstanding));
         Step(LeaderInput.Of(new LeaderUpdate(new(0), true, new(1), new(0), new(0))));
         Order(Make.Request(2));
 
@@ -264,7 +245,7 @@ public sealed partial class LeaderTests
         Lead(executed: 1);
         Order(Make.Request(1));
 
-        Assert.Equal((1, 0), (_leader.Outstanding, _leader.Queued));
+        Assert.Equal((1, 0), (Leader.Outstanding, Leader.Queued));
     }
 
     /// <summary>When this replica is the primary again in a later view, the leader has forgotten what was outstanding before.</summary>
@@ -276,16 +257,16 @@ public sealed partial class LeaderTests
         Order(Make.Request(2));
         Order(Make.Request(3));
         Order(Make.Request(4));
-        Assert.Equal(2, _leader.Outstanding);
+        Assert.Equal(2, Leader.Outstanding);
 
         Step(LeaderInput.Of(new LeaderUpdate(new(4), true, new(1), new(0), new(0))));
         Order(Make.Request(1));
 
-        Assert.Equal((1, 0), (_leader.Outstanding, _leader.Queued));
+        Assert.Equal((1, 0), (Leader.Outstanding, Leader.Queued));
         Assert.Equal((new View(4), new SequenceNumber(1)), Proposals.Select(static p => (p.View, p.Sequence)).Single());
     }
 
-    /// <summary>N-1: a message of the replica from before it led arrives late. Whatever the leader is told about its own view, it proposes no number twice.</summary>
+    /// <summary>A message of the replica from before it led arrives late. Whatever the leader is told about its own view, it proposes no number twice.</summary>
     [Fact]
     public void A_late_update_does_not_make_the_leader_propose_a_number_twice()
     {
@@ -300,7 +281,7 @@ public sealed partial class LeaderTests
         Assert.Equal(2, Assert.Single(Proposals).Sequence.Value);
     }
 
-    /// <summary>N-7: a batch is also full when it reaches its limit of bytes, which includes the headers of the requests.</summary>
+    /// <summary>A batch is also full when it reaches its limit of bytes, which includes the headers of the requests.</summary>
     [Theory]
     [InlineData(0, 1)]
     [InlineData(1, 0)]
@@ -308,18 +289,18 @@ public sealed partial class LeaderTests
     {
         const int Bytes = 1000;
         var limit = 2 * (BatchEncoding.RequestHeaderBytes + Bytes);
-        var leader = new Leader(new(0), _options with { BatchBytesMax = limit, BatchMax = 100 });
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), _outbox);
-        leader.Step(_now, LeaderInput.Of(Make.Request(1)), _outbox);
-        leader.Step(_now, LeaderInput.Of(new Request(Make.Id(2), [new byte[1]], new byte[Bytes])), _outbox);
-        _outbox.Clear();
+        var leader = new Leader(new(0), Options with { BatchBytesMax = limit, BatchMax = 100 });
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
+        leader.Step(Now, LeaderInput.Of(Make.Request(1)), Outbox);
+        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(2), [new byte[1]], new byte[Bytes])), Outbox);
+        Outbox.Clear();
 
-        leader.Step(_now, LeaderInput.Of(new Request(Make.Id(3), [new byte[1]], new byte[Bytes - less])), _outbox);
+        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(3), [new byte[1]], new byte[Bytes - less])), Outbox);
 
         Assert.Equal(proposals, Proposals.Count());
     }
 
-    /// <summary>N-1: a batch is filled up to its last byte.</summary>
+    /// <summary>A batch is filled up to its last byte.</summary>
     [Theory]
     [InlineData(0, 2)]
     [InlineData(1, 1)]
@@ -327,23 +308,23 @@ public sealed partial class LeaderTests
     {
         const int Bytes = 1000;
         var limit = BatchEncoding.HeaderBytes + (2 * (BatchEncoding.RequestHeaderBytes + Bytes)) - less;
-        var leader = new Leader(new(0), _options with { BatchBytesMax = limit, BatchMax = 2 });
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), _outbox);
-        leader.Step(_now, LeaderInput.Of(Make.Request(1)), _outbox);
-        _outbox.Clear();
-        foreach (var number in new[] { 2, 3 }) leader.Step(_now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[Bytes])), _outbox);
+        var leader = new Leader(new(0), Options with { BatchBytesMax = limit, BatchMax = 2 });
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
+        leader.Step(Now, LeaderInput.Of(Make.Request(1)), Outbox);
+        Outbox.Clear();
+        foreach (var number in new[] { 2, 3 }) leader.Step(Now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[Bytes])), Outbox);
 
         Assert.Equal(requests, Assert.Single(Proposals).Batch.Requests.Length);
     }
 
-    /// <summary>N-1: the largest allowed request fills a batch alone, although its header makes it larger than the limit.</summary>
+    /// <summary>The largest allowed request fills a batch alone, although its header makes it larger than the limit.</summary>
     [Fact]
     public void The_largest_request_always_fits_into_a_batch()
     {
-        var leader = new Leader(new(0), _options with { RequestBytesMax = 4096, BatchBytesMax = 4096 });
-        leader.Step(_now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), _outbox);
+        var leader = new Leader(new(0), Options with { RequestBytesMax = 4096, BatchBytesMax = 4096 });
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
 
-        leader.Step(_now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4096])), _outbox);
+        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4096])), Outbox);
 
         Assert.Single(Assert.Single(Proposals).Batch.Requests);
     }
@@ -354,13 +335,13 @@ public sealed partial class LeaderTests
     {
         Lead();
         Order(Make.Request(1));
-        var report = _outbox.Effects.ToArray().Single(static e => e.Kind == EffectKind.Report).Event;
+        var report = Outbox.Effects.ToArray().Single(static e => e.Kind == EffectKind.Report).Event;
         Assert.Equal((ProtocolEventKind.Proposed, new SequenceNumber(1), 1L), (report.Kind, report.Sequence, report.Amount));
 
         Order(Make.Request(2));
-        Assert.Single(_outbox.Effects.ToArray(), static e => e.Kind == EffectKind.WakeAt);
+        Assert.Single(Outbox.Effects.ToArray(), static e => e.Kind == EffectKind.WakeAt);
         Order(Make.Request(2, client: 2));
-        Assert.DoesNotContain(_outbox.Effects.ToArray(), static e => e.Kind == EffectKind.WakeAt);
+        Assert.DoesNotContain(Outbox.Effects.ToArray(), static e => e.Kind == EffectKind.WakeAt);
     }
 
     [Fact]
@@ -379,20 +360,5 @@ public sealed partial class LeaderTests
         Assert.Empty(Proposals);
 
         (long, int)[] Proposed() => [.. Proposals.Select(static one => (one.Sequence.Value, one.Batch.Requests.Length))];
-    }
-
-    private void Lead(long executed = 0, long stable = 0) =>
-        Step(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(executed), new(stable))));
-
-    private void Order(Request request) => Step(LeaderInput.Of(request));
-
-    private void Step(in LeaderInput input)
-    {
-        _outbox.Clear();
-        _leader.Step(_now, input, _outbox);
-        foreach (var effect in _outbox.Effects)
-        {
-            if (effect.Kind == EffectKind.WakeAt) _wokenAt = effect.At;
-        }
     }
 }

@@ -3,12 +3,12 @@ using static OrleansPbft.Core.Tests.TransferTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>f + 1 others bring back a replica that missed some batches, without a view change (ST-1, VC-9, K-4).</summary>
+/// <summary>f + 1 others bring back a replica that missed some batches, without a view change.</summary>
 public sealed class LeftBehindTests
 {
     private const int Far = 20;
 
-    /// <summary>ST-1, ST-2: the donors dropped the target. f + 1 confirm a newer one that is within the window, and the f others are silent.</summary>
+    /// <summary>The donors dropped the target. Two of them have a newer one, which may be within the log, and the third is silent.</summary>
     [Theory]
     [InlineData(12)]
     [InlineData(16)]
@@ -17,7 +17,7 @@ public sealed class LeftBehindTests
     {
         var donors = Donors();
         var behind = new ReplicaUnderTest(self: 3);
-        behind.StepAll(donors.Take(2).Select(static (donor, i) => new Checkpoint(new(Far), donor.State.ComputeDigest(), new(i))));
+        Announce(behind, donors);
         foreach (var donor in donors) Run(donor, Far + 1, Far + ahead);
         var asked = Fetches(behind).ToList();
         for (var i = 0; i < 400 && behind.Replica.LastExecuted < new SequenceNumber(Far + ahead); i++)
@@ -54,37 +54,25 @@ public sealed class LeftBehindTests
             asked = next;
         }
 
-        Assert.True(behind.Replica.LastExecuted >= new SequenceNumber(Far), $"{behind.Replica.LastExecuted} {behind.Replica.Snapshot().Condition}");
+        Assert.True(behind.Replica.LastExecuted == new SequenceNumber(Far + ahead), $"{behind.Replica.LastExecuted} {behind.Replica.Snapshot().Condition}");
     }
 
-    /// <summary>ST-1, VC-3: L need not be a multiple of K, but a window must begin at one. Otherwise nobody could read this replica's VIEW-CHANGE.</summary>
-    [Fact]
-    public void A_window_that_follows_a_target_begins_at_a_checkpoint()
+    /// <summary>Only one of f + 1 signers need be correct. The replicas that have not executed the batches before their checkpoint still need this one's votes.</summary>
+    [Theory]
+    [InlineData(8)]
+    [InlineData(Far)]
+    public void A_replica_still_votes_for_batches_before_a_checkpoint_that_only_f_plus_1_signed(int at)
     {
-        var behind = new ReplicaUnderTest(self: 6, replicas: 7, configure: static options => options with { LogWindow = 10 });
-
-        behind.StepAll(Enumerable.Range(0, 3).Select(static i => new Checkpoint(new(24), D("x"), new(i))));
-
-        Assert.Equal(new SequenceNumber(16), behind.Replica.StableCheckpoint);
-    }
-
-    /// <summary>K-4, N-2: a replica fetched a state. Batches before that state are old for it, but replicas that have not executed them yet still need its votes.</summary>
-    [Fact]
-    public void A_replica_that_fetched_a_state_still_votes_for_earlier_batches()
-    {
-        ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 7, last: 8))];
         var behind = new ReplicaUnderTest(self: 6, replicas: 7);
-        behind.StepAll(Enumerable.Range(0, 3).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i))));
-        behind.Tick(TimeSpan.FromMilliseconds(300));
-        VotesTests.ServeTo(behind, donors, Fetches(behind).ToArray(), self: 6);
-        Assert.Equal((8L, 0L), (behind.Replica.LastExecuted.Value, behind.Replica.StableCheckpoint.Value));
+        behind.StepAll(Enumerable.Range(0, 3).Select(i => new Checkpoint(new(at), D("x"), new(i))));
+        behind.Tick(behind.Options.RequestTimeout);
 
         behind.Step(Make.PrePrepare(7, Make.Request(6)));
 
         Assert.Equal([VotePhase.Prepare], behind.Votes.Select(static vote => vote.Phase));
     }
 
-    /// <summary>ST-1, N-8: a replica that is too slow for the others only fetches states, and executes no checkpoint itself. It must not keep all these states.</summary>
+    /// <summary>A replica that is too slow for the others only fetches states, and executes no checkpoint itself. It must not keep all these states.</summary>
     [Fact]
     public void A_replica_that_only_fetches_states_keeps_only_a_few_of_them()
     {
@@ -107,27 +95,11 @@ public sealed class LeftBehindTests
         Assert.InRange(kept, 1, 5);
     }
 
-    /// <summary>K-1, K-4: the others certify a checkpoint that this replica never had, because it fetched a later state. Its window still moves with theirs.</summary>
-    [Fact]
-    public void A_certified_checkpoint_moves_the_window_of_a_replica_that_fetched_a_later_state()
-    {
-        ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 7, last: 8))];
-        var behind = new ReplicaUnderTest(self: 6, replicas: 7);
-        behind.StepAll(Enumerable.Range(0, 3).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i))));
-        behind.Tick(TimeSpan.FromMilliseconds(300));
-        VotesTests.ServeTo(behind, donors, Fetches(behind).ToArray(), self: 6);
-        Assert.Equal((8L, 0L), (behind.Replica.LastExecuted.Value, behind.Replica.StableCheckpoint.Value));
-
-        behind.StepAll(Enumerable.Range(0, 5).Select(static i => new Checkpoint(new(4), D("x"), new(i))));
-
-        Assert.Equal(4L, behind.Replica.StableCheckpoint.Value);
-    }
-
-    /// <summary>VC-6: a replica does not blame the primary for requests that were late while it fetched the state. After that, they get their full time.</summary>
+    /// <summary>A replica does not blame the primary for requests that were late while it fetched the state. After that, they get their full time.</summary>
     [Fact]
     public void A_replica_that_has_caught_up_does_not_blame_the_primary_for_earlier_delays()
     {
-        var behind = new ReplicaUnderTest(self: 3).WithSession();
+        var behind = new ReplicaUnderTest(self: 3).WithFirstBatch();
         behind.Step(Make.Request(Far));
         Announce(behind, Donors(), at: Far);
         List<(int, FetchChunks)> fetches = [.. Fetches(behind)];
@@ -141,13 +113,13 @@ public sealed class LeftBehindTests
         Assert.Single(behind.Broadcast<Suspect>());
     }
 
-    /// <summary>VC-6: the same if a view began with that state, and the state contains everything that the view carried over.</summary>
+    /// <summary>The same if a view began with that state, and the state contains everything that the view carried over.</summary>
     [Fact]
-    public void Fetching_the_base_of_a_new_view_gives_waiting_requests_their_full_time()
+    public void Fetching_the_starting_checkpoint_of_a_new_view_gives_waiting_requests_their_full_time()
     {
         var donors = Donors();
-        var behind = new ReplicaUnderTest(self: 3).WithSession();
-        HeldCheckpoint held = new(new(Far), donors[0].State.ComputeDigest());
+        var behind = new ReplicaUnderTest(self: 3).WithFirstBatch();
+        CheckpointId held = new(new(Far), donors[0].State.ComputeDigest());
         behind.Step(Make.Request(Far));
         behind.Step(ViewChangeTests.NewView(behind, 1, [.. Enumerable.Range(0, 3).Select(i => Claims.Of(i, view: 1, stable: Far, held: held))]));
         List<(int, FetchChunks)> fetches = [.. Fetches(behind)];
@@ -161,12 +133,12 @@ public sealed class LeftBehindTests
         Assert.Single(behind.Broadcast<Suspect>());
     }
 
-    /// <summary>VC-6: a replica suspects the primary, and then learns that it is behind itself.</summary>
+    /// <summary>A replica suspects the primary, and then learns that it is behind itself.</summary>
     [Fact]
     public void A_replica_stops_suspecting_the_primary_when_it_learns_that_it_is_behind()
     {
         var behind = new ReplicaUnderTest(self: 3);
-        behind.Step(Make.Open());
+        behind.Step(Make.Ping());
         behind.Tick(behind.Options.RequestTimeout);
         Assert.Single(behind.Broadcast<Suspect>());
 
@@ -176,7 +148,7 @@ public sealed class LeftBehindTests
         Assert.Empty(behind.Broadcast<Suspect>());
     }
 
-    /// <summary>N-2, K-4: a batch committed beyond the window of a replica that was behind. It is old when the window gets there, but others may still need the vote.</summary>
+    /// <summary>A batch committed beyond the window of a replica that was behind. It is old when the window gets there, but others may still need the vote.</summary>
     [Fact]
     public void A_committed_batch_gets_a_late_vote_however_old_it_is()
     {
@@ -193,27 +165,19 @@ public sealed class LeftBehindTests
         Assert.Contains(Make.Prepare(next, 3), behind.Votes);
     }
 
-    /// <summary>ST-1, VC-9: f + 1 replicas report again and again that 36 is stable. One of them has also executed up to 40.</summary>
+    /// <summary>q replicas sign checkpoint 36. One of them has signed 40 before the others get there.</summary>
     [Fact]
-    public void A_checkpoint_of_f_plus_1_replicas_is_fetched_even_if_one_of_them_is_further()
+    public void A_certified_checkpoint_is_fetched_even_if_one_of_its_signers_is_further()
     {
         var behind = new ReplicaUnderTest(self: 3);
-        var started = false;
-        for (var round = 0; round < 100; round++)
-        {
-            foreach (var message in new[] { new Checkpoint(new(36), D("x"), new(1)), new(new(40), D("y"), new(1)), new(new(36), D("x"), new(0)) })
-            {
-                behind.Step(message);
-                started |= behind.Events(ProtocolEventKind.TransferStarted).Any();
-            }
 
-            behind.Tick(TimeSpan.FromSeconds(1));
-        }
+        behind.StepAll(new Checkpoint(new(36), D("x"), new(1)), new Checkpoint(new(40), D("y"), new(1)));
+        behind.StepAll(new Checkpoint(new(36), D("x"), new(0)), new Checkpoint(new(36), D("x"), new(2)));
 
-        Assert.True(started);
+        Assert.Equal(new(36), Assert.Single(behind.Events(ProtocolEventKind.TransferStarted)).Sequence);
     }
 
-    /// <summary>K-3, VC-4: while a replica repairs itself, its window does not move to a state that only f + 1 confirm. If f of them fall silent, only this replica and one other
+    /// <summary>While a replica repairs itself, its window does not move to a state that only f + 1 confirm. If f of them fall silent, only this replica and one other
     /// are left there, and the rest need its votes to catch up.</summary>
     [Fact]
     public void A_repair_does_not_move_the_window_to_a_state_that_only_f_plus_1_confirm()
@@ -229,34 +193,29 @@ public sealed class LeftBehindTests
 
         rotten.StepAll(Enumerable.Range(0, 3).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i))));
         rotten.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i)))); // nobody keeps that state any more
+        Assert.Equal((ReplicaCondition.Diverged, 4L), (rotten.Replica.Condition, rotten.Replica.StableCheckpoint.Value));
+
+        rotten.StepAll(Enumerable.Range(3, 2).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i))));
+        rotten.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i))));
         VotesTests.ServeTo(rotten, donors, Fetches(rotten).ToArray(), self: 6);
 
-        Assert.Equal((ReplicaCondition.Normal, 8L), (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value));
-        Assert.Equal(4L, rotten.Replica.StableCheckpoint.Value);
+        Assert.Equal((ReplicaCondition.Normal, 8L, 8L), (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value, rotten.Replica.StableCheckpoint.Value));
     }
 
-    /// <summary>K-3, ST-1: replica 5 had a wrong state, and repaired it. Two liars kept the wrong state and the CHECKPOINT of 5. Together that makes f + 1.</summary>
+    /// <summary>Replica 5 had a wrong state, and repaired it. Its correction is lost. Two Byzantine replicas sign the wrong state too, and serve it.</summary>
     /// <param name="at">The sequence number. It may be beyond everything that this replica keeps.</param>
-    /// <param name="wasHeard">Whether this replica received the wrong CHECKPOINT from 5 itself, and not the corrected one. If not, the liars send it.</param>
-    /// <param name="seconds">How many seconds later the liars act.</param>
     [Theory]
-    [InlineData(20, false, 60)]
-    [InlineData(20, false, 1)]
-    [InlineData(20, true, 60)]
-    [InlineData(12, false, 1)]
-    [InlineData(12, true, 60)]
-    public void A_withdrawn_checkpoint_no_longer_counts(int at, bool wasHeard, int seconds)
+    [InlineData(20)]
+    [InlineData(12)]
+    public void A_wrong_state_that_f_plus_1_signed_is_not_fetched(int at)
     {
         var rotten = VotesTests.Donor(5, replicas: 7, last: at - 1);
         rotten.Service.Corrupt();
         rotten.Execute(Make.PrePrepare(at, Make.Request(at - 1)));
         var wrong = rotten.State.ComputeDigest();
         var behind = new ReplicaUnderTest(self: 6, replicas: 7);
-        var old = new Checkpoint(new(at), wrong, new(5)) { At = behind.Now.Plus(TimeSpan.FromSeconds(-1)) };
-        behind.Step(wasHeard ? old : new(new(at), VotesTests.Donor(0, replicas: 7, last: at).State.ComputeDigest(), new(5)));
 
-        for (var i = 0; i < seconds; i++) behind.Tick(TimeSpan.FromSeconds(1));
-        behind.StepAll(old, new Checkpoint(new(at), wrong, new(0)), new Checkpoint(new(at), wrong, new(1)));
+        behind.StepAll(new Checkpoint(new(at), wrong, new(5)), new Checkpoint(new(at), wrong, new(0)), new Checkpoint(new(at), wrong, new(1)));
         var asked = Fetches(behind).ToList();
         behind.Tick(behind.Options.StatusInterval);
         VotesTests.ServeTo(behind, [rotten, rotten], [.. asked, .. Fetches(behind)], self: 6);
@@ -264,7 +223,7 @@ public sealed class LeftBehindTests
         Assert.NotEqual(wrong, behind.State.ComputeDigest());
     }
 
-    /// <summary>ST-1, VC-9, K-4: one replica missed batches that are no longer in the logs of the others. Then another replica crashes.</summary>
+    /// <summary>One replica missed batches that are no longer in the logs of the others. Then another replica crashes.</summary>
     [Theory]
     [InlineData(0)]
     [InlineData(4)]
@@ -272,7 +231,7 @@ public sealed class LeftBehindTests
     {
         var cluster = new ClusterUnderTest();
         cluster.Cut.Add(3);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 3; i++) cluster.Submit(Make.Request(i));
         cluster.AssertAllAt(4, 0, 1, 2);
         cluster.Pass(TimeSpan.FromSeconds(1));
@@ -284,13 +243,13 @@ public sealed class LeftBehindTests
         Assert.Equal(View.Initial, cluster[3].Replica.View);
     }
 
-    /// <summary>K-4: under load, no correct primary is deposed for this either.</summary>
+    /// <summary>Under load, no correct primary is deposed for this either.</summary>
     [Fact]
     public void No_view_change_is_needed_to_bring_a_replica_back()
     {
         var cluster = new ClusterUnderTest();
         cluster.Cut.Add(3);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 3; i++) cluster.Submit(Make.Request(i));
         cluster.Pass(TimeSpan.FromSeconds(1));
         cluster.Cut.Clear();
@@ -300,20 +259,21 @@ public sealed class LeftBehindTests
         Assert.True(cluster[0].Replica.View == View.Initial, cluster.ToString());
     }
 
-    /// <summary>K-1, VC-1: replica 2 fetches the state, but only gets one chunk a second from replica 3. The answers of the others are lost.</summary>
-    /// <remarks>The window of the others is full, and stays full. A later view begins at a state that f + 1 hold, whether or not others have it.</remarks>
+    /// <summary>Replica 2 fetches the state, but only gets one chunk a second from replica 3. The answers of the others are lost.</summary>
+    /// <remarks>Replica 3 signs no checkpoints, so the window of the others fills up. It moves when their answers arrive, however slow replica 3 is.</remarks>
     [Fact]
-    public void A_view_change_frees_a_window_that_stays_full()
+    public void A_full_window_moves_when_the_missing_signer_has_fetched_the_state()
     {
         var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(2);
         for (var i = 1; i <= 43; i++) cluster.Submit(Make.Request(i, operations: [.. Enumerable.Range(0, 3).Select(part => $"{i} {part}".PadRight(40_000))]));
         cluster.AssertAllAt(44, 0, 1, 3);
         Chunks? little = null;
+        var isHealed = false;
         cluster.Loses = (from, to, input) =>
         {
-            if (from != 3) return to == 2 && input.Kind == InputKind.Chunks;
+            if (from != 3) return !isHealed && to == 2 && input.Kind == InputKind.Chunks;
             if (input is { Kind: InputKind.Chunks, Chunks.Items: [var first, _, ..] }) little = input.Chunks with { Items = [first] };
             return input.Kind is InputKind.Checkpoint or InputKind.Suspect or InputKind.ViewChange || (input.Kind == InputKind.Chunks && input.Chunks.Items.Length > 1);
         };
@@ -322,9 +282,11 @@ public sealed class LeftBehindTests
 
         for (var i = 44; i <= 63; i++) cluster.Submit(Make.Request(i));
         Assert.Equal(52, cluster[0].Replica.LastExecuted.Value);
-        var end = cluster.Now.Plus(2 * cluster[0].Options.ViewChangeTimeoutMax);
+        var healsAt = cluster.Now.Plus(TimeSpan.FromSeconds(5));
+        var end = healsAt.Plus(cluster[0].Options.ViewChangeTimeoutMax);
         while (cluster.Now < end && cluster[0].Replica.Pending > 0)
         {
+            isHealed = cluster.Now >= healsAt;
             if (little is { } chunk) cluster.Send(3, 2, chunk);
             little = null;
             cluster.Pass(TimeSpan.FromSeconds(0.9));

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>D-5, ADR 0014: whole clusters that start, and replicas of them that lose their journals. K = 4, L = 8.</summary>
+/// <summary>Whole clusters that start, and replicas of them that lose their journals (ADR 0014). K = 4, L = 8.</summary>
 public sealed class LostJournalTests
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
@@ -20,9 +20,9 @@ public sealed class LostJournalTests
 
         int[] up = [.. Enumerable.Range(0, replicas - f)];
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => up.All(i => StageOf(cluster, i) == IncarnationStage.Original)));
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.AssertAllAt(1, up);
-        Assert.All(down, i => Assert.True(cluster[i].Replica.IsLearner));
+        Assert.All(down, i => Assert.True(cluster[i].Replica.IsRecovering));
     }
 
     /// <summary>Messages that are sent before the others have started are lost, and sent again.</summary>
@@ -30,10 +30,10 @@ public sealed class LostJournalTests
     public void A_new_cluster_begins_although_its_first_messages_are_lost()
     {
         var cluster = new ClusterUnderTest(hasIncarnations: true, down: [0, 1, 2, 3]);
-        Assert.All(cluster.Members, static m => Assert.True(m.Replica.IsLearner));
+        Assert.All(cluster.Members, static m => Assert.True(m.Replica.IsRecovering));
         cluster.Cut.Clear();
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster.Members.All(static m => !m.Replica.IsLearner)));
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster.Members.All(static m => !m.Replica.IsRecovering)));
     }
 
     /// <summary>The last of four replicas starts when the others already serve, and one of these may soon fail. It never spoke before, so it takes part at once.</summary>
@@ -47,7 +47,7 @@ public sealed class LostJournalTests
         Load(cluster, requests);
         cluster.Cut.Clear();
 
-        Assert.True(cluster.Pass(Long, () => !cluster[3].Replica.IsLearner && cluster[3].Replica.LastExecuted == cluster[0].Replica.LastExecuted));
+        Assert.True(cluster.Pass(Long, () => !cluster[3].Replica.IsRecovering && cluster[3].Replica.LastExecuted == cluster[0].Replica.LastExecuted));
 
         Assert.Equal(IncarnationStage.Original, StageOf(cluster, 3));
         cluster.Cut.Add(2);
@@ -55,7 +55,7 @@ public sealed class LostJournalTests
         cluster.AssertAllAt(cluster[0].Replica.LastExecuted.Value, 0, 1, 3);
     }
 
-    /// <summary>A replica that lost its journal is a learner and follows. It takes part again when the others are L and one checkpoint further.</summary>
+    /// <summary>A replica that lost its journal is a recovering replica and follows. It takes part again when the others are L and one checkpoint further.</summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
@@ -67,16 +67,16 @@ public sealed class LostJournalTests
         var highest = cluster[wiped].Replica.HighestPrepared;
         cluster.Forget();
         cluster.Wipe(wiped);
-        Assert.True(cluster[wiped].Replica.IsLearner);
+        Assert.True(cluster[wiped].Replica.IsRecovering);
 
-        for (var i = 0; i < 100 && cluster[wiped].Replica.IsLearner; i++)
+        for (var i = 0; i < 100 && cluster[wiped].Replica.IsRecovering; i++)
         {
             Load(cluster, 1);
             cluster.Pass(TimeSpan.FromSeconds(1));
         }
 
         Assert.Equal(IncarnationStage.Returned, StageOf(cluster, wiped));
-        var returned = cluster.Events(wiped, ProtocolEventKind.TookPart).Single().Sequence;
+        var returned = cluster.Events(wiped, ProtocolEventKind.RecoveryCompleted).Single().Sequence;
         Assert.True(returned >= highest.Plus(8), $"{returned} after {highest}");
         Assert.All(
             cluster.Log.Where(l => l.Of == wiped && l.Effect is { Kind: EffectKind.Broadcast or EffectKind.Send, IsVote: true }),
@@ -86,7 +86,7 @@ public sealed class LostJournalTests
         Assert.Equal(3, Enumerable.Range(0, 4).Count(i => cluster[i].Replica.LastExecuted == cluster[wiped].Replica.LastExecuted));
     }
 
-    /// <summary>An idle cluster makes no progress, so the learner waits. This is known, and its status shows it.</summary>
+    /// <summary>An idle cluster makes no progress, so the recovering replica waits. This is known, and its status shows it.</summary>
     [Fact]
     public void A_wiped_replica_waits_while_the_cluster_is_idle()
     {
@@ -94,7 +94,7 @@ public sealed class LostJournalTests
         Load(cluster, 2);
         cluster.Wipe(2);
 
-        Assert.False(cluster.Pass(Long, () => !cluster[2].Replica.IsLearner));
+        Assert.False(cluster.Pass(Long, () => !cluster[2].Replica.IsRecovering));
 
         Assert.Equal(new SequenceNumber(2 + 8), cluster[2].Replica.Snapshot().SilentUpTo);
         Assert.Equal(cluster[0].Replica.LastExecuted, cluster[2].Replica.LastExecuted);
@@ -102,13 +102,13 @@ public sealed class LostJournalTests
 
     /// <summary>Nobody vouches for the second incarnation of a replica, no matter when the first was lost.</summary>
     [Fact]
-    public void A_replica_wiped_before_the_first_request_is_still_a_learner()
+    public void A_replica_wiped_before_the_first_request_is_still_recovering()
     {
         var cluster = new ClusterUnderTest(hasIncarnations: true);
         cluster.Wipe(3);
         cluster.Pass(TimeSpan.FromSeconds(3));
 
-        Assert.Equal(IncarnationStage.Learner, StageOf(cluster, 3));
+        Assert.Equal(IncarnationStage.Recovering, StageOf(cluster, 3));
         Assert.Equal(new SequenceNumber(8), cluster[3].Replica.Snapshot().SilentUpTo);
     }
 
@@ -120,11 +120,11 @@ public sealed class LostJournalTests
         {
             Load(cluster, 3);
             cluster.Wipe(wiped);
-            for (var i = 0; i < 100 && cluster[wiped].Replica.IsLearner; i++)
+            for (var i = 0; i < 100 && cluster[wiped].Replica.IsRecovering; i++)
             {
                 Load(cluster, 1);
                 cluster.Pass(TimeSpan.FromSeconds(2));
-                if (i == 2) cluster.Restart(wiped); // it also crashes while it learns
+                if (i == 2) cluster.Restart(wiped); // it also crashes while it recovers
             }
 
             Assert.Equal(IncarnationStage.Returned, StageOf(cluster, wiped));
@@ -134,9 +134,9 @@ public sealed class LostJournalTests
         cluster.AssertAllAt(cluster[0].Replica.LastExecuted.Value, 0, 1, 2, 3);
     }
 
-    /// <summary>In a cluster that keeps no record of incarnations, as older versions did, such a replica is a learner too: nobody can say that it is new.</summary>
+    /// <summary>In a cluster that keeps no record of incarnations, as older versions did, such a replica is a recovering replica too: nobody can say that it is new.</summary>
     [Fact]
-    public void A_new_replica_is_a_learner_if_the_others_keep_no_record_of_incarnations()
+    public void A_new_replica_is_recovering_if_the_others_keep_no_record_of_incarnations()
     {
         var cluster = new ClusterUnderTest();
         Load(cluster, 3);
@@ -146,7 +146,7 @@ public sealed class LostJournalTests
         cluster.Send(3, 2, cluster[3].Broadcast<Status>().Single());
         cluster.Settle();
 
-        Assert.True(cluster[3].Replica.IsLearner);
+        Assert.True(cluster[3].Replica.IsRecovering);
         Assert.Equal(new SequenceNumber(3 + 8), cluster[3].Replica.Snapshot().SilentUpTo);
     }
 
@@ -158,7 +158,7 @@ public sealed class LostJournalTests
         for (var i = 0; i < requests; i++)
         {
             var before = cluster.Members.Max(static m => m.Replica.LastExecuted);
-            cluster.Submit(_number++ == 0 ? Make.Open() : Make.Request(_number - 1));
+            cluster.Submit(_number++ == 0 ? Make.Ping() : Make.Request(_number - 1));
             if (wait) Assert.True(cluster.Pass(Long, () => cluster.Members.Max(static m => m.Replica.LastExecuted) > before), cluster.ToString());
         }
     }

@@ -3,13 +3,13 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Entering a view: rules VC-4 ... VC-6, sentence by sentence.</summary>
+/// <summary>Entering a view.</summary>
 public sealed class NewViewTests
 {
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(1);
-    internal static readonly PrePrepare Known = Make.PrePrepare(1, Make.Open());
+    internal static readonly PrePrepare Known = Make.PrePrepare(1, Make.Ping());
 
-    /// <summary>VC-5: with q VIEW-CHANGEs, the primary of the new view broadcasts S, the base and the choices. Its leader continues after them.</summary>
+    /// <summary>With q VIEW-CHANGEs, the primary of the new view broadcasts S, the starting checkpoint and the re-proposals. Its leader continues after them.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
@@ -36,7 +36,25 @@ public sealed class NewViewTests
         Assert.Equal((new View(1), true, new SequenceNumber(1)), (update.View, update.IsPrimary, update.NextSequence));
     }
 
-    /// <summary>VC-5: only the primary of a view begins it.</summary>
+    /// <summary>A view starts at the highest checkpoint that any VIEW-CHANGE proves. The journal has that certificate before the NEW-VIEW that relies on it.</summary>
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void The_window_moves_to_the_starting_checkpoint_before_the_view_begins(int self)
+    {
+        var replica = new ReplicaUnderTest(self);
+        Leave(replica, 0, 2);
+        ViewChange[] others = [Of(0, "41:null@0", "41:null@0", stable: 40, view: 1), Of(2, "", "41:null@0", stable: 36, view: 1)];
+
+        replica.StepAll(self == 1 ? others : [NewView(replica, 1, others[0], Of(1, view: 1), others[1])]);
+
+        Assert.Equal((true, 40), (replica.Replica.IsActive, replica.Replica.StableCheckpoint.Value));
+        Assert.Equal(
+            [(JournalRecordKind.Certificate, 40L), (JournalRecordKind.ViewEntered, 40L), (JournalRecordKind.PrePrepared, 41L)],
+            replica.Journal.TakeLast(3).Select(static r => (r.Kind, r.Sequence.Value)));
+    }
+
+    /// <summary>Only the primary of a view begins it.</summary>
     [Fact]
     public void A_backup_does_not_begin_a_view()
     {
@@ -49,9 +67,9 @@ public sealed class NewViewTests
         Assert.Empty(backup.Broadcast<NewView>());
     }
 
-    /// <summary>VC-5: choices count as PRE-PREPAREs of the new view. Backups record them in the journal, send a PREPARE, and execute them with q COMMITs.</summary>
+    /// <summary>Re-proposals count as PRE-PREPAREs of the new view. Backups record them in the journal, send a PREPARE, and execute them with q COMMITs.</summary>
     [Fact]
-    public void Choices_count_as_proposals_of_the_new_view()
+    public void Reproposals_count_as_proposals_of_the_new_view()
     {
         var backup = new ReplicaUnderTest(self: 3);
         backup.Step(Known);
@@ -64,11 +82,11 @@ public sealed class NewViewTests
         Assert.Equal([JournalRecordKind.ViewEntered, JournalRecordKind.PrePrepared], records.Select(static r => r.Kind));
         Assert.Equal(new View(1), records[1].View);
         Commit(backup, new(new(1), new(1), Known.Batch, new(1)));
-        Assert.Equal(["session opened"], backup.Replies.Select(static r => r.Status == ReplyStatus.SessionOpened ? "session opened" : "?"));
+        Assert.Equal(ReplyStatus.Executed, Assert.Single(backup.Replies).Status);
         Assert.Equal(new(1), backup.Replica.LastExecuted);
     }
 
-    /// <summary>Operators are told when a replica enters a view, with its primary, its base and the number of choices.</summary>
+    /// <summary>Operators are told when a replica enters a view, with its primary, its starting checkpoint and the number of re-proposals.</summary>
     [Fact]
     public void An_entered_view_is_reported()
     {
@@ -82,9 +100,9 @@ public sealed class NewViewTests
         Assert.Equal((new View(1), SequenceNumber.Zero, new ReplicaId(1), 1L), (told.View, told.Sequence, told.About, told.Amount));
     }
 
-    /// <summary>VC-5, N-3: the choices are the new primary's own vote. It sends no PREPARE, and records its choices in the journal.</summary>
+    /// <summary>The re-proposals are the new primary's own vote. It sends no PREPARE, and records its re-proposals in the journal.</summary>
     [Fact]
-    public void The_new_primary_sends_no_prepare_for_its_choices()
+    public void The_new_primary_sends_no_prepare_for_its_reproposals()
     {
         var primary = new ReplicaUnderTest(self: 1);
         primary.Step(Known);
@@ -99,7 +117,7 @@ public sealed class NewViewTests
         primary.StepAll(Naming(2, Known), Of(3, view: 1));
 
         Assert.True(primary.Replica.IsActive);
-        Assert.Equal(Known.Digest, Assert.Single(Assert.Single(primary.Broadcast<NewView>()).Decision.Choices));
+        Assert.Equal(Known.Digest, Assert.Single(Assert.Single(primary.Broadcast<NewView>()).Decision.Reproposals));
         Assert.Empty(primary.Votes);
         Assert.Contains(primary.Effects, static e => e.Kind == EffectKind.Persist && e.Record is { Kind: JournalRecordKind.PrePrepared, View.Number: 1 });
         Assert.Equal(new(2), primary.Effects.Last(static e => e.Kind == EffectKind.InformLeader).LeaderUpdate.NextSequence);
@@ -108,7 +126,7 @@ public sealed class NewViewTests
         Assert.Equal([VotePhase.Commit], primary.Votes.Select(static v => v.Phase));
     }
 
-    /// <summary>VC-5, N-5: a replica votes again for a batch that it executed before, because others may lack it. It does not execute it twice.</summary>
+    /// <summary>A replica votes again for a batch that it executed before, because others may lack it. It does not execute it twice.</summary>
     [Fact]
     public void An_executed_batch_is_not_executed_again_in_a_new_view()
     {
@@ -125,13 +143,13 @@ public sealed class NewViewTests
         Assert.Empty(backup.Replies);
     }
 
-    /// <summary>VC-4, N-5: replicas vote for a null batch like for any other. Executing it does nothing.</summary>
+    /// <summary>Replicas vote for a null batch like for any other. Executing it does nothing.</summary>
     [Fact]
-    public void A_null_choice_is_executed_without_effect()
+    public void A_null_reproposal_is_executed_without_effect()
     {
         var backup = new ReplicaUnderTest(self: 3);
         backup.Step(Known);
-        backup.Step(Make.PrePrepare(2, Make.Open(2)));
+        backup.Step(Make.PrePrepare(2, Make.Ping(2)));
         Leave(backup, 0, 2);
 
         var second = new PrePrepare(new(0), new(2), Known.Batch, new(0));
@@ -144,21 +162,21 @@ public sealed class NewViewTests
         Assert.Empty(backup.Replies);
     }
 
-    /// <summary>VC-5 (B25): backups make the decision again. A NEW-VIEW that does not follow from its S is evidence, and its primary is suspected.</summary>
+    /// <summary>Backups make the decision again. A NEW-VIEW that does not follow from its S is evidence, and its primary is suspected.</summary>
     [Fact]
     public void A_new_view_that_does_not_follow_from_its_view_changes_is_rejected()
     {
         var cluster = new ClusterSize(4);
         ViewChange[] set = [Of(0, view: 1), Naming(1, Known, prepared: true), Naming(2, Known)];
-        var right = ViewChangeDecision.Decide(cluster, 8, set)!;
+        var right = ViewChangeDecision.Decide(cluster, set)!;
         (string What, ViewChangeDecision Decision, ViewChange[] Set)[] wrongs =
         [
-            ("a wrong choice", right with { Choices = [D("other")] }, set),
-            ("null for a choice", right with { Choices = [BatchEncoding.Null.Digest] }, set),
-            ("a missing choice", right with { Choices = [] }, set),
-            ("one choice too many", right with { Choices = [.. right.Choices, D("other")] }, set),
-            ("a wrong base", new(Held(4), []), set),
-            ("a wrong base digest", right with { Base = new(new(0), D("x")) }, set),
+            ("a wrong re-proposal", right with { Reproposals = [D("other")] }, set),
+            ("null for a re-proposal", right with { Reproposals = [BatchEncoding.Null.Digest] }, set),
+            ("a missing re-proposal", right with { Reproposals = [] }, set),
+            ("one re-proposal too many", right with { Reproposals = [.. right.Reproposals, D("other")] }, set),
+            ("a wrong starting checkpoint", new(Held(4), []), set),
+            ("a wrong starting checkpoint digest", right with { Start = new(new(0), D("x")) }, set),
             ("too few members", right, set[1..]),
             ("an undecided set", right, [Of(0, "1:x@0", "", view: 1), Naming(1, Known), Of(2, view: 1)]),
         ];
@@ -180,7 +198,7 @@ public sealed class NewViewTests
         }
     }
 
-    /// <summary>VC-5: only primary(v) begins v.</summary>
+    /// <summary>Only primary(v) begins v.</summary>
     [Fact]
     public void A_new_view_from_another_replica_than_its_primary_is_ignored()
     {
@@ -191,7 +209,7 @@ public sealed class NewViewTests
         foreach (var sender in new[] { 0, 2, 3, 9 })
         {
             backup.Step(new NewView(new(1), right.ViewChanges, right.Decision, new(sender), Make.Bytes("other")));
-            Assert.Equal([IgnoreReason.WrongSender], backup.Ignored);
+            Assert.Equal([sender < 3 ? IgnoreReason.WrongSender : IgnoreReason.UnknownReplica], backup.Ignored);
         }
 
         Assert.False(backup.Replica.IsActive);
@@ -199,7 +217,7 @@ public sealed class NewViewTests
         Assert.True(backup.Replica.IsActive);
     }
 
-    /// <summary>VC-5, B32: a NEW-VIEW for the active view or for an earlier one changes no votes and no timers.</summary>
+    /// <summary>A NEW-VIEW for the active view or for an earlier one changes no votes and no timers.</summary>
     [Fact]
     public void A_repeated_or_replayed_new_view_changes_nothing()
     {
@@ -219,7 +237,7 @@ public sealed class NewViewTests
         Assert.Equal((new View(2), true), (backup.Replica.View, backup.Replica.IsActive));
     }
 
-    /// <summary>B28: a NEW-VIEW is its own proof. A replica that missed several views enters the new one at once.</summary>
+    /// <summary>A NEW-VIEW is its own proof. A replica that missed several views enters the new one at once.</summary>
     [Fact]
     public void A_replica_that_missed_several_views_enters_the_new_view_at_once()
     {
@@ -229,17 +247,17 @@ public sealed class NewViewTests
         backup.Step(NewView(backup, 6, Of(0, view: 6), Of(1, view: 6), Of(2, view: 6)));
 
         Assert.Equal((new View(6), true), (backup.Replica.View, backup.Replica.IsActive));
-        backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Open()), sender: 2, view: 6));
+        backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Ping()), sender: 2, view: 6));
         Assert.Single(backup.Votes);
     }
 
-    /// <summary>N-6: votes and proposals that arrive before their NEW-VIEW count when it arrives.</summary>
+    /// <summary>Votes and proposals that arrive before their NEW-VIEW count when it arrives.</summary>
     [Fact]
     public void Messages_that_arrive_before_their_new_view_count_when_it_arrives()
     {
         var backup = new ReplicaUnderTest(self: 3);
         Leave(backup, 0, 2);
-        var early = Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Open()), sender: 1, view: 1);
+        var early = Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Ping()), sender: 1, view: 1);
         backup.Step(early);
         foreach (var i in new[] { 0, 2 }) backup.Step(Make.Prepare(early, i));
         foreach (var i in new[] { 0, 1, 2 }) backup.Step(Make.Commit(early, i));
@@ -252,16 +270,16 @@ public sealed class NewViewTests
         Assert.Equal(new(1), backup.Replica.LastExecuted);
     }
 
-    /// <summary>VC-5: if the primary proposes something else than its NEW-VIEW chose, that is equivocation.</summary>
+    /// <summary>If the primary proposes something else than its NEW-VIEW chose, that is equivocation.</summary>
     [Fact]
-    public void A_proposal_that_contradicts_the_choice_is_evidence()
+    public void A_proposal_that_contradicts_the_reproposal_is_evidence()
     {
         var backup = new ReplicaUnderTest(self: 3);
         Leave(backup, 0, 2);
         var newView = Choosing(backup, Known.Digest);
         backup.Step(newView); // the batch is missing here, so no proposal is accepted yet
 
-        backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Open(2)), sender: 1, view: 1));
+        backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Ping(2)), sender: 1, view: 1));
 
         Assert.Empty(backup.Votes);
         var evidence = Assert.Single(backup.Accusations);
@@ -270,13 +288,13 @@ public sealed class NewViewTests
         Assert.Single(backup.Broadcast<Suspect>());
     }
 
-    /// <summary>VC-6 (B31): requests that waited before the view change continue to wait, with new timers. Each is sent to the new primary once.</summary>
+    /// <summary>Requests that waited before the view change continue to wait, with new timers. Each is sent to the new primary once.</summary>
     [Fact]
     public void Pending_requests_go_to_the_new_primary_with_fresh_timers()
     {
         var backup = new ReplicaUnderTest(self: 3);
-        backup.Step(Make.Open(1));
-        backup.Step(Make.Open(2));
+        backup.Step(Make.Ping(1));
+        backup.Step(Make.Ping(2));
         backup.Step(Known); // already proposed and about to be chosen, so it need not be forwarded
         backup.Tick(TimeSpan.FromSeconds(1.5));
         Leave(backup, 0, 2);
@@ -286,36 +304,36 @@ public sealed class NewViewTests
 
         Assert.Equal(2, backup.Replica.Pending);
         var relayed = Assert.Single(backup.Effects, static e => e.Kind == EffectKind.Relay);
-        Assert.Equal((1, Make.Open(2).Id), (relayed.To.Index, relayed.Request!.Id));
+        Assert.Equal((1, Make.Ping(2).Id), (relayed.To.Index, relayed.Request!.Id));
         backup.Tick(backup.Options.RequestTimeout - Moment);
         Assert.Empty(backup.Broadcast<Suspect>());
         backup.Tick(Moment);
         Assert.NotEmpty(backup.Broadcast<Suspect>());
     }
 
-    /// <summary>VC-6: the new primary orders the requests that waited at its replica, except those in its choices.</summary>
+    /// <summary>The new primary orders the requests that waited at its replica, except those in its re-proposals.</summary>
     [Fact]
     public void The_new_primary_orders_the_waiting_requests()
     {
         var primary = new ReplicaUnderTest(self: 1);
-        primary.Step(Make.Open(1));
-        primary.Step(Make.Open(2));
+        primary.Step(Make.Ping(1));
+        primary.Step(Make.Ping(2));
         primary.Step(Known);
         primary.Step(Make.Prepare(Known, 2));
         Leave(primary);
 
         primary.StepAll(Naming(2, Known), Of(3, view: 1));
 
-        Assert.Equal([Make.Open(2).Id], primary.Effects.Where(static e => e.Kind == EffectKind.Order).Select(static e => e.Request!.Id));
+        Assert.Equal([Make.Ping(2).Id], primary.Effects.Where(static e => e.Kind == EffectKind.Order).Select(static e => e.Request!.Id));
     }
 
-    /// <summary>C-5: a request that arrives while no view is active waits. When a view begins, it is forwarded and its timer starts.</summary>
+    /// <summary>A request that arrives while no view is active waits. When a view begins, it is forwarded and its timer starts.</summary>
     [Fact]
     public void A_request_that_comes_between_views_waits_for_the_next()
     {
         var backup = new ReplicaUnderTest(self: 3);
         Leave(backup, 0, 2);
-        backup.Step(Make.Open());
+        backup.Step(Make.Ping());
         Assert.DoesNotContain(backup.Effects, static e => e.Kind is EffectKind.Relay or EffectKind.Order);
 
         backup.Step(NewView(backup, 1, Of(0, view: 1), Of(1, view: 1), Of(2, view: 1)));
@@ -323,18 +341,18 @@ public sealed class NewViewTests
         Assert.Equal(1, Assert.Single(backup.Effects, static e => e.Kind == EffectKind.Relay).To.Index);
     }
 
-    /// <summary>VC-5, LESSONS B52: clients learn of a view only when it is active.</summary>
+    /// <summary>Clients learn of a view only when it is active.</summary>
     [Fact]
     public void Replies_name_the_latest_view_that_began()
     {
         var backup = new ReplicaUnderTest(self: 3);
         backup.Execute(Known);
         Leave(backup, 0, 2);
-        backup.Step(Make.Open());
+        backup.Step(Make.Ping());
         Assert.Equal([View.Initial], backup.Replies.Select(static r => r.View));
 
         backup.Step(NewView(backup, 1, Of(0, view: 1), Of(1, view: 1), Of(2, view: 1)));
-        backup.Step(Make.Open());
+        backup.Step(Make.Ping());
         Assert.Equal([new View(1)], backup.Replies.Select(static r => r.View));
     }
 
@@ -358,5 +376,5 @@ public sealed class NewViewTests
         Naming(sender, new LogEntry(proposal.Sequence, proposal.Digest, proposal.View), prepared);
 
     private static ViewChange Naming(int sender, LogEntry entry, bool prepared) =>
-        new(new(1), new(0), [Held(0)], prepared ? [entry] : [], [entry], new(sender), Make.Bytes($"naming {sender} {entry} {prepared}"));
+        new(new(1), CheckpointCertificate.Genesis, prepared ? [entry] : [], [entry], new(sender), Make.Bytes($"naming {sender} {entry} {prepared}"));
 }

@@ -4,12 +4,12 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>How long a replica waits until a view begins and makes progress: rules VC-6 and VC-7, sentence by sentence.</summary>
+/// <summary>How long a replica waits until a view begins and makes progress.</summary>
 public sealed class NewViewTimerTests
 {
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>VC-7 (B33): the wait starts with q VIEW-CHANGEs, not before. If there is no NEW-VIEW after T, the view is suspected.</summary>
+    /// <summary>The wait starts with q VIEW-CHANGEs, not before. If there is no NEW-VIEW after T, the view is suspected.</summary>
     [Fact]
     public void The_wait_for_a_new_view_starts_at_q_view_changes()
     {
@@ -33,7 +33,7 @@ public sealed class NewViewTimerTests
         Assert.Equal(new View(2), backup.Replica.View);
     }
 
-    /// <summary>VC-7 (B34): T doubles with each view without progress, up to a limit. Progress resets it.</summary>
+    /// <summary>T doubles with each view without progress, up to a limit. Progress resets it.</summary>
     [Fact]
     public void The_wait_doubles_to_its_cap_and_progress_resets_it()
     {
@@ -43,12 +43,12 @@ public sealed class NewViewTimerTests
         Assert.Equal([2, 4, 8, 10, 10, 10], waits);
 
         backup.Step(NewView(backup, 6, [.. All(backup, 6)]));
-        backup.Execute(Make.PrePrepare(1, Make.Batch(backup.Now, Make.Open()), sender: 6, view: 6));
+        backup.Execute(Make.PrePrepare(1, Make.Batch(backup.Now, Make.Ping()), sender: 6, view: 6));
 
         Assert.Equal(2, Wait(backup, 7));
     }
 
-    /// <summary>VC-7: T also limits the time to the first progress. A view that begins with work and executes none is suspected.</summary>
+    /// <summary>T also limits the time to the first progress. A view that begins with work and executes none is suspected.</summary>
     [Fact]
     public void A_view_without_progress_is_suspected()
     {
@@ -65,20 +65,20 @@ public sealed class NewViewTimerTests
         Assert.Equal((long)SuspicionCause.NewViewOverdue, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
     }
 
-    /// <summary>VC-7: if several choices are carried over, executing the first is not progress yet. Executing all of them is, and then requests have their usual time.</summary>
+    /// <summary>If there are several re-proposals, executing the first is not progress yet. Executing all of them is, and then requests have their usual time.</summary>
     [Theory]
     [InlineData(0, true)]
     [InlineData(1, true)]
     [InlineData(2, false)]
-    public void A_view_has_made_progress_only_when_all_carried_over_choices_are_executed(int executed, bool isSuspected)
+    public void A_view_has_made_progress_only_when_all_reproposals_are_executed(int executed, bool isSuspected)
     {
-        var backup = new ReplicaUnderTest(self: 3, configure: static o => o with { RequestTimeout = 2 * o.ViewChangeTimeout }); // the request's own timer does not expire here
-        PrePrepare[] proposals = [Known, Make.PrePrepare(2, Make.Open(client: 2))];
+        var backup = new ReplicaUnderTest(self: 3, configure: static o => o with { RequestTimeout = 2 * o.ViewChangeTimeout }); // the request time-out does not expire here
+        PrePrepare[] proposals = [Known, Make.PrePrepare(2, Make.Ping(client: 2))];
         backup.StepAll(proposals);
         Leave(backup, 0, 2);
         LogEntry[] entries = [.. proposals.Select(static p => new LogEntry(p.Sequence, p.Digest, p.View))];
         backup.Step(NewView(backup, 1, [.. Enumerable.Range(0, 3).Select(i =>
-            new ViewChange(new(1), new(0), [Held(0)], i == 0 ? [] : [.. entries], i == 0 ? [] : [.. entries], new(i), Make.Bytes($"naming {i}")))]));
+            new ViewChange(new(1), CheckpointCertificate.Genesis, i == 0 ? [] : [.. entries], i == 0 ? [] : [.. entries], new(i), Make.Bytes($"naming {i}")))]));
 
         for (var n = 0; n < executed; n++)
         {
@@ -86,14 +86,14 @@ public sealed class NewViewTimerTests
         }
 
         Assert.Equal(executed, backup.Replica.LastExecuted.Value);
-        backup.Step(Make.Open(client: 7));
+        backup.Step(Make.Ping(client: 7));
         backup.Tick(backup.Options.ViewChangeTimeout - Moment);
         Assert.Empty(backup.Broadcast<Suspect>());
         backup.Tick(Moment);
         Assert.Equal(isSuspected, backup.Events(ProtocolEventKind.Suspected).Any(static e => e.Amount == (long)SuspicionCause.NewViewOverdue));
     }
 
-    /// <summary>VC-7: a view without work is not suspected.</summary>
+    /// <summary>A view without work is not suspected.</summary>
     [Fact]
     public void A_view_without_work_is_not_suspected()
     {
@@ -107,20 +107,20 @@ public sealed class NewViewTimerTests
         Assert.Empty(backup.Broadcast<Suspect>());
     }
 
-    /// <summary>VC-6: after views without progress, the timers of requests are as long as T.</summary>
+    /// <summary>After views without progress, a request may wait as long as T.</summary>
     [Fact]
-    public void Request_timers_are_as_long_as_the_wait_for_a_view()
+    public void The_wait_for_progress_is_as_long_as_the_wait_for_a_view()
     {
         var backup = new ReplicaUnderTest(self: 9, replicas: 10);
         foreach (var view in new[] { 1, 2, 3 }) Wait(backup, view);
-        backup.Step(Make.Open());
+        backup.Step(Make.Ping());
         backup.Step(NewView(backup, 4, [.. All(backup, 4)]));
 
         backup.Tick(TimeSpan.FromSeconds(16) - Moment);
         Assert.Empty(backup.Broadcast<Suspect>());
         backup.Tick(Moment);
         Assert.NotEmpty(backup.Broadcast<Suspect>());
-        Assert.Single(backup.Events(ProtocolEventKind.RequestOverdue));
+        Assert.Equal((long)SuspicionCause.NewViewOverdue, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
     }
 
     /// <summary>Goes to <paramref name="view"/> with all others, and counts the seconds until this replica suspects it.</summary>
@@ -141,26 +141,26 @@ public sealed class NewViewTimerTests
     private static IEnumerable<ViewChange> All(ReplicaUnderTest backup, long view) =>
         Enumerable.Range(0, backup.Options.Cluster.Quorum).Select(i => Of(i, view: view));
 
-    /// <summary>The same if the COMMITs for the first choice arrive before the NEW-VIEW.</summary>
+    /// <summary>The same if the COMMITs for the first re-proposal arrive before the NEW-VIEW.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Executing_the_first_choice_is_not_progress_even_if_its_commits_came_early(bool isEarly)
+    public void Executing_the_first_reproposal_is_not_progress_even_if_its_commits_came_early(bool isEarly)
     {
         var backup = new ReplicaUnderTest(self: 3, configure: static o => o with { RequestTimeout = 2 * o.ViewChangeTimeout });
-        PrePrepare[] proposals = [Known, Make.PrePrepare(2, Make.Open(client: 2))];
+        PrePrepare[] proposals = [Known, Make.PrePrepare(2, Make.Ping(client: 2))];
         backup.StepAll(proposals);
         Leave(backup, 0, 2);
         LogEntry[] entries = [.. proposals.Select(static p => new LogEntry(p.Sequence, p.Digest, p.View))];
         var newView = NewView(backup, 1, [.. Enumerable.Range(0, 3).Select(i =>
-            new ViewChange(new(1), new(0), [Held(0)], i == 0 ? [] : [.. entries], i == 0 ? [] : [.. entries], new(i), Make.Bytes($"naming {i}")))]);
+            new ViewChange(new(1), CheckpointCertificate.Genesis, i == 0 ? [] : [.. entries], i == 0 ? [] : [.. entries], new(i), Make.Bytes($"naming {i}")))]);
 
         if (!isEarly) backup.Step(newView);
         foreach (var i in new[] { 0, 1, 2 }) backup.Step(new Vote(VotePhase.Commit, new(1), new(1), proposals[0].Digest, new(i)));
         if (isEarly) backup.Step(newView);
 
         Assert.Equal((1L, true), (backup.Replica.LastExecuted.Value, backup.Replica.IsActive));
-        backup.Step(Make.Open(client: 7));
+        backup.Step(Make.Ping(client: 7));
         backup.Tick(backup.Options.ViewChangeTimeout);
         Assert.Contains(backup.Events(ProtocolEventKind.Suspected), static e => e.Amount == (long)SuspicionCause.NewViewOverdue);
     }

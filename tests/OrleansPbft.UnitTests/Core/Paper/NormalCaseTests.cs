@@ -1,14 +1,14 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The three phases: PBFT 4.2 sentence by sentence, rules N-2 ... N-6.</summary>
+/// <summary>The three phases: PBFT 4.2 sentence by sentence.</summary>
 public sealed class NormalCaseTests
 {
-    /// <summary>N-3: a batch is prepared with its PRE-PREPARE and q - 1 matching PREPAREs of different backups (2f at n = 3f + 1).</summary>
+    /// <summary>A batch is prepared with its PRE-PREPARE and q - 1 matching PREPAREs of different backups (2f at n = 3f + 1).</summary>
     [Fact]
     public void A_backup_commits_once_it_holds_the_pre_prepare_and_2f_matching_prepares()
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
 
         backup.Step(proposal); // its own PREPARE is the first of the 2f
         Assert.Equal([new Vote(VotePhase.Prepare, View.Initial, new(1), proposal.Digest, new(1))], backup.Votes);
@@ -18,12 +18,12 @@ public sealed class NormalCaseTests
         Assert.Equal([new Vote(VotePhase.Commit, View.Initial, new(1), proposal.Digest, new(1))], backup.Votes);
     }
 
-    /// <summary>D-1: everything that a vote relies on is durable before the vote is sent.</summary>
+    /// <summary>Everything that a vote relies on is durable before the vote is sent.</summary>
     [Fact]
     public void Persist_effects_come_before_the_votes_that_rely_on_them()
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
 
         var accepted = backup.Step(proposal);
         var prepared = backup.Step(Make.Prepare(proposal, sender: 2));
@@ -40,7 +40,7 @@ public sealed class NormalCaseTests
         }
     }
 
-    /// <summary>N-4: a batch is committed with q matching COMMITs of different replicas. Then it is executed and answered.</summary>
+    /// <summary>A batch is committed with q matching COMMITs of different replicas. Then it is executed and answered.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
@@ -51,7 +51,7 @@ public sealed class NormalCaseTests
     {
         var backup = new ReplicaUnderTest(self: 1, replicas);
         var cluster = backup.Options.Cluster;
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         backup.Step(proposal);
         for (var i = 2; i < 2 + cluster.PreparesNeeded - 1; i++)
         {
@@ -69,10 +69,10 @@ public sealed class NormalCaseTests
         backup.Step(Make.Commit(proposal, sender: 0));
 
         Assert.Equal(new(1), backup.Replica.LastExecuted);
-        Assert.Equal(ReplyStatus.SessionOpened, Assert.Single(backup.Replies).Status);
+        Assert.Equal(ReplyStatus.Executed, Assert.Single(backup.Replies).Status);
     }
 
-    /// <summary>N-3: the PRE-PREPARE is the primary's vote. So a slot is prepared even if f backups are silent (LESSONS B9).</summary>
+    /// <summary>The PRE-PREPARE is the primary's vote. So a slot is prepared even if f backups are silent.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
@@ -80,7 +80,7 @@ public sealed class NormalCaseTests
     public void A_slot_prepares_with_f_backups_silent(int replicas)
     {
         var primary = new ReplicaUnderTest(self: 0, replicas);
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         primary.Step(proposal);
 
         for (var i = 1; i < replicas - primary.Options.Cluster.MaxFaulty; i++) primary.Step(Make.Prepare(proposal, i));
@@ -94,42 +94,42 @@ public sealed class NormalCaseTests
     {
         var only = new ReplicaUnderTest(self: 0, replicas: 1);
 
-        only.Step(Make.PrePrepare(1, Make.Open()));
+        only.Step(Make.PrePrepare(1, Make.Ping()));
 
         Assert.Equal(new(1), only.Replica.LastExecuted);
     }
 
-    /// <summary>N-2: only primary(v) may propose. A proposal of any other replica is evidence (LESSONS B4).</summary>
+    /// <summary>Only primary(v) may propose. A proposal of any other replica is evidence.</summary>
     [Fact]
     public void A_proposal_by_a_backup_is_refused_and_accused()
     {
         var backup = new ReplicaUnderTest();
 
-        backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Open()), sender: 2));
+        backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Ping()), sender: 2));
 
         Assert.Empty(backup.Votes);
         Assert.Equal((EvidenceKind.ProposalByBackup, new ReplicaId(2)), backup.Accusations.Select(a => (a.Kind, a.Accused)).Single());
     }
 
-    /// <summary>N-2: a proposal is accepted only in the current view.</summary>
+    /// <summary>A proposal is accepted only in the current view.</summary>
     [Fact]
     public void A_proposal_of_another_view_is_ignored()
     {
         var backup = new ReplicaUnderTest();
 
-        backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Open()), sender: 1, view: 1));
+        backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Ping()), sender: 1, view: 1));
 
         Assert.Equal([IgnoreReason.OtherView], backup.Ignored);
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>N-2: only one digest is accepted at (v, n). The first one stays, and the second is evidence, with both envelopes.</summary>
+    /// <summary>Only one digest is accepted at (v, n). The first one stays, and the second is evidence, with both envelopes.</summary>
     [Fact]
     public void A_second_proposal_at_one_sequence_is_evidence_and_changes_no_vote()
     {
         var backup = new ReplicaUnderTest();
-        var first = Make.PrePrepare(1, Make.Open(client: 1));
-        var second = Make.PrePrepare(1, Make.Open(client: 2));
+        var first = Make.PrePrepare(1, Make.Ping(client: 1));
+        var second = Make.PrePrepare(1, Make.Ping(client: 2));
         backup.Step(first);
 
         backup.Step(second);
@@ -142,54 +142,54 @@ public sealed class NormalCaseTests
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>N-2: h &lt; n &lt;= h + L. A proposal in the next window is kept, and gets its vote when the window moves. Nothing beyond that is kept.</summary>
+    /// <summary>h &lt; n &lt;= h + L. A proposal in the next window is kept, and gets its vote when the window moves. Nothing beyond that is kept.</summary>
     [Fact]
     public void A_proposal_beyond_the_window_gets_no_vote()
     {
         var backup = new ReplicaUnderTest(); // L = 8
 
-        backup.Step(Make.PrePrepare(8, Make.Open()));
+        backup.Step(Make.PrePrepare(8, Make.Ping()));
         Assert.Single(backup.Votes);
 
-        backup.Step(Make.PrePrepare(9, Make.Open()));
+        backup.Step(Make.PrePrepare(9, Make.Ping()));
         Assert.Empty(backup.Votes);
         Assert.Empty(backup.Ignored);
 
-        backup.Step(Make.PrePrepare(17, Make.Open()));
+        backup.Step(Make.PrePrepare(17, Make.Ping()));
         Assert.Equal([IgnoreReason.AboveWindow], backup.Ignored);
 
-        backup.Step(Make.PrePrepare(0, Make.Open()));
+        backup.Step(Make.PrePrepare(0, Make.Ping()));
         Assert.Equal([IgnoreReason.BelowWindow], backup.Ignored);
     }
 
-    /// <summary>N-2: the proposed time must be close to the backup's clock, whatever the previous proposal's time is.</summary>
+    /// <summary>The proposed time must be close to the backup's clock, whatever the previous proposal's time is.</summary>
     [Fact]
     public void A_proposal_with_an_untimely_timestamp_gets_no_vote()
     {
         var backup = new ReplicaUnderTest();
         var skew = backup.Options.TimestampSkewMax;
 
-        backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon.Plus(skew + TimeSpan.FromMilliseconds(1)), Make.Open())));
+        backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon.Plus(skew + TimeSpan.FromMilliseconds(1)), Make.Ping())));
         Assert.Equal([IgnoreReason.TimestampOutOfBounds], backup.Ignored);
 
-        backup.Step(Make.PrePrepare(2, Make.Batch(Make.Noon.Plus(-skew - TimeSpan.FromMilliseconds(1)), Make.Open())));
+        backup.Step(Make.PrePrepare(2, Make.Batch(Make.Noon.Plus(-skew - TimeSpan.FromMilliseconds(1)), Make.Ping())));
         Assert.Equal([IgnoreReason.TimestampOutOfBounds], backup.Ignored);
 
-        backup.Step(Make.PrePrepare(3, Make.Batch(Make.Noon.Plus(skew), Make.Open())));
+        backup.Step(Make.PrePrepare(3, Make.Batch(Make.Noon.Plus(skew), Make.Ping())));
         Assert.Single(backup.Votes);
 
-        backup.Step(Make.PrePrepare(4, Make.Batch(new(Make.Noon.Plus(skew).Microseconds + 1), Make.Open())));
+        backup.Step(Make.PrePrepare(4, Make.Batch(new(Make.Noon.Plus(skew).Microseconds + 1), Make.Ping())));
         Assert.Equal([IgnoreReason.TimestampOutOfBounds], backup.Ignored);
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>N-4: q COMMITs and the batch are enough, even if this replica refused the proposal or missed every PREPARE. It also votes itself after f + 1 others sent a COMMIT.
-    /// Found by simulation, seeds 421732098448 and 965316627832: liars sent their COMMITs only to some, and the vote of a replica whose clock had been wrong was missing.</summary>
+    /// <summary>q COMMITs and the batch are enough, even if this replica refused the proposal or missed every PREPARE. It also votes itself after f + 1 others sent a COMMIT.
+    /// Found by simulation, seeds 421732098448 and 965316627832: Byzantine replicas sent their COMMITs only to some, and the vote of a replica whose clock had been wrong was missing.</summary>
     [Fact]
     public void Q_commits_execute_a_batch_this_replica_did_not_vote_for()
     {
         var backup = new ReplicaUnderTest();
-        var untimely = Make.PrePrepare(1, Make.Batch(Make.Noon.Plus(TimeSpan.FromHours(1)), Make.Open()));
+        var untimely = Make.PrePrepare(1, Make.Batch(Make.Noon.Plus(TimeSpan.FromHours(1)), Make.Ping()));
         backup.Step(untimely);
         Assert.Empty(backup.Votes);
 
@@ -203,13 +203,13 @@ public sealed class NormalCaseTests
         Assert.Equal(new(1), backup.Replica.LastExecuted);
     }
 
-    /// <summary>N-4: found by simulation, seed 235. A replica missed a PREPARE, executed the batch with q COMMITs, and sent no COMMIT itself. Another one that had missed a COMMIT
-    /// waited for it in vain, because the fourth replica was a liar.</summary>
+    /// <summary>Found by simulation, seed 235. A replica missed a PREPARE, executed the batch with q COMMITs, and sent no COMMIT itself. Another one that had missed a COMMIT
+    /// waited for it in vain, because the fourth replica was a Byzantine replica.</summary>
     [Fact]
     public void Q_commits_for_the_accepted_proposal_make_a_replica_commit_too()
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         backup.Step(proposal);
 
         backup.Step(Make.Commit(proposal, sender: 0));
@@ -224,12 +224,12 @@ public sealed class NormalCaseTests
             backup.Effects.Where(e => e.Kind == EffectKind.Persist).Select(e => e.Record.Kind));
     }
 
-    /// <summary>N-4, LESSONS B3: COMMITs count only for the digest that they name.</summary>
+    /// <summary>COMMITs count only for the digest that they name.</summary>
     [Fact]
     public void Commits_for_different_digests_do_not_add_up()
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         backup.Step(proposal);
         backup.Step(Make.Prepare(proposal, sender: 2)); // now its own COMMIT counts too
 
@@ -239,12 +239,12 @@ public sealed class NormalCaseTests
         Assert.Equal(SequenceNumber.Zero, backup.Replica.LastExecuted);
     }
 
-    /// <summary>N-3: PREPAREs count only for the digest that they name (STYLE warning 3: a view change would reveal such a mistake late, this test reveals it at once).</summary>
+    /// <summary>PREPAREs count only for the digest that they name.</summary>
     [Fact]
     public void Prepares_for_another_digest_do_not_prepare_a_slot()
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         backup.Step(proposal);
 
         backup.Step(Make.Prepare(proposal, sender: 2) with { Digest = Make.Digest("other") });
@@ -253,12 +253,12 @@ public sealed class NormalCaseTests
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>N-6, LESSONS B1: a repeated vote counts once.</summary>
+    /// <summary>A repeated vote counts once.</summary>
     [Fact]
     public void A_repeated_vote_counts_once()
     {
         var backup = new ReplicaUnderTest(replicas: 7); // needs 4 PREPAREs
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         backup.Step(proposal);
 
         for (var i = 0; i < 10; i++)
@@ -270,14 +270,14 @@ public sealed class NormalCaseTests
         Assert.Equal([IgnoreReason.Duplicate], backup.Ignored);
     }
 
-    /// <summary>N-6: a vote for another digest is evidence, and the first vote stays.</summary>
+    /// <summary>A vote for another digest is evidence, and the first vote stays.</summary>
     [Theory]
     [InlineData(VotePhase.Prepare)]
     [InlineData(VotePhase.Commit)]
     internal void A_contradicting_vote_is_evidence(VotePhase phase)
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         var vote = new Vote(phase, View.Initial, new(1), proposal.Digest, new(2));
         backup.Step(vote);
 
@@ -288,12 +288,12 @@ public sealed class NormalCaseTests
         Assert.Equal((proposal.Digest, Make.Digest("other")), (evidence.First, evidence.Second));
     }
 
-    /// <summary>N-3: only backups send PREPAREs. One of the primary would be its second vote.</summary>
+    /// <summary>Only backups send PREPAREs. One of the primary would be its second vote.</summary>
     [Fact]
     public void A_prepare_by_the_primary_does_not_count()
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         backup.Step(proposal);
 
         backup.Step(Make.Prepare(proposal, sender: 0));
@@ -302,11 +302,11 @@ public sealed class NormalCaseTests
         Assert.Equal(EvidenceKind.PrepareByPrimary, Assert.Single(backup.Accusations).Kind);
     }
 
-    /// <summary>N-6, LESSONS B15: votes that arrive before their PRE-PREPARE are kept, so the batch is executed with any order of arrival.</summary>
+    /// <summary>Votes that arrive before their PRE-PREPARE are kept, so the batch is executed with any order of arrival.</summary>
     [Fact]
     public void Every_order_of_arrival_executes_the_batch()
     {
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         Input[] inputs =
         [
             Input.Of(proposal), Input.Of(Make.Prepare(proposal, 2)), Input.Of(Make.Prepare(proposal, 3)),
@@ -331,11 +331,11 @@ public sealed class NormalCaseTests
         }
     }
 
-    /// <summary>N-5, LESSONS B14: batches execute strictly in the order of their sequence numbers, in whatever order they commit.</summary>
+    /// <summary>Batches execute strictly in the order of their sequence numbers, in whatever order they commit.</summary>
     [Fact]
     public void A_later_batch_waits_for_the_one_before_it()
     {
-        var backup = new ReplicaUnderTest().WithSession();
+        var backup = new ReplicaUnderTest().WithFirstBatch();
         var second = Make.PrePrepare(2, Make.Request(1));
         var third = Make.PrePrepare(3, Make.Request(2));
         foreach (var proposal in new[] { third, second }) backup.Step(proposal);
@@ -347,7 +347,7 @@ public sealed class NormalCaseTests
         Assert.Equal(["op 1/1/1", "op 1/1/2"], backup.Service.Applied);
     }
 
-    /// <summary>N-5: executing a null batch does nothing, but the batch keeps its place in the order.</summary>
+    /// <summary>Executing a null batch does nothing, but the batch keeps its place in the order.</summary>
     [Fact]
     public void A_null_batch_is_executed_without_effect()
     {
@@ -362,7 +362,7 @@ public sealed class NormalCaseTests
         Assert.Empty(backup.Replies);
     }
 
-    /// <summary>N-8: whatever a peer sends, it has one vote for each phase and sequence number of two windows. Nothing else is kept.</summary>
+    /// <summary>Whatever a peer sends, it has one vote for each phase and sequence number of two windows. Nothing else is kept.</summary>
     [Fact]
     public void A_flood_of_votes_from_one_peer_causes_neither_errors_nor_work()
     {
@@ -383,7 +383,7 @@ public sealed class NormalCaseTests
     {
         var backup = new ReplicaUnderTest();
 
-        backup.Step(Make.Commit(Make.PrePrepare(1, Make.Open()), sender: 4));
+        backup.Step(Make.Commit(Make.PrePrepare(1, Make.Ping()), sender: 4));
 
         Assert.Equal([IgnoreReason.UnknownReplica], backup.Ignored);
     }

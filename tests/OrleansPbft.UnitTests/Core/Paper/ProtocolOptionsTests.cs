@@ -26,14 +26,15 @@ public sealed class ProtocolOptionsTests
         ("PendingMax", Default, static (o, v) => o with { PendingMax = (int)v }, 1, 1_000_000),
         ("PendingBytesMax", Default with { RequestBytesMax = 5000 }, static (o, v) => o with { PendingBytesMax = (int)v }, 5000, null),
         ("BatchDelayMax", Default, static (o, v) => o with { BatchDelayMax = new(v) }, 0, null),
-        ("BatchDelayMax", Default with { OrderingDelayMax = Seconds(9), RequestTimeout = Seconds(9) }, static (o, v) => o with { BatchDelayMax = new(v) }, 0, Seconds(1).Ticks),
+        ("BatchDelayMax", Default with { RequestTimeout = Seconds(9) }, static (o, v) => o with { BatchDelayMax = new(v) }, 0, Seconds(1).Ticks),
         ("BusyRetryAfter", Default, static (o, v) => o with { BusyRetryAfter = new(v) }, 1, Seconds(60).Ticks),
-        ("RequestTimeout", Default with { OrderingDelayMax = Seconds(0.026) }, static (o, v) => o with { RequestTimeout = new(v) }, null, Seconds(3600).Ticks),
+        ("RequestTimeout", Default, static (o, v) => o with { RequestTimeout = new(v) }, null, Seconds(3600).Ticks),
         ("StatusInterval", Default with { HeartbeatInterval = Seconds(90) }, static (o, v) => o with { StatusInterval = new(v) }, 1, Seconds(60).Ticks),
         ("HeartbeatInterval", Default with { StatusInterval = Seconds(1) }, static (o, v) => o with { HeartbeatInterval = new(v) }, Seconds(1).Ticks, Seconds(3600).Ticks),
         ("ViewChangeTimeout", Default with { ViewChangeTimeoutMax = Seconds(7) }, static (o, v) => o with { ViewChangeTimeout = new(v) }, 1, Seconds(7).Ticks),
         ("ViewChangeTimeoutMax", Default, static (o, v) => o with { ViewChangeTimeoutMax = new(v) }, null, Seconds(3600).Ticks),
-        ("OrderingDelayMax", Default with { BatchDelayMax = Seconds(0.5) }, static (o, v) => o with { OrderingDelayMax = new(v) }, Seconds(0.5).Ticks + 1, Seconds(2).Ticks),
+        ("PrimaryTerm", Default, static (o, v) => o with { PrimaryTerm = new(v) }, Seconds(0.1).Ticks, TimeSpan.TicksPerDay),
+        ("SilenceTimeout", Default, static (o, v) => o with { SilenceTimeout = new(v) }, Seconds(0.03).Ticks, Seconds(3600).Ticks),
         ("TimestampSkewMax", Default, static (o, v) => o with { TimestampSkewMax = new(v) }, 1, null),
     ];
 

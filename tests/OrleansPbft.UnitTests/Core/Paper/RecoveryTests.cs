@@ -2,12 +2,12 @@ using static OrleansPbft.Core.Tests.Claims;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Restarting from the journal: rules D-1, D-3. A replica crashes after every prefix of its records, and never contradicts itself.</summary>
+/// <summary>Restarting from the journal. A replica crashes after every prefix of its records, and never contradicts itself.</summary>
 public sealed class RecoveryTests
 {
-    private static readonly PrePrepare[] Proposals = [Make.PrePrepare(1, Make.Open()), .. Enumerable.Range(2, 8).Select(static n => Make.PrePrepare(n, Make.Request(n - 1)))];
+    private static readonly PrePrepare[] Proposals = [Make.PrePrepare(1, Make.Ping()), .. Enumerable.Range(2, 8).Select(static n => Make.PrePrepare(n, Make.Request(n - 1)))];
 
-    /// <summary>D-3: after a crash at any record, no vote differs from one that may have been sent before, whatever is proposed.</summary>
+    /// <summary>After a crash at any record, no vote differs from one that may have been sent before, whatever is proposed.</summary>
     [Fact]
     public void No_vote_after_a_crash_contradicts_an_earlier_one()
     {
@@ -21,7 +21,7 @@ public sealed class RecoveryTests
             {
                 for (var n = 1; n <= 16; n++)
                 {
-                    var other = Make.PrePrepare(n, Make.Batch(Make.Noon.Plus(TimeSpan.FromSeconds(n)), Make.Open(client: 50 + n)), sender: (int)view % 4, view: view);
+                    var other = Make.PrePrepare(n, Make.Batch(Make.Noon.Plus(TimeSpan.FromSeconds(n)), Make.Ping(client: 50 + n)), sender: (int)view % 4, view: view);
                     again.Step(other);
                     said.AddRange(again.Votes);
                     foreach (var i in new[] { 0, 1, 2 }.Where(i => i != view % 4))
@@ -43,7 +43,7 @@ public sealed class RecoveryTests
         }
     }
 
-    /// <summary>D-3: when the replica leaves the view, it reports the same log as without the crash: h, P and Q, at every step.</summary>
+    /// <summary>When the replica leaves the view, it reports the same log as without the crash: h, P and Q, at every step.</summary>
     [Fact]
     public void P_and_Q_are_the_same_after_a_crash()
     {
@@ -63,7 +63,7 @@ public sealed class RecoveryTests
             ViewChangeTests.Leave(again, 0, 2);
             var (before, after) = (never.Broadcast<ViewChange>().Last(), again.Broadcast<ViewChange>().Last());
             Assert.Equal((before.View, before.StableCheckpoint), (after.View, after.StableCheckpoint));
-            Assert.Equal(before.Checkpoints, after.Checkpoints);
+            Assert.Equal(before.Certificate.Checkpoints, after.Certificate.Checkpoints);
             Assert.Equal(before.Prepared, after.Prepared);
             Assert.Equal(before.PrePrepared, after.PrePrepared);
             compared++;
@@ -72,7 +72,7 @@ public sealed class RecoveryTests
         Assert.True(compared > 40);
     }
 
-    /// <summary>D-3: the VIEW-CHANGE for a view is the same that was sent before, whatever happened since.</summary>
+    /// <summary>The VIEW-CHANGE for a view is the same that was sent before, whatever happened since.</summary>
     [Fact]
     public void A_restarted_replica_sends_the_same_view_change_again()
     {
@@ -90,12 +90,12 @@ public sealed class RecoveryTests
         Assert.True(Assert.Single(again.Broadcast<ViewChange>()).SaysTheSame(said));
         again.Step(Proposals[4]);
         Assert.Empty(again.Votes); // the proposal is for a view that it left
-        again.Step(Make.Open(9));
+        again.Step(Make.Ping(9));
         again.Tick(TimeSpan.FromMinutes(1));
         Assert.Empty(again.Broadcast<Suspect>()); // no timer runs between views
     }
 
-    /// <summary>D-3: committed batches are executed again and give the same state. The replica can repeat its earlier answers.</summary>
+    /// <summary>Committed batches are executed again and give the same state. The replica can repeat its earlier answers.</summary>
     [Fact]
     public void Committed_batches_are_executed_again_from_the_stable_checkpoint()
     {
@@ -112,15 +112,13 @@ public sealed class RecoveryTests
         again.Execute(Proposals[6]);
     }
 
-    /// <summary>D-1: records may be missing if a later stable checkpoint covers them.</summary>
+    /// <summary>Records may be missing if a later stable checkpoint covers them.</summary>
     [Fact]
     public void Records_below_the_stable_checkpoint_may_be_missing()
     {
         var replica = Stable();
-        var stable = replica.Journal.FindIndex(static r => r.Kind == JournalRecordKind.StableCheckpoint);
 
-        var again = new ReplicaUnderTest(
-            self: 3, journal: [replica.Journal[stable], .. replica.Journal.Where((r, i) => i != stable && r.Sequence > new SequenceNumber(4))]);
+        var again = new ReplicaUnderTest(self: 3, journal: replica.Journal.Where(static r => r.Subject is StableCheckpoint or StateSnapshot || r.Sequence.Value > 4));
 
         Assert.Equal(new(6), again.Replica.LastExecuted);
         Assert.Equal(replica.State.ComputeDigest(), again.State.ComputeDigest());
@@ -129,7 +127,7 @@ public sealed class RecoveryTests
         Assert.NotEmpty(Assert.Single(donor.Sent<Chunks>(1)).Items);
     }
 
-    /// <summary>D-3: not every stable checkpoint's state is kept. The batches that committed after the newest kept state are executed again, up to the window and beyond.</summary>
+    /// <summary>Not every stable checkpoint's state is kept. The batches that committed after the newest kept state are executed again, up to the window and beyond.</summary>
     [Theory]
     [InlineData(0)] // no state is kept
     [InlineData(4)]
@@ -137,11 +135,7 @@ public sealed class RecoveryTests
     public void Batches_committed_after_the_newest_kept_state_are_executed_again(int kept)
     {
         var replica = Stable(checkpoints: 3);
-        JournalRecord[] journal = [.. replica.Journal.Where(r => r.Sequence.Value > kept || r.Subject is StateSnapshot)];
-        for (var i = 0; i < journal.Length; i++)
-        {
-            if (journal[i].Subject is StateSnapshot && journal[i].Sequence.Value != kept) journal[i] = journal[i] with { Subject = null };
-        }
+        JournalRecord[] journal = [.. replica.Journal.Where(r => r.Subject is StateSnapshot ? r.Sequence.Value == kept : r.Sequence.Value > kept)];
 
         var again = new ReplicaUnderTest(self: 3, journal: journal);
 
@@ -153,7 +147,7 @@ public sealed class RecoveryTests
         Assert.Equal(ReplyStatus.Executed, Assert.Single(again.Replies).Status);
     }
 
-    /// <summary>D-3: a null batch has no proposal in the journal, but is still executed again.</summary>
+    /// <summary>A null batch has no proposal in the journal, but is still executed again.</summary>
     [Fact]
     public void A_null_batch_is_executed_again_after_a_restart()
     {
@@ -161,11 +155,12 @@ public sealed class RecoveryTests
         for (var n = 1; n <= 4; n++) expected.State.Execute(new(n), n == 3 ? BatchEncoding.Null : Proposals[n - 1].Batch, View.Initial, new(3), new Outbox());
         var digest = expected.State.ComputeDigest();
         JournalRecord[] journal = [.. Stable().Journal
-            .Where(static r => r.Sequence.Value <= 4 && !(r.Sequence.Value == 3 && r.Kind is JournalRecordKind.PrePrepared or JournalRecordKind.Prepared))
+            .Where(static r => r.Sequence.Value <= 4 && r.Subject is not StateSnapshot)
+            .Where(static r => !(r.Sequence.Value == 3 && r.Kind is JournalRecordKind.PrePrepared or JournalRecordKind.Prepared))
             .Select(r => r.Kind switch
             {
                 JournalRecordKind.Committed when r.Sequence.Value == 3 => r with { Digest = BatchEncoding.Null.Digest },
-                JournalRecordKind.StableCheckpoint => r with { Digest = digest, Subject = null },
+                JournalRecordKind.Certificate => CertificateRecord(new(new(4), digest)),
                 _ => r,
             })];
 
@@ -174,58 +169,54 @@ public sealed class RecoveryTests
         Assert.Equal((new SequenceNumber(4), digest), (again.Replica.LastExecuted, again.State.ComputeDigest()));
     }
 
-    /// <summary>D-3: if something is missing before the window, the replica is behind. It keeps its window and its votes, and fetches the state.</summary>
+    /// <summary>If something is missing before the window, the replica is behind. It keeps its window and its votes, and fetches the state.</summary>
     [Fact]
     public void A_gap_ends_the_replay_and_the_state_is_fetched()
     {
         var replica = Stable(checkpoints: 3);
         JournalRecord[] journal = [.. replica.Journal
             .Where(static r => r.Kind != JournalRecordKind.PrePrepared || r.Sequence.Value != 7)
-            .Select(static r => r.Sequence.Value > 4 && r.Subject is StateSnapshot ? r with { Subject = null } : r)];
+            .Where(static r => r.Sequence.Value <= 4 || r.Subject is not StateSnapshot)];
 
         var again = new ReplicaUnderTest(self: 3, journal: journal);
 
         Assert.Equal((new SequenceNumber(6), new SequenceNumber(12)), (again.Replica.LastExecuted, again.Replica.StableCheckpoint));
-        again.Tick(again.Options.StatusInterval);
         Assert.Equal(new(12), Assert.Single(again.Events(ProtocolEventKind.TransferStarted)).Sequence);
     }
 
-    /// <summary>D-2, K-3: executing again must give the state that q replicas certified. If not, the service or the options have changed.</summary>
+    /// <summary>Executing again must give the state that q replicas certified. If not, the service or the options have changed.</summary>
     [Fact]
     public void A_replay_that_leads_to_a_different_state_is_refused()
     {
         var replica = Stable(checkpoints: 2);
-        JournalRecord[] journal = [.. replica.Journal.Select(static r => r.Sequence.Value == 8 && r.Kind == JournalRecordKind.StableCheckpoint
-            ? r with { Digest = Make.Digest("another"), Subject = null }
-            : r)];
+        JournalRecord[] journal = [.. replica.Journal.Where(static r => r is not { Sequence.Value: 8, Subject: StableCheckpoint or StateSnapshot }), CertificateRecord(Held(8))];
 
         Assert.Contains("at n8", Assert.Throws<ArgumentException>(() => new ReplicaUnderTest(self: 3, journal: journal)).Message, StringComparison.Ordinal);
     }
 
-    /// <summary>D-3: a replica crashes while it fetches a state. Afterwards it does not contradict the votes that it gave in the window it had moved to.</summary>
+    /// <summary>A replica crashes while it fetches a state. Afterwards it does not contradict the votes that it gave in the window it had moved to.</summary>
     [Fact]
     public void Votes_given_during_a_transfer_are_remembered_after_a_crash()
     {
         var replica = new ReplicaUnderTest(self: 3);
-        for (var i = 0; i < 2; i++) replica.Step(new Checkpoint(new(40), Make.Digest("far"), new(i)));
+        TransferTests.Certify(replica, Held(40));
         Assert.Equal(ReplicaCondition.Behind, replica.Replica.Snapshot().Condition);
         replica.Step(Make.PrePrepare(41, Make.Request(41)));
         var vote = Assert.Single(replica.Votes);
 
         var again = new ReplicaUnderTest(self: 3, journal: replica.Journal);
-        for (var i = 0; i < 2; i++) again.Step(new Checkpoint(new(40), Make.Digest("far"), new(i)));
         again.Step(Make.PrePrepare(41, Make.Request(42)));
 
         Assert.DoesNotContain(again.Votes, one => one.Digest != vote.Digest);
         Assert.Equal(new(40), again.Replica.StableCheckpoint);
     }
 
-    /// <summary>D-3: after a restart, a primary continues after its last proposal. It sends its old proposals again, with new seals.</summary>
+    /// <summary>After a restart, a primary continues after its last proposal. It sends its old proposals again, with new seals.</summary>
     [Fact]
     public void A_primary_reuses_no_sequence_number()
     {
         var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Loses = static (from, to, _) => from == 0 && to != 0; // proposed, but no other replica received it
         cluster.Submit(Make.Request(1));
         var proposed = cluster.BroadcastBy<PrePrepare>(0).ToArray();
@@ -248,7 +239,7 @@ public sealed class RecoveryTests
         Assert.Equal(proposed[1].Digest, cluster[1].Journal.First(static r => r.Sequence.Value == 2).Digest);
     }
 
-    /// <summary>D-3: all replicas crash at once and restart. No acknowledged request is lost, and they continue.</summary>
+    /// <summary>All replicas crash at once and restart. No acknowledged request is lost, and they continue.</summary>
     [Theory]
     [InlineData(3)]
     [InlineData(6)]
@@ -256,7 +247,7 @@ public sealed class RecoveryTests
     public void A_cluster_continues_after_all_replicas_crash_at_once(int requests)
     {
         var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= requests; i++) cluster.Submit(Make.Request(i));
         cluster.Pass(TimeSpan.FromSeconds(1));
         var before = cluster[0].Service.Applied.ToArray();
@@ -269,12 +260,12 @@ public sealed class RecoveryTests
         Assert.Equal(requests + 1, cluster[1].Service.Applied.Distinct().Count());
     }
 
-    /// <summary>D-3: all replicas crash during a view change. It continues after the restart.</summary>
+    /// <summary>All replicas crash during a view change. It continues after the restart.</summary>
     [Fact]
     public void A_cluster_continues_after_all_replicas_crash_during_a_view_change()
     {
         var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Loses = static (_, _, input) => input.Kind is InputKind.NewView or InputKind.ViewChange;
         cluster.Cut.Add(0);
         cluster.Submit(Make.Request(1));
@@ -287,18 +278,22 @@ public sealed class RecoveryTests
         Assert.DoesNotContain(cluster.Log, static l => l.Effect.Kind == EffectKind.Accuse);
     }
 
-    /// <summary>D-1: a journal that is damaged or belongs to another replica is refused.</summary>
+    /// <summary>A journal that is damaged or belongs to another replica is refused.</summary>
     [Fact]
     public void A_damaged_or_foreign_journal_is_refused()
     {
-        Assert.Throws<ArgumentException>(static () => new ReplicaUnderTest(journal: [new(JournalRecordKind.None, default, default, default, null)]));
-        var stable = Stable().Journal.Single(static r => r.Kind == JournalRecordKind.StableCheckpoint);
+        var stable = Stable().Journal.Single(static r => r.Kind == JournalRecordKind.StableState);
+        Assert.Throws<ArgumentException>(() => new ReplicaUnderTest(journal: [stable])); // its certificate is missing
         var another = new StateUnderTest();
         another.Execute(StateUnderTest.Fill(5));
         while (another.State.LastExecuted < stable.Sequence) another.Execute(Make.Batch(Make.Noon));
 
-        Assert.Throws<ArgumentException>(() => new ReplicaUnderTest(journal: [stable with { Subject = another.State.TakeSnapshot() }]));
+        var foreign = another.State.TakeSnapshot();
+        Assert.Throws<ArgumentException>(() => new ReplicaUnderTest(journal: [CertificateRecord(new(foreign.Sequence, foreign.Digest)), stable with { Subject = foreign }]));
     }
+
+    internal static JournalRecord CertificateRecord(CheckpointId id) =>
+        new(JournalRecordKind.Certificate, View.Initial, id.Sequence, id.Digest, new StableCheckpoint(Certificate(id), new(3)));
 
     /// <summary>A replica with this many stable checkpoints, and two more executed batches.</summary>
     private static ReplicaUnderTest Stable(int checkpoints = 1)
@@ -314,7 +309,7 @@ public sealed class RecoveryTests
         return replica;
     }
 
-    /// <summary>Takes replica 3 through three views and a stable checkpoint, with old, null and missing choices, and slots in every phase.</summary>
+    /// <summary>Takes replica 3 through three views and a stable checkpoint, with old, null and missing re-proposals, and slots in every phase.</summary>
     /// <returns>Each vote that it sent, with the number of records at that time, and those records.</returns>
     private static (List<(Vote Vote, int At)> Votes, List<JournalRecord> Journal) RunScript(Action<ReplicaUnderTest, Input>? after = null)
     {
@@ -353,10 +348,10 @@ public sealed class RecoveryTests
         Step(Input.Of(Of(0, view: 1)));
         Suspect(1);
 
-        HeldCheckpoint held = new(new(4), reference.State.ComputeDigest());
+        CheckpointId held = new(new(4), reference.State.ComputeDigest());
         LogEntry sixth = new(new(6), Proposals[5].Digest, View.Initial);
         LogEntry eighth = new(new(8), Proposals[7].Digest, View.Initial); // this batch is missing here
-        ViewChange Naming(int sender) => new(new(2), new(4), [held], [sixth, eighth], [sixth, eighth], new(sender), Make.Bytes($"{sender}"));
+        ViewChange Naming(int sender) => new(new(2), Certificate(held), [sixth, eighth], [sixth, eighth], new(sender), Make.Bytes($"{sender}"));
         Step(Input.Of(ViewChangeTests.NewView(replica, 2, Naming(0), Naming(1), Of(2, view: 2, stable: 4, held: held))));
         var chosen = new PrePrepare(new(2), new(6), Proposals[5].Batch, new(2));
         Vote(chosen, VotePhase.Prepare, 0, 1);

@@ -3,19 +3,19 @@ using static OrleansPbft.Core.Tests.TransferTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>f liars send something to some replicas, and then fall silent. Every correct replica is needed now, and the view must still begin (VC-4, VC-7, VC-9).</summary>
+/// <summary>f Byzantine replicas send something to some replicas, and then fall silent. Every correct replica is needed now, and the view must still begin.</summary>
 public sealed class SilentLiarTests
 {
     private const int Far = 20;
 
-    /// <summary>VC-7: q replicas are in the view, and its primary is silent. Meanwhile an older NEW-VIEW made this replica fetch a base.</summary>
+    /// <summary>q replicas are in the view, and its primary is silent. Meanwhile a certificate made this replica fetch a state.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void A_transfer_does_not_end_the_wait_for_a_new_view(bool withTransfer)
     {
         var donors = Donors();
-        HeldCheckpoint held = new(new(Far), donors[0].State.ComputeDigest());
+        CheckpointId held = new(new(Far), donors[0].State.ComputeDigest());
         var replica = new ReplicaUnderTest(self: 3);
         ViewChangeTests.Leave(replica, 0, 2);
         ViewChangeTests.Leave(replica, 0, 2);
@@ -23,8 +23,7 @@ public sealed class SilentLiarTests
         replica.StepAll(Of(0, view: 2), Of(1, view: 2)); // q with its own
         if (withTransfer)
         {
-            var members = new[] { 0, 1, 2 }.Select(i => Of(i, stable: Far, held: held, view: 1));
-            replica.Step(ViewChangeTests.NewView(replica, 1, [.. members]));
+            Certify(replica, held);
             Serve(replica, donors);
             Assert.Equal(new(Far), replica.Replica.LastExecuted);
             Assert.Equal(ReplicaCondition.ViewChanging, replica.Replica.Snapshot().Condition);
@@ -42,86 +41,71 @@ public sealed class SilentLiarTests
         Assert.True(suspected);
     }
 
-    /// <summary>VC-7 with VC-9: one correct replica sends the NEW-VIEW with its base to the two others. They fetched the base, and then waited for ever.</summary>
-    [Fact]
-    public void The_cluster_continues_after_only_one_replica_received_a_new_view()
+    /// <summary>A Byzantine primary completes a certificate in secret, and shows the NEW-VIEW that starts there to one replica only.</summary>
+    [Theory]
+    [InlineData(0)] // it has executed nothing
+    [InlineData(2)]
+    public void The_cluster_continues_after_only_one_replica_received_a_new_view(int receiver)
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { BatchDelayMax = TimeSpan.FromMilliseconds(10) });
-        cluster.Cut.Add(3); // the liar; this test sends its messages below
-        static bool IsCommit(Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
-        cluster.Loses = static (_, to, input) => (IsCommit(input) && to != 2) || input.Kind is InputKind.Status or InputKind.NewView;
-        cluster.Submit(Make.Open());
-        for (var i = 1; i <= 3; i++)
+        int[] correct = [0, 1, 2];
+        var cluster = new ClusterUnderTest();
+        cluster.Cut.Add(3); // Byzantine; this test sends its messages below
+        cluster.Loses = static (_, to, input) => IsCommit(input) && to == 0;
+        for (var i = 1; i <= 4; i++)
         {
-            cluster.Pass(TimeSpan.FromMilliseconds(20), step: TimeSpan.FromMilliseconds(10));
             cluster.Submit(Make.Request(i));
+            cluster.Pass(TimeSpan.FromMilliseconds(30), step: TimeSpan.FromMilliseconds(10));
         }
 
-        cluster.Pass(TimeSpan.FromMilliseconds(20), step: TimeSpan.FromMilliseconds(10));
-        Assert.Equal([0, 0, 4], cluster.Members.Take(3).Select(static m => m.Replica.LastExecuted.Value));
-        int[] correct = [0, 1, 2];
-        Assert.True(cluster.Pass(TimeSpan.FromMinutes(5), () => correct.All(i => cluster[i].Replica.View == new View(3))));
+        Assert.Equal([0, 4, 4], correct.Select(i => cluster[i].Replica.LastExecuted.Value));
+        cluster.Loses = static (_, _, input) => input.Kind is InputKind.Vote or InputKind.Status or InputKind.NewView or InputKind.StableCheckpoint;
+        for (var view = 0; view < 3; view++) Depose(cluster, view, correct);
         var said = correct.Select(i => cluster.BroadcastBy<ViewChange>(i).Last(static v => v.View == new View(3))).ToArray();
-        HeldCheckpoint four = new(new(4), cluster[2].State.ComputeDigest());
-        ViewChange lie = new(new(3), SequenceNumber.Zero, [Held(0), four], [], [], new(3), Make.Bytes("lie"));
-        var shown = Claims.NewView(cluster[2].Options.Cluster, 8, said[0], said[2], lie);
-        Assert.Equal(four, shown.Decision.Base);
-        cluster[2].Step(shown); // only to replica 2; the liar is silent from here on
-        Assert.Equal(new SequenceNumber(4), cluster[2].Replica.StableCheckpoint);
-        Assert.True(cluster.Pass(TimeSpan.FromMinutes(5), () => correct.All(i => cluster[i].Replica.View == new View(4))));
+        CheckpointId four = new(new(4), cluster[2].State.ComputeDigest());
+        cluster.Give(receiver, Input.Of(Claims.NewView(cluster[2].Options.Cluster, said[0], said[2], Of(3, view: 3, held: four))));
+        Assert.Equal([receiver], correct.Where(i => cluster[i].Replica.StableCheckpoint == four.Sequence));
+        Depose(cluster, 3, correct);
         cluster.Loses = static (_, _, _) => false; // the network works again
 
-        var works = cluster.Pass(TimeSpan.FromMinutes(10), () => correct.All(i => cluster[i].Replica.IsActive), step: TimeSpan.FromMilliseconds(250));
-        Assert.True(works, cluster.ToString());
+        cluster.Submit(Make.Request(5));
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => correct.All(i => cluster[i].Service.Applied.Count == 5)), cluster.ToString());
     }
 
-    /// <summary>VC-4, VC-9: a liar holds back the NEW-VIEW of its view, and sends it to one replica when all others are in the next view.</summary>
+    /// <summary>A Byzantine primary holds back its NEW-VIEW. When all others are in the next view, it sends that and its certificate to one replica.</summary>
     [Fact]
     public void The_cluster_continues_after_one_replica_received_a_delayed_new_view()
     {
-        // n = 7, and 1 and 6 lie. Only 0 executes 1 ... 4, and nobody receives its CHECKPOINT.
+        // n = 7, and 1 and 6 are Byzantine. Only 0, 2 and 5 execute 1 ... 4, so a certificate needs the signatures of 1 and 6.
         int[] correct = [0, 2, 3, 4, 5];
         var cluster = new ClusterUnderTest(7);
         cluster.Cut.UnionWith([1, 6]);
-        static bool IsCommit(Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
-        cluster.Loses = static (_, to, input) => (IsCommit(input) && to != 0) || input.Kind is InputKind.Status or InputKind.Checkpoint;
-        cluster.Submit(Make.Open());
-        for (var i = 1; i <= 3; i++)
-        {
-            cluster.Pass(TimeSpan.FromMilliseconds(20), step: TimeSpan.FromMilliseconds(10));
-            cluster.Submit(Make.Request(i));
-        }
-
-        cluster.Pass(TimeSpan.FromMilliseconds(20), step: TimeSpan.FromMilliseconds(10));
-        Assert.Equal([4, 0, 0, 0, 0], correct.Select(i => cluster[i].Replica.LastExecuted.Value));
+        cluster.Loses = static (_, to, input) => IsCommit(input) && to is 3 or 4;
+        for (var i = 1; i <= 4; i++) cluster.Submit(Make.Request(i));
+        Assert.Equal([4, 4, 0, 0, 4], correct.Select(i => cluster[i].Replica.LastExecuted.Value));
 
         cluster.Loses = static (_, _, input) => input.Kind is InputKind.Vote or InputKind.Status or InputKind.Checkpoint;
-        Assert.True(cluster.Pass(TimeSpan.FromMinutes(5), () => correct.All(i => cluster[i].Replica is { IsActive: true, View.Number: 2 })), cluster.ToString());
-        HeldCheckpoint four = new(new(4), cluster[0].State.ComputeDigest());
+        for (var view = 0; view < 2; view++) Depose(cluster, view, correct);
+        Assert.All(correct, i => Assert.Equal((2L, true), (cluster[i].Replica.View.Number, cluster[i].Replica.IsActive)));
+        CheckpointId four = new(new(4), cluster[0].State.ComputeDigest());
         ViewChange Said(int i) => cluster.BroadcastBy<ViewChange>(i).Last(static v => v.View == new View(1));
-        ViewChange Lie(int i) => new(new(1), SequenceNumber.Zero, [Held(0), four], [], [], new(i), Make.Bytes($"lie {i}"));
-        var shown = Claims.NewView(cluster[0].Options.Cluster, 8, Said(0), Lie(1), Said(2), Said(3), Lie(6));
-        Assert.Equal(four, shown.Decision.Base);
-        cluster.Send(1, 3, shown);
-        cluster.Cut.Remove(1);
-        cluster.Settle();
-        cluster.Cut.Add(1); // both liars are silent from here on
+        cluster.Give(3, Input.Of(Claims.NewView(cluster[0].Options.Cluster, Said(0), Of(1, view: 1, held: four), Said(2), Said(3), Of(6, view: 1, held: four))));
+        cluster.Give(3, new StableCheckpoint(Certificate(four), new(1)).AsInput()); // both are silent from here on
+        cluster.Pass(cluster[3].Options.StatusInterval);
         Assert.Equal([0, 0, 4, 0, 0], correct.Select(i => cluster[i].Replica.StableCheckpoint.Value));
         cluster.Loses = static (_, _, _) => false; // the network works again
 
-        cluster.Submit(Make.Request(4));
-        var works = cluster.Pass(TimeSpan.FromMinutes(10), () => correct.All(i => cluster[i].Replica.LastExecuted.Value >= 5), step: TimeSpan.FromMilliseconds(250));
-        Assert.True(works, cluster.ToString());
+        cluster.Submit(Make.Request(5));
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => correct.All(i => cluster[i].Service.Applied.Count == 5)), cluster.ToString());
     }
 
-    /// <summary>VC-4, VC-9: the next view begins at a lower base, but even that is higher than what q replicas certified to this replica.</summary>
+    /// <summary>The next view starts at a lower checkpoint. This replica has dropped the log after it, so the others need its certificate.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_replica_that_adopted_a_base_still_sends_its_proof_in_later_views(bool afterRestart)
+    public void A_replica_sends_the_certificate_of_an_earlier_view_in_later_views(bool afterRestart)
     {
         var ahead = new ReplicaUnderTest(self: 3, replicas: 7);
-        ViewChange[] first = [.. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: 4, checkpoints: i < 3 ? "8:state" : "", view: 1))];
+        ViewChange[] first = [.. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: i == 1 ? 8 : 4, view: 1))];
         ahead.Step(ViewChangeTests.NewView(ahead, 1, first));
         ahead.Step(ViewChangeTests.NewView(ahead, 2, [.. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: 4, view: 2))]));
         Assert.Equal((8L, 2L), (ahead.Replica.StableCheckpoint.Value, ahead.Replica.View.Number));
@@ -129,34 +113,17 @@ public sealed class SilentLiarTests
 
         ahead.Step(new Status(new(2), true, new(4), new(4), new(4)));
 
-        Assert.Contains(ahead.Effects, static e => e is { Kind: EffectKind.Relay, Message: NewView { Decision.Base.Sequence.Value: 8 } });
+        Assert.Equal(Held(8), Assert.Single(ahead.Sent<StableCheckpoint>(4)).Certificate.Id);
     }
 
-    /// <summary>VC-4, VC-9: the same if the base belongs to an earlier view, so that the replica entered no view with it.</summary>
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void A_replica_that_adopted_the_base_of_an_earlier_view_sends_its_proof(bool afterRestart)
-    {
-        var ahead = new ReplicaUnderTest(self: 3, replicas: 7);
-        ahead.Step(ViewChangeTests.NewView(ahead, 2, [.. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: 4, view: 2))]));
-        ahead.Step(ViewChangeTests.NewView(ahead, 1, [.. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: 4, checkpoints: i < 3 ? "8:state" : "", view: 1))]));
-        Assert.Equal((8L, 2L), (ahead.Replica.StableCheckpoint.Value, ahead.Replica.View.Number));
-        if (afterRestart) ahead = new(self: 3, replicas: 7, journal: ahead.Journal);
-
-        ahead.Step(new Status(new(2), true, new(4), new(4), new(4)));
-
-        Assert.Equal((8L, 2L), (ahead.Replica.StableCheckpoint.Value, ahead.Replica.View.Number));
-        Assert.Contains(ahead.Effects, static e => e is { Kind: EffectKind.Relay, Message: NewView { Decision.Base.Sequence.Value: 8 } });
-    }
-
-    /// <summary>VC-4: Q forgets the oldest digest when there are five. That digest may be what another correct replica prepared.</summary>
+    /// <summary>Q forgets the oldest digest when there are five. That digest may be what another correct replica prepared.</summary>
     [Fact]
     public void The_correct_replicas_can_always_decide_however_often_the_digest_at_n_changed()
     {
-        // n = 4, and 3 lies. 1 prepares d at n = 1 in view 0, and is then cut off. 0, 2 and the liar go through views 2, 3, 4 and 6. In each, a proposal at n = 1 does not prepare.
+        // n = 4, and 3 lies. 1 prepares d at n = 1 in view 0, and is then cut off. 0, 2 and the Byzantine replica go through views 2, 3, 4 and 6. In
+        // each, a proposal at n = 1 does not prepare.
         ReplicaUnderTest[] r = [new(0), new(1), new(2)];
-        var d = Make.PrePrepare(1, Make.Open());
+        var d = Make.PrePrepare(1, Make.Ping());
         foreach (var one in r) one.Step(d);
         r[1].Step(Make.Prepare(d, 2));
         Assert.NotEmpty(r[1].Events(ProtocolEventKind.Prepared));
@@ -175,14 +142,14 @@ public sealed class SilentLiarTests
             foreach (var i in new[] { 0, 2 })
             {
                 if (i == primary) r[i].StepAll(set.Where(s => s.Sender.Index != i));
-                else r[i].Step(Claims.NewView(r[i].Options.Cluster, 8, set));
+                else r[i].Step(Claims.NewView(r[i].Options.Cluster, set));
                 Assert.Equal((new View(view), true), (r[i].Replica.View, r[i].Replica.IsActive));
-                r[i].Step(Make.PrePrepare(1, Make.Batch(Make.Noon.Plus(TimeSpan.FromMilliseconds(view)), Make.Open(client: (int)view)), sender: primary, view: view));
+                r[i].Step(Make.PrePrepare(1, Make.Batch(Make.Noon.Plus(TimeSpan.FromMilliseconds(view)), Make.Ping(client: (int)view)), sender: primary, view: view));
                 Assert.True(r[i].Events(ProtocolEventKind.PrePrepared).Any(), $"view {view} replica {i}: {string.Join("; ", r[i].Effects)}");
             }
         }
 
-        // The network works again, and the liar is silent from here on. All three go to view 8.
+        // The network works again, and the Byzantine replica is silent from here on. All three go to view 8.
         foreach (var i in new[] { 0, 2 })
         {
             ViewChangeTests.Leave(r[i], i == 0 ? 2 : 0, 3);
@@ -192,29 +159,30 @@ public sealed class SilentLiarTests
         r[1].StepAll(r[0].Broadcast<ViewChange>().Last(), r[2].Broadcast<ViewChange>().Last());
         ViewChange[] all = [.. r.Select(static one => one.Broadcast<ViewChange>().Last())];
         Assert.All(all, static one => Assert.Equal(new View(8), one.View));
-        Assert.Null(ViewChangeDecision.Decide(r[0].Options.Cluster, 8, all));
+        Assert.Null(ViewChangeDecision.Decide(r[0].Options.Cluster, all));
 
         r[0].Step(all[1]);
         r[0].Step(new Status(new(8), false, SequenceNumber.Zero, SequenceNumber.Zero, new(1)));
         var shown = Assert.Single(r[0].Effects, static e => e is { Kind: EffectKind.Relay, Message: NewView });
         r[1].Step((NewView)shown.Message);
         foreach (var i in new[] { 0, 1, 2 }) ViewChangeTests.Leave(r[i], i == 0 ? 2 : 0, 3);
-        Assert.NotNull(ViewChangeDecision.Decide(r[0].Options.Cluster, 8, [.. r.Select(static one => one.Broadcast<ViewChange>().Last())]));
+        Assert.NotNull(ViewChangeDecision.Decide(r[0].Options.Cluster, [.. r.Select(static one => one.Broadcast<ViewChange>().Last())]));
     }
 
-    /// <summary>VC-4, VC-7: f liars and one correct replica confirm a far checkpoint to a replica that is behind. Then the liars fall silent and the view ends.</summary>
+    /// <summary>f Byzantine replicas and one correct replica confirm a far checkpoint to a replica that is behind. Then the Byzantine replicas fall
+    /// silent and the view ends.</summary>
     [Fact]
-    public void The_correct_replicas_can_decide_after_liars_helped_one_of_them_ahead()
+    public void The_correct_replicas_can_decide_after_f_plus_1_signed_a_far_checkpoint_for_one_of_them()
     {
         var cluster = new ClusterUnderTest(7);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(6);
         for (var i = 1; i <= 15; i++) cluster.Submit(Make.Request(i));
         cluster.Pass(TimeSpan.FromSeconds(3));
         cluster.AssertAllAt(16, 0, 1, 2, 3, 4, 5);
         Assert.Equal(new SequenceNumber(16), cluster[1].Replica.StableCheckpoint);
 
-        // 0 executes 17 ... 20 (and so do the liars 4 and 5). The others prepare them, but receive no COMMIT. CHECKPOINT(20) goes only to 6.
+        // 0 executes 17 ... 20 (and so do the Byzantine replicas 4 and 5). The others prepare them, but receive no COMMIT. CHECKPOINT(20) goes only to 6.
         static bool IsCommit(Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
         cluster.Loses = static (_, to, input) => (IsCommit(input) && to is 1 or 2 or 3)
             || (input.Kind == InputKind.Checkpoint && to != 6) || input.Kind == InputKind.Status;
@@ -224,8 +192,8 @@ public sealed class SilentLiarTests
         cluster.Cut.Clear();
         cluster.Cut.UnionWith([1, 2, 3]);
         cluster.Loses = static (_, to, input) => input.Kind is InputKind.PrePrepare or InputKind.Vote || (input.Kind == InputKind.Checkpoint && to != 6);
-        cluster.Pass(TimeSpan.FromSeconds(1.9), () => cluster[6].Replica.LastExecuted == new SequenceNumber(20));
-        Assert.Equal(new SequenceNumber(20), cluster[6].Replica.LastExecuted);
+        cluster.Pass(TimeSpan.FromSeconds(1.9), () => cluster[6].Replica.LastExecuted == new SequenceNumber(16));
+        Assert.Equal(new SequenceNumber(16), cluster[6].Replica.StableCheckpoint); // not 20, which has no certificate
         Assert.Equal(View.Initial, cluster[1].Replica.View);
 
         // From here on, 4 and 5 only send a SUSPECT for view 0, and then nothing. Everything else is delivered.
@@ -249,7 +217,7 @@ public sealed class SilentLiarTests
         Assert.True(works, cluster.ToString());
     }
 
-    /// <summary>VC-2, VC-4: a correct primary's replica left the view, so it does not accept its own leader's proposal. The proposal is missing in its Q.</summary>
+    /// <summary>A correct primary's replica left the view, so it does not accept its own leader's proposal. The proposal is missing in its Q.</summary>
     [Fact]
     public void The_correct_replicas_can_decide_if_the_leader_proposed_after_its_replica_left_the_view()
     {
@@ -257,7 +225,7 @@ public sealed class SilentLiarTests
         var leader = new Leader(new(0), r[0].Options);
         var outbox = new Outbox();
         leader.Step(r[0].Now, LeaderInput.Of(r[0].Effects.Last(static e => e.Kind == EffectKind.InformLeader).LeaderUpdate), outbox);
-        r[0].Step(Make.Open());
+        r[0].Step(Make.Ping());
         var ordered = Assert.Single(r[0].Effects, static e => e.Kind == EffectKind.Order).Request!;
 
         ViewChangeTests.Leave(r[0], 2, 3); // the leader does not know that yet: it is another grain with its own mailbox
@@ -271,26 +239,26 @@ public sealed class SilentLiarTests
         Assert.NotEmpty(r[1].Events(ProtocolEventKind.Prepared));
         ViewChangeTests.Leave(r[1], 0, 2);
         ViewChangeTests.Leave(r[2], 0, 3); // before the proposal arrives
-        Assert.Null(ViewChangeDecision.Decide(r[0].Options.Cluster, 8, [said, r[1].Broadcast<ViewChange>().Last(), r[2].Broadcast<ViewChange>().Last()]));
+        Assert.Null(ViewChangeDecision.Decide(r[0].Options.Cluster, [said, r[1].Broadcast<ViewChange>().Last(), r[2].Broadcast<ViewChange>().Last()]));
 
         ViewChangeTests.Leave(r[0], 2, 3);
         ViewChangeTests.Leave(r[1], 0, 2);
         ViewChangeTests.Leave(r[2], 0, 3);
-        var decided = ViewChangeDecision.Decide(r[0].Options.Cluster, 8, [.. r.Select(static one => one.Broadcast<ViewChange>().Last())]);
-        Assert.Equal(proposal.Digest, decided?.ChoiceAt(new(1)));
+        var decided = ViewChangeDecision.Decide(r[0].Options.Cluster, [.. r.Select(static one => one.Broadcast<ViewChange>().Last())]);
+        Assert.Equal(proposal.Digest, decided?.ReproposalAt(new(1)));
         var again = new ReplicaUnderTest(0, journal: [.. r[0].Journal.Append(new(JournalRecordKind.PrePrepared, View.Initial, new(1), proposal.Digest, proposal))]);
         ViewChangeTests.Leave(again, 2, 3);
         Assert.Equal(proposal.Digest, Assert.Single(again.Broadcast<ViewChange>().Last().PrePrepared).Digest);
     }
 
-    /// <summary>VC-4, VC-7: the whole cluster continues after such a late proposal.</summary>
+    /// <summary>The whole cluster continues after such a late proposal.</summary>
     [Fact]
     public void The_cluster_continues_if_the_leader_proposed_after_its_replica_left_the_view()
     {
         var cluster = new ClusterUnderTest();
         cluster.Cut.Add(3);
         cluster.Loses = static (_, _, _) => true;
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         for (var i = 0; i < 3; i++)
         {
             if (i == 1)
@@ -306,9 +274,17 @@ public sealed class SilentLiarTests
         cluster.Loses = static (_, _, input) => input.Kind != InputKind.Suspect;
         cluster.Settle();
         cluster.Loses = static (_, _, _) => false; // the network works again; 3 is silent
-        cluster.Submit(Make.Open(client: 2));
+        cluster.Submit(Make.Ping(client: 2));
         int[] correct = [0, 1, 2];
         Assert.True(cluster.Pass(TimeSpan.FromMinutes(10), () => correct.All(i => cluster[i].Replica.LastExecuted > SequenceNumber.Zero), step: TimeSpan.FromMilliseconds(250)),
             cluster.ToString());
+    }
+
+    private static bool IsCommit(Input input) => input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+
+    private static void Depose(ClusterUnderTest cluster, long view, int[] by)
+    {
+        cluster.Suspect(new(view), by);
+        cluster.Settle();
     }
 }

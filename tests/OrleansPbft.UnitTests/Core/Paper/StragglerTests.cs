@@ -5,11 +5,12 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary> With f liars and a lost message, every correct replica is needed. If one of them does not repeat a message, nobody else will. Each of these cases stopped a simulated
-/// cluster, or one of its replicas, for good (VC-9). </summary>
+/// <summary> With f Byzantine replicas and a lost message, every correct replica is needed. If one of them does not repeat a message, nobody else
+/// will. Each of these cases stopped a simulated
+/// cluster, or one of its replicas, for good. </summary>
 public sealed class StragglerTests
 {
-    /// <summary>VC-1: a replica that left a view counts as suspecting it. Its SUSPECT may be lost, and it sends no more of them for that view.</summary>
+    /// <summary>A replica that left a view counts as suspecting it. Its SUSPECT may be lost, and it sends no more of them for that view.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
@@ -28,12 +29,12 @@ public sealed class StragglerTests
         Assert.True(backup.HasGivenUp);
     }
 
-    /// <summary>VC-1: the same if the VIEW-CHANGE arrives last.</summary>
+    /// <summary>The same if the VIEW-CHANGE arrives last.</summary>
     [Fact]
     public void A_view_change_can_be_the_last_missing_suspicion()
     {
         var backup = new ReplicaUnderTest(self: 1);
-        backup.Step(Make.Open());
+        backup.Step(Make.Ping());
         backup.Tick(backup.Options.RequestTimeout);
         Assert.NotEmpty(backup.Broadcast<Suspect>());
         Assert.False(backup.HasGivenUp);
@@ -43,7 +44,7 @@ public sealed class StragglerTests
         Assert.True(backup.HasGivenUp);
     }
 
-    /// <summary>VC-5, N-4: if a replica knows that a batch is committed, it sends its COMMIT in the new view at once. The PREPAREs that it lacks may never come, because their
+    /// <summary>If a replica knows that a batch is committed, it sends its COMMIT in the new view at once. The PREPAREs that it lacks may never come, because their
     /// senders see that it has executed the batch. P does not list the batch for this view, because there is no proof for that yet.</summary>
     [Fact]
     public void A_batch_known_to_be_committed_gets_a_commit_without_prepares()
@@ -62,7 +63,7 @@ public sealed class StragglerTests
         Assert.Equal([new LogEntry(new(1), Known.Digest, new(1))], SaidBy(backup).PrePrepared);
     }
 
-    /// <summary>VC-5: when the PREPAREs arrive, the batch is prepared like any other, without a second COMMIT.</summary>
+    /// <summary>When the PREPAREs arrive, the batch is prepared like any other, without a second COMMIT.</summary>
     [Fact]
     public void A_batch_with_an_early_commit_is_prepared_when_its_prepares_arrive()
     {
@@ -78,55 +79,45 @@ public sealed class StragglerTests
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>ST-1, K-4: one of three replicas that hold a checkpoint now lies about it, so q never agree. f + 1 do, so a replica that is behind fetches the state, and its vote
-    /// then certifies it. Its window stays until then, because its votes up to that point may be needed.</summary>
+    /// <summary>One of the three replicas that executed up to a checkpoint lies about it, so there is no certificate. The other two keep their logs, so the replica
+    /// that is behind gets there through the log, and its CHECKPOINT completes the certificate.</summary>
     [Fact]
-    public void A_checkpoint_in_the_window_that_f_plus_1_vouch_for_is_fetched()
+    public void A_checkpoint_that_only_f_plus_1_signed_is_reached_through_the_log()
     {
-        var donors = Donors(last: 4);
-        var behind = new ReplicaUnderTest(self: 3);
-        Announce(behind, donors[..2], 4);
-        behind.Step(new Checkpoint(new(4), D("lie"), new(2)));
-        Assert.Empty(Fetches(behind)); // the log may still lead there
+        var cluster = new ClusterUnderTest { Loses = static (from, _, input) => from == 2 && input.Kind == InputKind.Checkpoint };
+        cluster.Cut.Add(3);
+        for (var i = 1; i <= 4; i++) cluster.Submit(Make.Request(i));
+        cluster.AssertAllAt(4, 0, 1, 2);
+        int[] correct = [0, 1, 3];
+        foreach (var to in correct) cluster.Give(to, Input.Of(new Checkpoint(new(4), D("lie"), new(2))));
+        cluster.Cut.Remove(3);
+        cluster.Cut.Add(2);
 
-        behind.Tick(TimeSpan.FromMilliseconds(1));
-        behind.Tick(behind.Options.StatusInterval);
-        var fetches = Fetches(behind).ToArray();
-        Assert.All(fetches, static f => Assert.Equal(new(4), f.Fetch.Sequence));
-        Assert.Equal(SequenceNumber.Zero, behind.Replica.StableCheckpoint);
-        behind.Step(Known);
-        Assert.Equal([VotePhase.Prepare], behind.Votes.Select(static v => v.Phase));
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(3), () => correct.All(i => cluster[i].Replica.StableCheckpoint.Value == 4)), cluster.ToString());
 
-        Serve(behind, donors, fetches);
-
-        Assert.Equal(new(4), behind.Replica.LastExecuted);
-        Assert.Equal(new(4), behind.Replica.StableCheckpoint);
-        Assert.Equal(donors[0].State.ComputeDigest(), behind.State.ComputeDigest());
-        Assert.Equal(new(4), Assert.IsType<StateSnapshot>(Assert.Single(behind.Journal, static r => r.Kind == JournalRecordKind.StableCheckpoint).Subject).Sequence);
+        cluster.AssertAllAt(4, correct);
+        Assert.Empty(cluster.Events(3, ProtocolEventKind.TransferStarted));
     }
 
-    /// <summary>ST-3: if the log leads to the target after all, nothing is left to fetch.</summary>
+    /// <summary>If the log leads to a certified checkpoint after all, nothing is fetched.</summary>
     [Fact]
-    public void A_transfer_ends_when_the_log_reaches_its_target()
+    public void Nothing_is_fetched_when_the_log_reaches_the_certified_checkpoint()
     {
         var donors = Donors(last: 4);
         var behind = new ReplicaUnderTest(self: 3);
-        Announce(behind, donors[..2], 4);
-        behind.Tick(TimeSpan.FromMilliseconds(1));
-        behind.Tick(behind.Options.StatusInterval);
-        var (to, fetch) = Fetches(behind).First();
+        Certify(behind, new(new(4), donors[0].State.ComputeDigest()));
+        Assert.Empty(Fetches(behind));
 
-        behind.WithSession();
+        behind.WithFirstBatch();
         for (var n = 2; n <= 4; n++) behind.Execute(Big(n));
 
-        Assert.Equal(donors[0].State.ComputeDigest(), behind.State.ComputeDigest());
-        Assert.Equal(new(4), behind.Replica.StableCheckpoint); // with its own vote
-        behind.Step(Answer(donors[to], fetch));
-        Assert.Equal([IgnoreReason.NotWanted], behind.Ignored);
-        Assert.Equal(ReplicaCondition.Normal, behind.Replica.Snapshot().Condition);
+        Assert.Equal(new(4), behind.Replica.StableCheckpoint);
+        behind.Tick(behind.Options.RequestTimeout);
+        Assert.Empty(Fetches(behind));
+        Assert.Equal(ReplicaCondition.Normal, behind.Replica.Condition);
     }
 
-    /// <summary>ST-1 (B41): donors take turns, so those that stall are not asked first again.</summary>
+    /// <summary>Donors take turns, so those that stall are not asked first again.</summary>
     [Fact]
     public void Donors_that_stalled_are_asked_after_the_others()
     {
@@ -138,27 +129,28 @@ public sealed class StragglerTests
         Assert.Equal([2, 0], Fetches(behind).Select(static f => f.To));
     }
 
-    /// <summary>ST-1 (B39): a donor that repeats an old answer helps no more than one that has nothing, even if the answer is true.</summary>
+    /// <summary>A donor that repeats an old answer helps no more than one that has nothing, even if the answer is true.</summary>
     [Fact]
     public void A_donor_that_repeats_an_old_answer_is_not_asked_again()
     {
         var donors = Donors(operations: 8);
         var behind = Behind(donors);
         Chunks? stuck = null;
-        var asked = 0;
+        var isDropped = false;
         Serve(behind, donors, through: (donor, chunks) =>
         {
+            isDropped |= behind.Events(ProtocolEventKind.DonorDropped).Any(static e => e.About.Index == 0);
             if (donor != 0) return chunks;
-            asked++;
+            Assert.False(isDropped, "It was asked again.");
             return stuck ??= chunks;
         });
 
-        Assert.InRange(asked, 1, 3);
+        Assert.True(isDropped);
         Assert.Equal(new(20), behind.Replica.LastExecuted);
         Assert.Equal(donors[0].State.ComputeDigest(), behind.State.ComputeDigest());
     }
 
-    /// <summary>ST-1 (B41, B42): if targets change faster than a slow donor answers, others are asked first for the next target.</summary>
+    /// <summary>If targets change faster than a slow donor answers, others are asked first for the next target.</summary>
     [Fact]
     public void A_donor_that_owes_an_answer_is_not_the_first_to_be_asked_for_a_newer_target()
     {
@@ -166,7 +158,7 @@ public sealed class StragglerTests
         var behind = Behind(donors);
         Assert.Equal([0, 1], Fetches(behind).Select(static f => f.To));
 
-        HeldCheckpoint held = new(new(40), D("newer"));
+        CheckpointId held = new(new(40), D("newer"));
         behind.Step(NewView(behind, 1, Of(0, view: 1, stable: 40, held: held), Of(1, view: 1, stable: 40, held: held), Of(2, view: 1, stable: 40, held: held)));
 
         Assert.Equal((2, new SequenceNumber(40)), Fetches(behind).Select(static f => (f.To, f.Fetch.Sequence)).First());

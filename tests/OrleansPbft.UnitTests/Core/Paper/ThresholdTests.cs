@@ -3,10 +3,10 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>What counts towards a threshold. More than enough is also enough (LESSONS B3, B10). Without these tests, a broken variant (eng/mutants) was not found.</summary>
+/// <summary>What counts towards a threshold. More than enough is also enough. Without these tests, a broken variant (eng/mutants) was not found.</summary>
 public sealed class ThresholdTests
 {
-    /// <summary>N-3: PREPAREs for another digest do not add up with those for the accepted one.</summary>
+    /// <summary>PREPAREs for another digest do not add up with those for the accepted one.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
@@ -14,8 +14,8 @@ public sealed class ThresholdTests
     {
         var backup = new ReplicaUnderTest(1, replicas);
         var f = backup.Options.Cluster.MaxFaulty;
-        var proposal = Make.PrePrepare(1, Make.Open());
-        var other = Make.PrePrepare(1, Make.Open(client: 2));
+        var proposal = Make.PrePrepare(1, Make.Ping());
+        var other = Make.PrePrepare(1, Make.Ping(client: 2));
         backup.Step(proposal);
         for (var i = 0; i < f; i++) backup.Step(Make.Prepare(other, 2 + i));
         for (var i = 0; i < (2 * f) - 2; i++) backup.Step(Make.Prepare(proposal, 2 + f + i)); // 2f - 1 with its own
@@ -26,12 +26,12 @@ public sealed class ThresholdTests
         Assert.Equal([VotePhase.Commit], backup.Votes.Select(static v => v.Phase));
     }
 
-    /// <summary>N-3 (B10): if all PREPAREs arrive before the proposal, the replica's own makes one more than needed.</summary>
+    /// <summary>If all PREPAREs arrive before the proposal, the replica's own makes one more than needed.</summary>
     [Fact]
     public void More_prepares_than_needed_also_prepare_a_batch()
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         foreach (var i in new[] { 2, 3 }) backup.Step(Make.Prepare(proposal, i));
 
         backup.Step(proposal);
@@ -39,7 +39,7 @@ public sealed class ThresholdTests
         Assert.Equal([VotePhase.Prepare, VotePhase.Commit], backup.Votes.Select(static v => v.Phase));
     }
 
-    /// <summary>VC-1 (B10): a replica gives up a view at once if more than f + 1 suspected it before the replica got there.</summary>
+    /// <summary>A replica gives up a view at once if more than f + 1 suspected it before the replica got there.</summary>
     [Fact]
     public void More_suspects_than_f_plus_1_end_a_view_too()
     {
@@ -49,7 +49,7 @@ public sealed class ThresholdTests
         Assert.Equal((new View(1), true), (backup.Replica.View, backup.HasGivenUp));
     }
 
-    /// <summary>VC-4 (B10): if q VIEW-CHANGEs cannot decide, one more can.</summary>
+    /// <summary>If q VIEW-CHANGEs cannot decide, one more can.</summary>
     [Fact]
     public void One_more_view_change_can_decide_what_q_could_not()
     {
@@ -64,7 +64,7 @@ public sealed class ThresholdTests
         Assert.True(primary.Replica.IsActive);
     }
 
-    /// <summary>VC-4: a NEW-VIEW contains only VIEW-CHANGEs for its own view.</summary>
+    /// <summary>A NEW-VIEW contains only VIEW-CHANGEs for its own view.</summary>
     [Fact]
     public void View_changes_for_another_view_are_not_part_of_the_proof()
     {
@@ -77,11 +77,11 @@ public sealed class ThresholdTests
         Assert.Equal([0, 1, 2], Assert.Single(primary.Broadcast<NewView>()).ViewChanges.Select(static v => v.Sender.Index));
     }
 
-    /// <summary>N-5: a null batch keeps its place in the order and changes nothing else, not even the agreed time.</summary>
+    /// <summary>A null batch keeps its place in the order and changes nothing else, not even the agreed time.</summary>
     [Fact]
     public void A_null_batch_does_not_change_the_agreed_time()
     {
-        var backup = new ReplicaUnderTest().WithSession();
+        var backup = new ReplicaUnderTest().WithFirstBatch();
         var time = backup.State.LastTimestamp;
 
         backup.State.Execute(new(2), BatchEncoding.Null, View.Initial, new(1), new());
@@ -89,14 +89,14 @@ public sealed class ThresholdTests
         Assert.Equal((new SequenceNumber(2), time), (backup.State.LastExecuted, backup.State.LastTimestamp));
     }
 
-    /// <summary>N-5, ST-3: a batch with the wrong sequence number is our own mistake, and is not executed.</summary>
+    /// <summary>A batch with the wrong sequence number is our own mistake, and is not executed.</summary>
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(3)]
     public void A_batch_with_the_wrong_sequence_number_is_not_executed(long sequence)
     {
-        var state = new ReplicaUnderTest().WithSession().State;
+        var state = new ReplicaUnderTest().WithFirstBatch().State;
 
         Assert.Throws<InvalidOperationException>(() => state.Execute(new(sequence), BatchEncoding.Null, View.Initial, new(1), new()));
 

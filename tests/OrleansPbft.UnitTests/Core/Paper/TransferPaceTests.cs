@@ -5,7 +5,7 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>How fast a state is fetched and served.</summary>
 public sealed class TransferPaceTests
 {
-    /// <summary>N-8: a donor gives one peer a limited number of answers in an interval, each of a limited size.</summary>
+    /// <summary>A donor gives one peer a limited number of answers in an interval, each of a limited size.</summary>
     [Fact]
     public void A_donor_serves_each_peer_a_limited_number_of_times()
     {
@@ -21,7 +21,7 @@ public sealed class TransferPaceTests
         Assert.Equal([IgnoreReason.UnknownReplica], donor.Ignored);
     }
 
-    /// <summary>ST-2, N-8: on a fast network, a replica asks no donor more often than the donor answers. Otherwise it would take the silence for a stall, and start again with the
+    /// <summary>On a fast network, a replica asks no donor more often than the donor answers. Otherwise it would take the silence for a stall, and start again with the
     /// next checkpoint.</summary>
     [Fact]
     public void No_donor_is_asked_too_often()

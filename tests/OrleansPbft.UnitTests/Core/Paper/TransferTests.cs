@@ -2,27 +2,28 @@ using static OrleansPbft.Core.Tests.Claims;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>State transfer between replicas: rules ST-1 ... ST-3, VC-6, K-3 (LESSONS B38 ... B42). K = 4, L = 8 throughout.</summary>
+/// <summary>State transfer between replicas. K = 4, L = 8 throughout.</summary>
 public sealed class TransferTests
 {
     internal const int Far = 20;
 
-    /// <summary>ST-1: a target is a checkpoint that f + 1 replicas confirm. f are not enough, and different digests do not add up.</summary>
+    /// <summary>Only a certificate starts a transfer. q - 1 CHECKPOINTs are not enough, and different digests do not add up.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
     [InlineData(7)]
     [InlineData(10)]
-    public void A_transfer_target_needs_f_plus_1_equal_checkpoints(int replicas)
+    public void A_transfer_target_needs_q_equal_checkpoints(int replicas)
     {
         var behind = new ReplicaUnderTest(self: 3, replicas);
-        var f = behind.Options.Cluster.MaxFaulty;
+        var (f, q) = (behind.Options.Cluster.MaxFaulty, behind.Options.Cluster.Quorum);
         int[] others = [.. Enumerable.Range(0, replicas).Where(static i => i != 3)];
-        for (var i = 0; i < f; i++) behind.StepAll(new Checkpoint(new(Far), D("x"), new(others[i])), new Checkpoint(new(Far), D("x"), new(others[i])));
-        behind.Step(new Checkpoint(new(Far), D("y"), new(others[f])));
-        Assert.Empty(behind.Events(ProtocolEventKind.TransferStarted));
+        for (var i = 0; i < q - 1; i++) behind.StepAll(new Checkpoint(new(Far), D("x"), new(others[i])), new Checkpoint(new(Far), D("x"), new(others[i])));
+        behind.Step(new Checkpoint(new(Far), D("y"), new(others[q - 1])));
+        behind.Tick(behind.Options.RequestTimeout);
+        Assert.Equal(SequenceNumber.Zero, behind.Replica.StableCheckpoint);
 
-        behind.Step(new Checkpoint(new(Far), D("x"), new(others[f + 1])));
+        behind.Step(new Checkpoint(new(Far), D("x"), new(others[q - 1])));
 
         Assert.Equal(D("x"), Assert.Single(behind.Events(ProtocolEventKind.TransferStarted)).Digest);
         Assert.Equal(ReplicaCondition.Behind, behind.Replica.Snapshot().Condition);
@@ -30,7 +31,7 @@ public sealed class TransferTests
         Assert.All(Fetches(behind), static f => Assert.Equal(ChunkId.Header, f.Fetch.Ids.Single()));
     }
 
-    /// <summary>ST-1, ST-3: the state comes in chunks from several donors at once. Execution continues from the target.</summary>
+    /// <summary>The state comes in chunks from several donors at once. Execution continues from the target.</summary>
     [Fact]
     public void A_state_is_fetched_from_several_donors_and_execution_continues_from_it()
     {
@@ -51,14 +52,14 @@ public sealed class TransferTests
         var completed = Assert.Single(behind.Events(ProtocolEventKind.TransferCompleted));
         Assert.True(completed.Amount > 1_000_000);
         var records = behind.Journal.Where(static r => r.Sequence.Value == Far);
-        Assert.Equal([JournalRecordKind.StableCheckpoint, JournalRecordKind.StateFetched], records.Select(static r => r.Kind)); // the window moved before the state came (D-3)
+        Assert.Equal([JournalRecordKind.Certificate, JournalRecordKind.StateFetched], records.Select(static r => r.Kind)); // the window moved before the state came
         Assert.Equal(ReplicaCondition.Normal, behind.Replica.Snapshot().Condition);
 
         behind.Execute(Make.PrePrepare(Far + 1, Make.Request(Far)));
         Assert.Single(behind.Replies);
     }
 
-    /// <summary>ST-3: voting continues during the transfer. Batches that commit meanwhile execute after it, in order.</summary>
+    /// <summary>Voting continues during the transfer. Batches that commit meanwhile execute after it, in order.</summary>
     [Fact]
     public void Batches_that_commit_during_a_transfer_are_executed_after_it()
     {
@@ -78,7 +79,7 @@ public sealed class TransferTests
         Assert.Equal($"op 1/1/{Far}", behind.Service.Applied[^1]);
     }
 
-    /// <summary>ST-1 (B39): a donor is accused and not asked again if a chunk does not match its digest. The other donors complete the state.</summary>
+    /// <summary>A donor is accused and not asked again if a chunk does not match its digest. The other donors complete the state.</summary>
     [Fact]
     public void A_lying_donor_is_accused_and_dropped()
     {
@@ -98,25 +99,25 @@ public sealed class TransferTests
         Assert.Equal(donors[0].State.ComputeDigest(), behind.State.ComputeDigest());
     }
 
-    /// <summary>ST-1: a donor that mixes a lie with true chunks is also dropped, however useful these are.</summary>
+    /// <summary>A donor that mixes a lie with true chunks is also dropped, however useful these are.</summary>
     [Fact]
     public void A_donor_that_mixes_a_lie_with_true_chunks_is_dropped()
     {
         var donors = Donors(operations: 8);
         var behind = Behind(donors);
-        var lies = 0;
+        var accused = new List<Evidence>();
         Serve(behind, donors, through: (donor, chunks) =>
         {
+            Assert.False(donor == 0 && accused.Count > 0, "It was asked again.");
             if (donor != 0 || chunks.Items is not [.. var good, var last] || good.IsEmpty) return chunks;
-            lies++;
             return chunks with { Items = [.. good, last with { Bytes = last.Bytes.ToArray().Reverse().ToArray() }] };
-        });
+        }, accused: accused.AddRange);
 
-        Assert.InRange(lies, 1, 2); // a lie about a chunk that came meanwhile is not looked at
+        Assert.Equal(0, Assert.Single(accused).Accused.Index);
         Assert.Equal(donors[0].State.ComputeDigest(), behind.State.ComputeDigest());
     }
 
-    /// <summary>ST-1: what one donor does not give, another one is asked for at once. So a donor that stalls delays nothing.</summary>
+    /// <summary>What one donor does not give, another one is asked for at once. So a donor that stalls delays nothing.</summary>
     [Fact]
     public void A_stalling_donor_delays_nothing()
     {
@@ -129,7 +130,7 @@ public sealed class TransferTests
         Assert.Equal(donors[0].State.ComputeDigest(), behind.State.ComputeDigest());
     }
 
-    /// <summary>ST-1: if every donor stalls, all are asked again. The transfer never stops for good.</summary>
+    /// <summary>If every donor stalls, all are asked again. The transfer never stops for good.</summary>
     [Fact]
     public void All_donors_are_asked_again_if_all_of_them_stall()
     {
@@ -142,7 +143,7 @@ public sealed class TransferTests
         Assert.Equal(new(Far), behind.Replica.LastExecuted);
     }
 
-    /// <summary>ST-1: chunks of another state, or without a transfer, change nothing and blame nobody. Correct chunks are accepted from any replica.</summary>
+    /// <summary>Chunks of another state, or without a transfer, change nothing and blame nobody. Correct chunks are accepted from any replica.</summary>
     [Fact]
     public void Chunks_that_nobody_asked_for_are_ignored()
     {
@@ -166,7 +167,7 @@ public sealed class TransferTests
         Assert.Equal(new(Far), behind.Replica.LastExecuted);
     }
 
-    /// <summary>ST-2 (B42): a donor that dropped the target says so, and names its newer one. If f + 1 do, the newer one becomes the target.</summary>
+    /// <summary>A donor that dropped the target says so, and sends its certificate. If too few donors are left, the checkpoint becomes the target.</summary>
     [Fact]
     public void A_target_that_donors_dropped_is_replaced_by_a_newer_one()
     {
@@ -177,9 +178,9 @@ public sealed class TransferTests
         var asked = Fetches(behind).ToArray();
         var (to, fetch) = asked[0];
 
-        var (empty, hints) = (donors[to].Step(fetch), donors.Select(d => (d.Step(fetch), d.Sent<Checkpoint>(3).Single()).Item2).ToArray());
+        var (empty, hints) = (donors[to].Step(fetch), donors.Select(d => (d.Step(fetch), d.Sent<StableCheckpoint>(3).Single()).Item2).ToArray());
         Assert.NotEmpty(empty);
-        Assert.All(hints, static hint => Assert.Equal(new(newer), hint.Sequence));
+        Assert.All(hints, static hint => Assert.Equal(new(newer), hint.Certificate.Sequence));
         behind.StepAll(hints);
         foreach (var ask in asked) behind.Step(Answer(donors[ask.To], ask.Fetch));
         Assert.Equal(new SequenceNumber(newer), Fetches(behind).First().Fetch.Sequence);
@@ -189,30 +190,30 @@ public sealed class TransferTests
         Assert.Equal(donors[0].State.ComputeDigest(), behind.State.ComputeDigest());
     }
 
-    /// <summary>VC-6: if waiting requests were executed in the fetched state, they are answered from it, once.</summary>
+    /// <summary>If waiting requests were executed in the fetched state, they are answered from it, once.</summary>
     [Fact]
     public void Requests_executed_in_the_fetched_state_are_answered()
     {
         var donors = Donors();
         var behind = new ReplicaUnderTest(self: 3);
-        behind.Step(Make.Open());
+        behind.Step(Make.Ping());
         Announce(behind, donors);
 
         var replies = new List<Reply>();
         Serve(behind, donors, replied: replies.AddRange);
 
-        Assert.Equal((ReplyStatus.SessionOpened, new SequenceNumber(1)), replies.Select(static r => (r.Status, r.Sequence)).Single());
+        Assert.Equal((ReplyStatus.Executed, new SequenceNumber(1)), replies.Select(static r => (r.Status, r.Sequence)).Single());
         Assert.Equal(0, behind.Replica.Pending);
         behind.Tick(TimeSpan.FromMinutes(1));
         Assert.Empty(behind.Broadcast<Suspect>());
     }
 
-    /// <summary>VC-6: a replica that fetches the state does not suspect the primary for what is late meanwhile.</summary>
+    /// <summary>A replica that fetches the state does not suspect the primary for what is late meanwhile.</summary>
     [Fact]
     public void A_replica_that_is_behind_blames_nobody()
     {
-        var behind = new ReplicaUnderTest(self: 3);
-        behind.Step(Make.Open());
+        var behind = new ReplicaUnderTest(self: 3, configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
+        behind.Step(Make.Ping());
         Announce(behind, Donors());
 
         for (var i = 0; i < 40; i++)
@@ -222,14 +223,13 @@ public sealed class TransferTests
         }
     }
 
-    /// <summary>VC-6 (B30): a replica that lacks the base of a new view fetches it, votes for the choices above it, and does not suspect the primary.</summary>
+    /// <summary>A replica that lacks the starting checkpoint of a new view fetches it, votes for the re-proposals above it, and does not suspect the primary.</summary>
     [Fact]
-    public void The_base_of_a_new_view_is_fetched()
+    public void The_starting_checkpoint_of_a_new_view_is_fetched()
     {
         var donors = Donors();
         var behind = new ReplicaUnderTest(self: 3);
-        HeldCheckpoint held = new(new(Far), donors[0].State.ComputeDigest());
-        var next = Make.PrePrepare(Far + 1, Make.Request(Far));
+        CheckpointId held = new(new(Far), donors[0].State.ComputeDigest());
         behind.Step(ViewChangeTests.NewView(
             behind,
             1,
@@ -244,12 +244,12 @@ public sealed class TransferTests
         Assert.Equal((new View(1), true), (behind.Replica.View, behind.Replica.IsActive));
     }
 
-    /// <summary>K-3 (B38): a replica with a damaged state raises an alarm and stops voting and replying. It repairs itself, and then takes part again.</summary>
+    /// <summary>A replica with a damaged state raises an alarm and stops voting and replying. It repairs itself, and then takes part again.</summary>
     [Fact]
     public void A_replica_with_a_damaged_state_repairs_itself()
     {
         var donors = Donors(last: 4);
-        var rotten = new ReplicaUnderTest(self: 3).WithSession();
+        var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
         rotten.Execute(Big(2));
         rotten.Service.Corrupt();
         rotten.Execute(Big(3));
@@ -282,14 +282,14 @@ public sealed class TransferTests
         Assert.Equal([VotePhase.Prepare], rotten.Votes.Select(static v => v.Phase));
     }
 
-    /// <summary>ST-2 (B42), VC-9: a replica that was cut off for several checkpoints catches up under constant load, and keeps up.</summary>
+    /// <summary>A replica that was cut off for several checkpoints catches up under constant load, and keeps up.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
     public void A_replica_that_was_cut_off_catches_up_under_load(int replicas)
     {
-        var cluster = new ClusterUnderTest(replicas);
-        cluster.Submit(Make.Open());
+        var cluster = new ClusterUnderTest(replicas, static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(3);
         var number = 0;
         for (var i = 0; i < 20; i++) cluster.Submit(Make.Request(++number));
@@ -312,7 +312,7 @@ public sealed class TransferTests
     /// <summary>Three replicas that executed up to <paramref name="last"/>, with a few hundred kilobytes of state, all of it stable.</summary>
     internal static ReplicaUnderTest[] Donors(int last = Far, int operations = 2) => [.. Enumerable.Range(0, 3).Select(i =>
     {
-        var donor = new ReplicaUnderTest(i).WithSession();
+        var donor = new ReplicaUnderTest(i).WithFirstBatch();
         Run(donor, 2, last, operations);
         return donor;
     })];
@@ -342,6 +342,9 @@ public sealed class TransferTests
 
     internal static void Announce(ReplicaUnderTest behind, ReplicaUnderTest[] donors, int at = Far) =>
         behind.StepAll(donors.Select((donor, i) => new Checkpoint(new(at), donor.State.ComputeDigest(), new(i))));
+
+    /// <summary>A peer sends the certificate of a checkpoint.</summary>
+    internal static void Certify(ReplicaUnderTest replica, CheckpointId id, int sender = 0) => replica.Step(new StableCheckpoint(Certificate(id), new(sender)));
 
     internal static IEnumerable<(int To, FetchChunks Fetch)> Fetches(ReplicaUnderTest replica) => replica.Effects
         .Where(static e => e is { Kind: EffectKind.Send, IsVote: false, Message: FetchChunks }).Select(static e => (e.To.Index, (FetchChunks)e.Message));

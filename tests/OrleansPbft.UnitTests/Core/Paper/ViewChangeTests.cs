@@ -2,33 +2,33 @@ using static OrleansPbft.Core.Tests.Claims;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Leaving a view: rules VC-1 ... VC-3, VC-8, VC-10, sentence by sentence.</summary>
+/// <summary>Leaving a view.</summary>
 public sealed class ViewChangeTests
 {
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>VC-1: when a request's timer expires, the replica first sends a SUSPECT, and continues to work in v.</summary>
+    /// <summary>When the request time-out expires, the replica first sends a SUSPECT, and continues to work in v.</summary>
     [Fact]
     public void An_expired_timer_causes_a_suspicion_but_no_view_change()
     {
-        var backup = new ReplicaUnderTest().WithSession();
+        var backup = new ReplicaUnderTest().WithFirstBatch();
         backup.Step(Make.Request(1));
         Assert.DoesNotContain(backup.Tick(backup.Options.RequestTimeout - Moment), IsSuspect);
 
         backup.Tick(Moment);
 
         Assert.Equal(new Suspect(View.Initial, new(1)) { At = backup.Now }, Assert.Single(backup.Broadcast<Suspect>()));
-        Assert.Equal((long)SuspicionCause.RequestOverdue, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
+        Assert.Equal((long)SuspicionCause.NoProgress, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
         Assert.Equal((View.Initial, true), (backup.Replica.View, backup.Replica.IsActive));
         backup.Execute(Make.PrePrepare(2, Make.Request(1))); // it still works
         Assert.Single(backup.Replies);
     }
 
-    /// <summary>VC-1: a second reason adds nothing. While the cause lasts, the SUSPECT is repeated four times in the time in which the first one would expire.</summary>
+    /// <summary>A second reason adds nothing. While the cause lasts, the SUSPECT is repeated four times in the time in which the first one would expire.</summary>
     [Fact]
     public void A_suspicion_is_sent_again_while_its_cause_lasts()
     {
-        var backup = new ReplicaUnderTest().WithSession();
+        var backup = new ReplicaUnderTest().WithFirstBatch();
         backup.Step(Make.Request(1));
         backup.Step(Make.Request(2));
         Assert.Single(backup.Tick(backup.Options.RequestTimeout), IsSuspect);
@@ -37,7 +37,7 @@ public sealed class ViewChangeTests
         Assert.Single(backup.Tick(Moment), IsSuspect);
     }
 
-    /// <summary>VC-1: f + 1 SUSPECTs of different replicas make a replica give up the view, and f do not. The replica's own counts too.</summary>
+    /// <summary>f + 1 SUSPECTs of different replicas make a replica give up the view, and f do not. The replica's own counts too.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
@@ -67,7 +67,7 @@ public sealed class ViewChangeTests
     {
         var backup = new ReplicaUnderTest(1, replicas);
         var f = backup.Options.Cluster.MaxFaulty;
-        backup.Step(Make.Open());
+        backup.Step(Make.Ping());
         backup.Tick(backup.Options.RequestTimeout / 2);
         backup.StepAll(Enumerable.Range(0, f).Select(i => new Suspect(new(0), new(2 + i))));
         Assert.False(backup.HasGivenUp);
@@ -77,9 +77,9 @@ public sealed class ViewChangeTests
         Assert.True(Assert.Single(backup.Broadcast<Suspect>()).IsFinal);
     }
 
-    /// <summary>VC-1 (B10): one liar cannot depose a primary, whatever it repeats, and for whatever view.</summary>
+    /// <summary>One Byzantine replica cannot depose a primary, whatever it repeats, and for whatever view.</summary>
     [Fact]
-    public void One_liar_cannot_depose_a_primary()
+    public void One_Byzantine_replica_cannot_depose_a_primary()
     {
         var backup = new ReplicaUnderTest();
         foreach (var view in new long[] { 0, 0, 1, 5, 1000, 1, 0, long.MaxValue - 1 })
@@ -96,7 +96,7 @@ public sealed class ViewChangeTests
         Assert.Empty(backup.Accusations);
     }
 
-    /// <summary>VC-1: SUSPECTs for different views do not add up.</summary>
+    /// <summary>SUSPECTs for different views do not add up.</summary>
     [Fact]
     public void Suspects_of_different_views_do_not_add_up()
     {
@@ -112,17 +112,17 @@ public sealed class ViewChangeTests
         Assert.True(backup.HasGivenUp);
     }
 
-    /// <summary>VC-2: a replica that left v ignores PRE-PREPAREs, PREPAREs and COMMITs for it. They cause no votes and no execution.</summary>
+    /// <summary>A replica that left v ignores PRE-PREPAREs, PREPAREs and COMMITs for it. They cause no votes and no execution.</summary>
     [Fact]
     public void Messages_for_a_view_that_a_replica_left_are_ignored()
     {
         var backup = new ReplicaUnderTest();
-        var proposal = Make.PrePrepare(1, Make.Open());
+        var proposal = Make.PrePrepare(1, Make.Ping());
         backup.StepAll(proposal);
         foreach (var i in new[] { 0, 2 }) backup.Step(Make.Commit(proposal, i));
         Leave(backup);
 
-        backup.Step(Make.PrePrepare(2, Make.Open(2)));
+        backup.Step(Make.PrePrepare(2, Make.Ping(2)));
         Assert.Equal([IgnoreReason.OtherView], backup.Ignored);
         Assert.Empty(backup.Votes);
         foreach (var i in new[] { 2, 3 }) backup.Step(Make.Prepare(proposal, i));
@@ -132,12 +132,12 @@ public sealed class ViewChangeTests
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>VC-2: the VIEW-CHANGE is durable before it is sent, and contains h, C, P and Q.</summary>
+    /// <summary>The VIEW-CHANGE is durable before it is sent, and contains h, P and Q.</summary>
     [Fact]
     public void A_view_change_says_what_is_in_the_log()
     {
         var backup = new ReplicaUnderTest(); // K = 4
-        backup.WithSession();
+        backup.WithFirstBatch();
         for (var n = 2; n <= 5; n++) backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         var prepared = Make.PrePrepare(6, Make.Request(5));
         var proposed = Make.PrePrepare(7, Make.Request(6));
@@ -148,8 +148,6 @@ public sealed class ViewChangeTests
 
         var said = Assert.Single(backup.Broadcast<ViewChange>());
         Assert.Equal((new View(1), SequenceNumber.Zero, new ReplicaId(1)), (said.View, said.StableCheckpoint, said.Sender));
-        Assert.Equal([0, 4], said.Checkpoints.Select(static c => c.Sequence.Value));
-        Assert.Equal(Digest.Zero, said.Checkpoints[0].Digest);
         Assert.Equal([1, 2, 3, 4, 5, 6], said.Prepared.Select(static p => p.Sequence.Value));
         Assert.Equal(new(new(6), prepared.Digest, View.Initial), said.Prepared[5]);
         Assert.Equal([1, 2, 3, 4, 5, 6, 7], said.PrePrepared.Select(static q => q.Sequence.Value));
@@ -159,12 +157,12 @@ public sealed class ViewChangeTests
         Assert.True(persisted < Array.FindIndex(backup.Effects, static e => e is { Kind: EffectKind.Broadcast, IsVote: false, Message: ViewChange }));
     }
 
-    /// <summary>VC-2: P and Q survive views that do not begin. In views that begin, each digest gets the latest view.</summary>
+    /// <summary>P and Q survive views that do not begin. In views that begin, each digest gets the latest view.</summary>
     [Fact]
     public void P_and_Q_are_kept_and_updated_from_view_to_view()
     {
         var backup = new ReplicaUnderTest(self: 3);
-        var a = Make.PrePrepare(1, Make.Open());
+        var a = Make.PrePrepare(1, Make.Ping());
         backup.StepAll(a);
         backup.Step(Make.Prepare(a, 1)); // A prepared in view 0
         Leave(backup, 0, 2);
@@ -184,12 +182,12 @@ public sealed class ViewChangeTests
             said.PrePrepared);
     }
 
-    /// <summary>VC-2: Q has a limit at each n, and the oldest entry goes first. P drops a batch that a later NEW-VIEW did not choose, because it cannot have committed.</summary>
+    /// <summary>Q has a limit at each n, and the oldest entry goes first. P drops a batch that a later NEW-VIEW did not choose, because it cannot have committed.</summary>
     [Fact]
     public void Q_keeps_the_latest_four_digests_and_P_drops_disproved_batches()
     {
         var backup = new ReplicaUnderTest(self: 3);
-        var prepared = Make.PrePrepare(1, Make.Open(client: 100));
+        var prepared = Make.PrePrepare(1, Make.Ping(client: 100));
         backup.StepAll(prepared);
         backup.Step(Make.Prepare(prepared, 1));
         List<Digest> proposed = [];
@@ -198,7 +196,7 @@ public sealed class ViewChangeTests
             Leave(backup, 0, 2);
             if (view % 4 == 3) continue;
             backup.Step(NewView(backup, view, Of(0, view: view), Of(1, view: view), Of(2, view: view)));
-            var proposal = Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Open(client: view)), sender: view % 4, view: view);
+            var proposal = Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Ping(client: view)), sender: view % 4, view: view);
             backup.Step(proposal);
             Assert.Single(backup.Votes);
             proposed.Add(proposal.Digest);
@@ -211,7 +209,7 @@ public sealed class ViewChangeTests
         Assert.Equal(proposed[^4..].Order(), said.PrePrepared.Select(static q => q.Digest));
     }
 
-    /// <summary>VC-3: one VIEW-CHANGE counts for each replica and view. A different second one is evidence.</summary>
+    /// <summary>One VIEW-CHANGE counts for each replica and view. A different second one is evidence.</summary>
     [Fact]
     public void One_view_change_counts_per_replica_and_view()
     {
@@ -234,7 +232,7 @@ public sealed class ViewChangeTests
         Assert.True(Assert.Single(primary.Broadcast<NewView>()).ViewChanges[1].SaysTheSame(first)); // senders 1, 2, 3
     }
 
-    /// <summary>VC-3 (B28): if f + 1 replicas are in later views, this replica joins the lowest of these views, and repeats this as long as it is true.</summary>
+    /// <summary>If f + 1 replicas are in later views, this replica joins the lowest of these views, and repeats this as long as it is true.</summary>
     [Fact]
     public void A_replica_joins_the_lowest_later_view_when_f_plus_1_others_are_ahead()
     {
@@ -250,7 +248,7 @@ public sealed class ViewChangeTests
         Assert.Equal(new View(6), backup.Replica.View);
     }
 
-    /// <summary>VC-3 (B32): f replicas that are 1,000 views ahead move nobody, even if they claim many views.</summary>
+    /// <summary>f replicas that are 1,000 views ahead move nobody, even if they claim many views.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
@@ -272,7 +270,7 @@ public sealed class ViewChangeTests
         Assert.Equal(new View(3), backup.Replica.View); // the lowest view, because the replica that named it may be correct
     }
 
-    /// <summary>B32: a replica never returns to an earlier view. Messages for earlier views are ignored.</summary>
+    /// <summary>A replica never returns to an earlier view. Messages for earlier views are ignored.</summary>
     [Fact]
     public void A_replica_never_returns_to_an_earlier_view()
     {
@@ -282,21 +280,21 @@ public sealed class ViewChangeTests
 
         backup.StepAll(Of(0, view: 2), Of(1, view: 2), Of(2, view: 2), new Suspect(new(1), new(0)), new Suspect(new(1), new(2)));
         Assert.Equal(Enumerable.Repeat(IgnoreReason.OtherView, 5), backup.Ignored);
-        backup.Step(Claims.NewView(backup.Options.Cluster, 8, Of(0, view: 4), Of(1, view: 4), Of(2, view: 4)));
+        backup.Step(Claims.NewView(backup.Options.Cluster, Of(0, view: 4), Of(1, view: 4), Of(2, view: 4)));
         Assert.Equal([IgnoreReason.OtherView], backup.Ignored);
 
         Assert.Equal((new View(6), false), (backup.Replica.View, backup.Replica.IsActive));
         Assert.Empty(backup.Accusations);
     }
 
-    /// <summary>VC-8: two different proposals with the primary's signature at one (v, n) count as an expired timer.</summary>
+    /// <summary>Two different proposals with the primary's signature at one (v, n) count as an expired timer.</summary>
     [Fact]
     public void An_equivocating_primary_is_suspected_at_once()
     {
         var backup = new ReplicaUnderTest();
-        backup.Step(Make.PrePrepare(1, Make.Open()));
+        backup.Step(Make.PrePrepare(1, Make.Ping()));
 
-        backup.Step(Make.PrePrepare(1, Make.Open(client: 2)));
+        backup.Step(Make.PrePrepare(1, Make.Ping(client: 2)));
 
         Assert.Equal(new Suspect(View.Initial, new(1)) { At = backup.Now }, Assert.Single(backup.Broadcast<Suspect>()));
         Assert.Equal((long)SuspicionCause.Equivocation, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
@@ -304,47 +302,30 @@ public sealed class ViewChangeTests
         Assert.True(backup.Replica.IsActive);
     }
 
-    /// <summary>VC-10: the oldest request waits too long while the primary orders others.</summary>
+    /// <summary>Empty batches keep the request time-out from expiring, but not the term.</summary>
     [Fact]
-    public void A_primary_that_lets_a_request_wait_too_long_behind_others_is_suspected()
+    public void A_primary_that_orders_only_empty_batches_is_suspected_when_its_term_ends()
     {
-        var backup = new ReplicaUnderTest().WithSession();
-        backup.Now = backup.Now.Plus(TimeSpan.FromMilliseconds(10));
+        var backup = new ReplicaUnderTest().WithFirstBatch();
         backup.Step(Make.Request(1));
-        backup.Now = backup.Now.Plus(TimeSpan.FromMilliseconds(10));
-        backup.Step(Make.Request(2));
-        backup.Execute(Make.PrePrepare(2, Make.Batch(backup.Now, Make.Request(2))));
+        for (var n = 2; n <= 5; n++)
+        {
+            Assert.DoesNotContain(backup.Tick(backup.Options.PrimaryTerm / 5), IsSuspect);
+            backup.Execute(Make.PrePrepare(n, Make.Batch(backup.Now)));
+        }
 
-        backup.Tick(backup.Options.OrderingDelayMax - TimeSpan.FromMilliseconds(11));
-        Assert.Empty(backup.Broadcast<Suspect>());
-        backup.Tick(Moment);
-
-        Assert.Single(backup.Broadcast<Suspect>());
-        Assert.Equal((long)SuspicionCause.OrderingTooSlow, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
-    }
-
-    /// <summary>VC-10: if the primary orders nothing else, the request has its whole time-out. Null batches do not count as ordering.</summary>
-    [Fact]
-    public void A_primary_that_orders_nothing_else_has_the_whole_time_out()
-    {
-        var backup = new ReplicaUnderTest().WithSession();
-        backup.Now = backup.Now.Plus(TimeSpan.FromMilliseconds(10));
-        backup.Step(Make.Request(1));
-        backup.Execute(Make.PrePrepare(2, Make.Batch(backup.Now)));
-
-        backup.Tick(backup.Options.RequestTimeout - Moment);
-
-        Assert.Empty(backup.Broadcast<Suspect>());
+        Assert.DoesNotContain(backup.Tick((backup.Options.PrimaryTerm / 5) - Moment), IsSuspect);
         Assert.Single(backup.Tick(Moment), IsSuspect);
+        Assert.Equal((long)SuspicionCause.TermEnded, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
     }
 
-    /// <summary>C-5, LESSONS B49: if the primary ignores one request, the progress of all others does not reset its timer.</summary>
+    /// <summary>If the primary ignores one request, the progress of all others does not prolong its term.</summary>
     [Fact]
-    public void Progress_of_others_does_not_reset_a_requests_timer()
+    public void Progress_of_others_does_not_prolong_the_term()
     {
-        var backup = new ReplicaUnderTest(configure: static o => o with { OrderingDelayMax = o.RequestTimeout, LogWindow = 64 }).WithSession();
+        var backup = new ReplicaUnderTest(configure: static o => o with { LogWindow = 64 }).WithFirstBatch();
         backup.Step(Make.Request(1));
-        for (var n = 2; n <= 20; n++)
+        for (var n = 2; n <= 50; n++)
         {
             backup.Now = backup.Now.Plus(TimeSpan.FromMilliseconds(100));
             backup.Execute(Make.PrePrepare(n, Make.Batch(backup.Now, Make.Request(n))));
@@ -365,7 +346,7 @@ public sealed class ViewChangeTests
     internal static NewView NewView(ReplicaUnderTest replica, long view, params ViewChange[] set)
     {
         Assert.All(set, one => Assert.Equal(view, one.View.Number));
-        return Claims.NewView(replica.Options.Cluster, replica.Options.LogWindow, set);
+        return Claims.NewView(replica.Options.Cluster, set);
     }
 
     private static void Enter(ReplicaUnderTest replica, NewView newView)

@@ -6,7 +6,7 @@ public sealed class WakeUpTests
     [Fact]
     public void A_diverged_replica_asks_for_no_wake_up_in_the_past()
     {
-        var replica = new ReplicaUnderTest().WithSession();
+        var replica = new ReplicaUnderTest().WithFirstBatch();
         replica.Step(Make.Request(9)); // waits while others are ordered
         replica.Now = replica.Now.Plus(TimeSpan.FromMilliseconds(1));
         for (var n = 2; n <= 3; n++) replica.Execute(Make.PrePrepare(n, Make.Request(n)));
@@ -15,7 +15,7 @@ public sealed class WakeUpTests
         foreach (var peer in new[] { 0, 2, 3 }) replica.Step(Input.Of(new Checkpoint(new(4), Make.Digest("right"), new(peer))));
         Assert.Equal(ReplicaCondition.Diverged, replica.Replica.Snapshot().Condition);
 
-        for (var i = 0; i < 20; i++) replica.Tick(replica.Options.OrderingDelayMax); // Tick checks this in every test
+        for (var i = 0; i < 20; i++) replica.Tick(replica.Options.RequestTimeout); // Tick checks this in every test
     }
 
     /// <summary>After a power cut all replicas start together, and none receives anything before the first one sends.</summary>

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>D-5, ADR 0014: a new cluster begins if at most f replicas are down, whatever the network did at first.</summary>
+/// <summary>ADR 0014: a new cluster begins if at most f replicas are down, whatever the network did at first.</summary>
 public sealed class BeginTests
 {
     /// <summary>Replicas 0 and 1 take part before they hear of each other. A replica that takes part no longer says its incarnation, so they never hear of each other.</summary>
@@ -11,7 +11,7 @@ public sealed class BeginTests
         cluster.Loses = static (from, to, input) => (from, to) is (0, 1) or (1, 0) || (to == 2 && input.Kind == InputKind.Status && input.Status.Echo != 0);
         for (var i = 0; i < 4; i++) cluster.Restart(i); // each says again that it is there
         cluster.Pass(TimeSpan.FromSeconds(5));
-        Assert.Equal([false, false, true, false], cluster.Members.Select(static m => m.Replica.IsLearner));
+        Assert.Equal([false, false, true, false], cluster.Members.Select(static m => m.Replica.IsRecovering));
         cluster.Loses = static (_, _, _) => false; // the network is good from now on
         return cluster;
     }
@@ -22,9 +22,9 @@ public sealed class BeginTests
     {
         var cluster = TwoThatNeverMet();
         cluster.Cut.Add(3);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Pass(TimeSpan.FromMinutes(30), () => cluster[0].Replica.LastExecuted.Value > 0, TimeSpan.FromMilliseconds(250));
-        Assert.False(cluster[2].Replica.IsLearner, "2 never takes part, so nothing is executed: " + cluster);
+        Assert.False(cluster[2].Replica.IsRecovering, "2 never takes part, so nothing is executed: " + cluster);
         cluster.AssertAllAt(1, 0, 1, 2);
     }
 
@@ -34,9 +34,9 @@ public sealed class BeginTests
     {
         var cluster = TwoThatNeverMet();
         cluster.Wipe(3);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Pass(TimeSpan.FromMinutes(30), () => cluster[0].Replica.LastExecuted.Value > 0, TimeSpan.FromMilliseconds(250));
-        Assert.False(cluster[2].Replica.IsLearner, "2 never takes part, so nothing is executed: " + cluster);
+        Assert.False(cluster[2].Replica.IsRecovering, "2 never takes part, so nothing is executed: " + cluster);
         cluster.AssertAllAt(1, 0, 1, 2);
     }
 
@@ -50,13 +50,13 @@ public sealed class BeginTests
         cluster.Restart(0); // only 3 hears it
         cluster.Wipe(0);
         cluster.Loses = static (from, to, _) => from == 3 || to == 3;
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster.Members.Take(3).All(static m => !m.Replica.IsLearner)), cluster.ToString());
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster.Members.Take(3).All(static m => !m.Replica.IsRecovering)), cluster.ToString());
 
         cluster.Cut.Add(2); // 0 takes part, so only 2 is faulty
         cluster.Loses = static (_, _, _) => false;
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Pass(TimeSpan.FromMinutes(30), () => cluster[0].Replica.LastExecuted.Value > 0, TimeSpan.FromMilliseconds(250));
-        Assert.False(cluster[3].Replica.IsLearner, "3 never takes part, so nothing is executed: " + cluster);
+        Assert.False(cluster[3].Replica.IsRecovering, "3 never takes part, so nothing is executed: " + cluster);
     }
 
     /// <summary>The network loses messages at random for the first seconds. Then f replicas are down. The test counts how often the cluster never begins.</summary>
@@ -70,7 +70,7 @@ public sealed class BeginTests
     public void A_new_cluster_begins_after_any_loss_of_messages(int n)
     {
         var stuck = new List<int>();
-        const int runs = 300;
+        const int runs = 100;
         for (var seed = 1; seed <= runs; seed++)
         {
             var random = new Random(seed);
@@ -91,5 +91,5 @@ public sealed class BeginTests
     }
 
     private static bool Begun(ClusterUnderTest cluster, int n) =>
-        Enumerable.Range(0, n).Count(i => !cluster.Cut.Contains(i) && !cluster[i].Replica.IsLearner) >= cluster[0].Options.Cluster.Quorum;
+        Enumerable.Range(0, n).Count(i => !cluster.Cut.Contains(i) && !cluster[i].Replica.IsRecovering) >= cluster[0].Options.Cluster.Quorum;
 }

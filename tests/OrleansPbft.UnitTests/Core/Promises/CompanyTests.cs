@@ -8,7 +8,7 @@ public sealed class CompanyTests
     [Fact]
     public void A_replica_that_was_paused_blames_nobody()
     {
-        var backup = new ReplicaUnderTest().WithSession();
+        var backup = new ReplicaUnderTest().WithFirstBatch();
         backup.Step(Make.Request(1));
         var proposal = Make.PrePrepare(2, Make.Request(1));
         backup.Step(proposal);
@@ -31,7 +31,7 @@ public sealed class CompanyTests
     [Fact]
     public void A_suspicion_ends_with_its_cause()
     {
-        var backup = new ReplicaUnderTest().WithSession();
+        var backup = new ReplicaUnderTest().WithFirstBatch();
         backup.Step(Make.Request(1));
         backup.Tick(backup.Options.RequestTimeout);
         Assert.Single(backup.Broadcast<Suspect>());
@@ -61,7 +61,7 @@ public sealed class CompanyTests
         Assert.True(backup.HasGivenUp);
     }
 
-    /// <summary>A liar keeps the signed SUSPECT of a correct replica, and shows it weeks later together with its own.</summary>
+    /// <summary>A Byzantine replica keeps the signed SUSPECT of a correct replica, and shows it weeks later together with its own.</summary>
     [Fact]
     public void An_old_suspicion_does_not_count()
     {
@@ -107,7 +107,7 @@ public sealed class CompanyTests
     [Fact]
     public void A_leader_that_was_not_told_that_it_leads_is_told_again()
     {
-        var primary = new ReplicaUnderTest(self: 0).WithSession();
+        var primary = new ReplicaUnderTest(self: 0).WithFirstBatch();
         primary.Step(Make.Request(1));
 
         primary.Tick(primary.Options.StatusInterval * 2);
@@ -115,52 +115,47 @@ public sealed class CompanyTests
         Assert.Contains(primary.Effects, static e => e.Kind == EffectKind.InformLeader && e.LeaderUpdate.IsPrimary);
     }
 
-    /// <summary>A client ends its session while another of its requests is on its way to the primary. Or it names a session that does not exist.</summary>
+    /// <summary>A request waits at the backups and never reaches the primary. Meanwhile its session moves past it, or expires.</summary>
     /// <remarks>Such a request is never executed. One faulty client could get one correct primary after another replaced.</remarks>
     [Theory]
-    [InlineData(1, false)]
-    [InlineData(1, true)]
-    [InlineData(50, false)]
-    public void A_request_that_cannot_be_executed_does_not_depose_a_primary(long session, bool asksOnTime)
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_request_that_cannot_be_executed_does_not_depose_a_primary(bool expires)
     {
         var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open(), Make.Open(nonce: 8), Make.Open(client: 2));
-        var (late, next) = (Make.Request(1, session), Make.Request(1, session: 2));
+        cluster.Submit(Make.Ping());
+        var late = Make.Request(1);
+        if (expires) late = new(late.Id with { Session = SessionId.Create(cluster.Now.Plus(TimeSpan.FromSeconds(1)), 1) }, late.Operations, late.Envelope);
         cluster.Loses = (_, to, input) => to == 0 && input.Kind == InputKind.Request && input.Request.Id == late.Id;
         cluster.Submit(late);
-        cluster.Submit(Make.Request(200));
-        if (session == 1) Assert.Equal(ReplyStatus.SessionUnknown, Assert.Single(cluster[0].Step(late), static effect => effect.Kind == EffectKind.Reply).ReplyMessage.Status);
+        Assert.Equal(1, cluster[1].Replica.Pending);
 
-        for (var i = 1; i <= 40; i++)
-        {
-            if (i == 10 && asksOnTime) cluster[1].Step(next); // is ordered a moment later
-            cluster.Pass(TimeSpan.FromMilliseconds(100));
-            cluster.Submit(Make.Request(i, session: 3, client: 2));
-            if (i == 10 && asksOnTime) cluster.Submit(next);
-        }
+        cluster.Pass(TimeSpan.FromSeconds(1.1));
+        cluster.Submit(Make.Request(cluster[0].Options.SessionWindow), Make.Request(cluster[0].Options.SessionWindow + 1));
+        cluster.Pass(TimeSpan.FromSeconds(20));
 
         Assert.All(cluster.Members, static member => Assert.Equal((View.Initial, 0), (member.Replica.View, member.Replica.Pending)));
     }
 
-    /// <summary>Only a learner hears f + 1 SUSPECTs. It sends no VIEW-CHANGE that the others would follow, so it could never come back to them.</summary>
+    /// <summary>Only a recovering replica hears f + 1 SUSPECTs. It sends no VIEW-CHANGE that the others would follow, so it could never come back to them.</summary>
     [Fact]
-    public void A_learner_does_not_leave_alone()
+    public void A_recovering_replica_does_not_leave_alone()
     {
-        var cluster = new ClusterUnderTest(hasIncarnations: true);
+        var cluster = new ClusterUnderTest(configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) }, hasIncarnations: true);
         cluster.Pass(TimeSpan.FromSeconds(1));
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Wipe(3);
         cluster.Loses = static (from, _, input) => input.Kind == InputKind.Suspect && from == 3;
         cluster.Send(1, 3, new Suspect(View.Initial, new(1)) { At = cluster.Now });
         cluster.Send(2, 3, new Suspect(View.Initial, new(2)) { At = cluster.Now });
         cluster.Settle();
 
-        for (var i = 1; i <= 100 && cluster[3].Replica.IsLearner; i++)
+        for (var i = 1; i <= 100 && cluster[3].Replica.IsRecovering; i++)
         {
             cluster.Submit(Make.Request(i));
             cluster.Pass(TimeSpan.FromMilliseconds(500));
         }
 
-        Assert.False(cluster[3].Replica.IsLearner, $"{cluster}, silent up to {cluster[3].Replica.Snapshot().SilentUpTo}");
+        Assert.False(cluster[3].Replica.IsRecovering, $"{cluster}, silent up to {cluster[3].Replica.Snapshot().SilentUpTo}");
     }
 }

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>ST-1, ST-2: a liar that gives chunks slowly, or none, does not keep a replica from the state. In <see cref="SlowDonorTests"/> it is asked last, and here it is
+/// <summary>A Byzantine replica that gives chunks slowly, or none, does not keep a replica from the state. In <see cref="SlowDonorTests"/> it is asked last, and here it is
 /// not, or the others have dropped the target meanwhile. n = 4; no message of a correct replica is lost.</summary>
 public sealed class DonorOrderTests
 {
@@ -9,8 +9,8 @@ public sealed class DonorOrderTests
     /// <summary>The others have 15 MB of state, and have dropped the log that would lead replica 3 there.</summary>
     internal static ClusterUnderTest WithReplica3Away()
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = K, LogWindow = 2 * K });
-        cluster.Submit(Make.Open());
+        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = K, LogWindow = 2 * K, PrimaryTerm = TimeSpan.FromDays(1) });
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(3);
         var next = 1;
         for (; next < K; next++) cluster.Submit(Make.Request(next, operations: [.. Enumerable.Range(0, 3).Select(part => $"{next} {part}".PadRight(40_000))]));
@@ -19,32 +19,32 @@ public sealed class DonorOrderTests
         return cluster;
     }
 
-    /// <summary>Only 1 and the liar, 0, have the state at 2K, because 0 has hidden from 2 and 3 how the cluster came there.</summary>
-    internal static ClusterUnderTest WithBaseAtReplica1()
+    /// <summary>The Byzantine primary, 0, hides from the replicas <paramref name="firstBehind"/> to 3 how the cluster comes to 2K.</summary>
+    internal static ClusterUnderTest WithReplicasBehind(int firstBehind)
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = K, LogWindow = 2 * K });
-        cluster.Submit(Make.Open());
-        cluster.Loses = static (from, to, input) => from == 0 && (input.Kind switch
+        cluster.Submit(Make.Ping());
+        cluster.Loses = (from, to, input) => from == 0 && (input.Kind switch
         {
             InputKind.PrePrepare => to == 3,
-            InputKind.Vote => to >= 2 && input.Vote.Phase == VotePhase.Commit,
-            _ => to >= 2 && input.Kind == InputKind.Checkpoint,
+            InputKind.Vote => to >= firstBehind && input.Vote.Phase == VotePhase.Commit,
+            _ => to >= firstBehind && input.Kind == InputKind.Checkpoint,
         });
         for (var next = 1; next < 2 * K; next++)
         {
-            cluster.Submit(Make.Request(next, operations: [.. Enumerable.Range(0, 6).Select(part => $"{next} {part}".PadRight(40_000))]), to: 0);
+            cluster.Submit(Make.Request(next, operations: [.. Enumerable.Range(0, 3).Select(part => $"{next} {part}".PadRight(40_000))]), to: 0);
             cluster.Settle();
         }
 
-        Assert.Equal((2L * K, 1L, 1L), (cluster[1].Replica.LastExecuted.Value, cluster[2].Replica.LastExecuted.Value, cluster[3].Replica.LastExecuted.Value));
+        Assert.Equal([2L * K, firstBehind > 2 ? 2L * K : 1L, 1L], cluster.Members[1..].Select(static member => member.Replica.LastExecuted.Value));
         return cluster;
     }
 
-    /// <summary>Replica 3 was away. The others go on under load, and the liar votes like a correct replica.</summary>
-    /// <param name="liar">Who lies.</param>
-    /// <param name="every">How many milliseconds the liar takes to give one chunk; 0 if it gives none.</param>
+    /// <summary>Replica 3 was away. The others go on under load, and the Byzantine replica votes like a correct replica.</summary>
+    /// <param name="byzantine">Who lies.</param>
+    /// <param name="every">How many milliseconds the Byzantine replica takes to give one chunk; 0 if it gives none.</param>
     /// <param name="rate">Batches per second.</param>
-    /// <param name="delay">How many milliseconds messages take to replica 3, except from the liar.</param>
+    /// <param name="delay">How many milliseconds messages take to replica 3, except from the Byzantine replica.</param>
     [Theory]
     [Trait("Category", "Nightly")]
     [InlineData(0, 0, 25, 0)]
@@ -56,23 +56,23 @@ public sealed class DonorOrderTests
     [InlineData(2, 40, 400, 50)]
     [InlineData(2, 40, 50, 50)]
     [InlineData(2, 800, 100, 200)]
-    public void A_replica_that_was_away_catches_up_under_load(int liar, int every, int rate, int delay)
+    public void A_replica_that_was_away_catches_up_under_load(int byzantine, int every, int rate, int delay)
     {
         var cluster = WithReplica3Away();
         var next = 5 * K;
 
-        // The liar keeps every state, and answers from there. Correct replicas keep the last few.
-        var kept = new Dictionary<SequenceNumber, StateSnapshot> { [new(5 * K)] = cluster[liar].State.TakeSnapshot() };
+        // The Byzantine replica keeps every state, and answers from there. Correct replicas keep the last few.
+        var kept = new Dictionary<SequenceNumber, StateSnapshot> { [new(5 * K)] = cluster[byzantine].State.TakeSnapshot() };
         var late = new Queue<(Instant At, Chunks Chunks)>();
         cluster.Loses = (_, to, input) =>
         {
-            if (to != liar || input.Kind != InputKind.FetchChunks) return false;
+            if (to != byzantine || input.Kind != InputKind.FetchChunks) return false;
             var (sequence, id) = (input.FetchChunks.Sequence, input.FetchChunks.Ids[0]);
             if (every == 0 || !kept[sequence].TryRead(id, StateSnapshot.ChunkBytesDefault, out var bytes)) return true;
-            late.Enqueue((cluster.Now.Plus(TimeSpan.FromMilliseconds(every)), new(sequence, [new(id, bytes)], new(liar))));
+            late.Enqueue((cluster.Now.Plus(TimeSpan.FromMilliseconds(every)), new(sequence, [new(id, bytes)], new(byzantine))));
             return true;
         };
-        cluster.Delay = (from, to) => TimeSpan.FromMilliseconds(to == 3 && from >= 0 && from != liar ? delay : 0);
+        cluster.Delay = (from, to) => TimeSpan.FromMilliseconds(to == 3 && from >= 0 && from != byzantine ? delay : 0);
         cluster.Cut.Clear();
 
         var healed = cluster.Now;
@@ -84,25 +84,29 @@ public sealed class DonorOrderTests
             for (var part = 0; part < Math.Max(1, 100 / rate); part++)
             {
                 cluster.Pass(step, step: step);
-                while (late.TryPeek(out var one) && one.At <= cluster.Now) cluster.Send(liar, 3, late.Dequeue().Chunks);
+                while (late.TryPeek(out var one) && one.At <= cluster.Now) cluster.Send(byzantine, 3, late.Dequeue().Chunks);
             }
 
-            if (cluster[liar].Replica.LastExecuted.Value % K == 0) kept[cluster[liar].Replica.LastExecuted] = cluster[liar].State.TakeSnapshot();
+            if (cluster[byzantine].Replica.LastExecuted.Value % K == 0) kept[cluster[byzantine].Replica.LastExecuted] = cluster[byzantine].State.TakeSnapshot();
             cluster.ForgetAll();
         }
 
         Assert.True(cluster.Now.Since(healed) < TimeSpan.FromMinutes(1), $"not back: {cluster}");
     }
 
-    /// <summary>Only 1 and the liar, 0, have the state at which view 1 begins. The others fetch it, and clients wait for them.</summary>
-    /// <param name="every">How many milliseconds the liar takes to give one chunk.</param>
+    /// <summary>If only 3 is behind, view 1 starts at a checkpoint, and 3 fetches that state. If 2 is behind too, no checkpoint is stable, and
+    /// view 1 re-proposes a whole window, which 3 fetches.</summary>
+    /// <param name="firstBehind">The first replica that is behind.</param>
+    /// <param name="every">How many milliseconds the Byzantine replica takes to give one chunk.</param>
     /// <param name="delay">How many milliseconds the messages of replica 1 take.</param>
     [Theory]
-    [InlineData(700, 0)]
-    [InlineData(80, 100)]
-    public void A_cluster_continues_at_once_even_if_most_replicas_lack_the_base_of_its_view(int every, int delay)
+    [InlineData(2, 700, 0)]
+    [InlineData(2, 80, 100)]
+    [InlineData(3, 700, 0)]
+    [InlineData(3, 80, 100)]
+    public void A_cluster_continues_even_if_its_last_primary_left_replicas_far_behind(int firstBehind, int every, int delay)
     {
-        var cluster = WithBaseAtReplica1();
+        var cluster = WithReplicasBehind(firstBehind);
         const int next = 2 * K;
 
         // It contradicts itself, so 2 and 3 suspect it at once. From then on it only says VIEW-CHANGE, and gives a chunk now and then.
@@ -117,7 +121,7 @@ public sealed class DonorOrderTests
         };
         foreach (var to in new[] { 2, 3 })
         {
-            foreach (var what in new[] { "this", "that" }) cluster.Give(to, Input.Of(Make.PrePrepare(2 * K, Make.Request(next, operations: what))));
+            foreach (var what in new[] { "this", "that" }) cluster.Give(to, Input.Of(Make.PrePrepare(next + 1, Make.Request(next, operations: what))));
         }
 
         cluster.Delay = (from, to) => TimeSpan.FromMilliseconds(from == 1 && to >= 2 ? delay : 0);
@@ -136,7 +140,7 @@ public sealed class DonorOrderTests
                 cluster.Send(0, one.To, one.Chunks);
             }
 
-            return Enumerable.Range(1, 3).Count(i => cluster[i].State.Answer(request, View.Initial, new(i)) is not null) >= 2;
+            return Enumerable.Range(1, 3).All(i => cluster[i].State.Answer(request, View.Initial, new(i)) is not null);
         });
 
         Assert.True(isAnswered, cluster.ToString());

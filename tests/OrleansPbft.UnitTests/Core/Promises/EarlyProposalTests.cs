@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>Promise 1: a PRE-PREPARE can come before its NEW-VIEW. Replicas once voted for it as soon as that NEW-VIEW moved the window,
-/// before they took its choices.</summary>
+/// before they took its re-proposals.</summary>
 /// <remarks>n = 4. Replica 1 lies, and is the primary of view 1. At n = 5 a batch committed in view 0: replica 0 executed it and answered,
 /// and the NEW-VIEW does choose it.</remarks>
 public sealed class EarlyProposalTests
@@ -14,8 +14,8 @@ public sealed class EarlyProposalTests
 
     public EarlyProposalTests()
     {
-        // View 0: all execute 1 ... 4, but only a has heard that the checkpoint is stable. 5 commits at a, with the votes of b and the liar. c hears nothing of it.
-        PrePrepare[] p = [null!, Make.PrePrepare(1, Make.Open()), .. Enumerable.Range(2, 4).Select(static n => Make.PrePrepare(n, Make.Request(n - 1)))];
+        // View 0: all execute 1 ... 4, but only a has heard that the checkpoint is stable. 5 commits at a, with the votes of b and the Byzantine replica. c hears nothing of it.
+        PrePrepare[] p = [null!, Make.PrePrepare(1, Make.Ping()), .. Enumerable.Range(2, 4).Select(static n => Make.PrePrepare(n, Make.Request(n - 1)))];
         for (var n = 1; n <= 4; n++)
         {
             foreach (var one in new[] { _a, _b, _c }) one.Execute(p[n]);
@@ -29,7 +29,7 @@ public sealed class EarlyProposalTests
         _b.Step(Make.Prepare(p[5], 1));
         Assert.Contains(_b.Votes, static v => v.Phase == VotePhase.Commit);
         foreach (var i in new[] { 1, 2 }) _a.Step(Make.Commit(p[5], i));
-        Assert.Single(_a.Replies); // the liar's reply is equal, so the client accepts it
+        Assert.Single(_a.Replies); // the Byzantine replica's reply is equal, so the client accepts it
         Assert.Equal((5, 4), (_a.Replica.LastExecuted.Value, _a.Replica.StableCheckpoint.Value));
         Assert.Equal((4, 0), (_b.Replica.LastExecuted.Value, _b.Replica.StableCheckpoint.Value));
         Assert.Equal((4, 0), (_c.Replica.LastExecuted.Value, _c.Replica.StableCheckpoint.Value));
@@ -37,8 +37,8 @@ public sealed class EarlyProposalTests
         ViewChangeTests.Leave(_a, 1, 2);
         ViewChangeTests.Leave(_b, 1, 3);
         ViewChangeTests.Leave(_c, 1, 2);
-        _view = Claims.NewView(_a.Options.Cluster, 8, [.. new[] { _a, _b, _c }.Select(static one => one.Broadcast<ViewChange>().Last())]);
-        Assert.Equal((4, p[5].Digest), (_view.Decision.Base.Sequence.Value, _view.Decision.ChoiceAt(new(5))));
+        _view = Claims.NewView(_a.Options.Cluster, [.. new[] { _a, _b, _c }.Select(static one => one.Broadcast<ViewChange>().Last())]);
+        Assert.Equal((4, p[5].Digest), (_view.Decision.Start.Sequence.Value, _view.Decision.ReproposalAt(new(5))));
     }
 
     [Fact]
@@ -50,7 +50,7 @@ public sealed class EarlyProposalTests
     }
 
     [Fact]
-    public void A_lying_primary_cannot_fork_the_replicas_by_proposing_early()
+    public void A_Byzantine_primary_cannot_fork_the_replicas_by_proposing_early()
     {
         var late = new Queue<(ReplicaUnderTest To, Vote Vote)>();
         Step(_c, _b, () => _c.Step(_other));
@@ -78,12 +78,12 @@ public sealed class EarlyProposalTests
         }
     }
 
-    /// <summary>The same after a crash in the middle of the flush of a NEW-VIEW whose base is more than two windows ahead. The replica does not
-    /// take its choices again.</summary>
+    /// <summary>The same after a crash in the middle of the flush of a NEW-VIEW whose starting checkpoint is more than two windows ahead. The replica once
+    /// forgot its re-proposals.</summary>
     [Fact]
-    public void Choices_beyond_the_old_window_survive_a_crash()
+    public void Reproposals_beyond_the_old_window_survive_a_crash()
     {
-        HeldCheckpoint held = new(new(20), Claims.D("x"));
+        CheckpointId held = new(new(20), Claims.D("x"));
         var behind = new ReplicaUnderTest(self: 3);
         behind.Step(ViewChangeTests.NewView(behind, 1, [.. Enumerable.Range(0, 3).Select(i => Claims.Of(i, "21:null@0", "21:null@0", 20, view: 1, held: held))]));
         Assert.Equal([(21L, BatchEncoding.Null.Digest)], behind.Votes.Select(static v => (v.Sequence.Value, v.Digest)));
@@ -91,7 +91,6 @@ public sealed class EarlyProposalTests
 
         var again = new ReplicaUnderTest(self: 3, journal: behind.Journal.Take(entered + 1));
         Assert.Equal((1L, true), (again.Replica.View.Number, again.Replica.IsActive));
-        again.StepAll(Enumerable.Range(0, 3).Select(i => new Checkpoint(new(20), held.Digest, new(i))));
         again.Step(Make.PrePrepare(21, Make.Batch(Make.Noon.Plus(TimeSpan.FromMilliseconds(500)), Make.Request(20)), sender: 1, view: 1));
 
         Assert.DoesNotContain(again.Votes, static vote => vote.Sequence.Value == 21 && vote.Digest != BatchEncoding.Null.Digest);

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>ST-1: donors that once had nothing to give are not asked again as long as one donor is left that may be a liar, or down. n = 4.</summary>
+/// <summary>Donors that once had nothing to give are not asked again as long as one donor is left that may be a Byzantine replica, or down. n = 4.</summary>
 public sealed class ForgottenDonorsTests
 {
     private const int K = 128;
@@ -62,7 +62,7 @@ public sealed class ForgottenDonorsTests
     /// <summary>Replica 0 lies: it gives replica 3 one chunk every 800 ms, and is correct otherwise. The others drop the target while the network is bad. It is good from
     /// the moment when both have said so.</summary>
     [Fact]
-    public void A_replica_leaves_a_target_that_only_a_liar_still_has()
+    public void A_replica_leaves_a_target_that_only_a_Byzantine_replica_still_has()
     {
         var cluster = DonorOrderTests.WithReplica3Away();
         var next = 5 * K;

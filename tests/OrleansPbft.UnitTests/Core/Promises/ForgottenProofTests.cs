@@ -1,25 +1,23 @@
-using static OrleansPbft.Core.Tests.Claims;
-
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>VC-4: Q forgets the fifth digest at one n. The NEW-VIEW that disproves what a correct replica prepared was forgotten too, once a
-/// liar made a later one choose it again.</summary>
+/// <summary>Q forgets the fifth digest at one n. The NEW-VIEW that disproves what a correct replica prepared was forgotten too, once a
+/// Byzantine replica made a later one choose it again.</summary>
 public sealed class ForgottenProofTests
 {
-    /// <summary>n = 4; 3 lies, and is the primary of view 7. 1 prepares d at n = 1 in view 0 and is cut off. After view 7 the liar is silent, and
+    /// <summary>n = 4; 3 lies, and is the primary of view 7. 1 prepares d at n = 1 in view 0 and is cut off. After view 7 the Byzantine replica is silent, and
     /// no message is lost any more.</summary>
-    /// <param name="lies">True if the liar makes view 7 choose d again. Otherwise that view never begins.</param>
+    /// <param name="lies">True if the Byzantine replica makes view 7 choose d again. Otherwise that view never begins.</param>
     /// <param name="crashes">True if 0 and 2 start again from their journals after that.</param>
     [Theory]
     [InlineData(false, false)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public void The_cluster_continues_after_a_liar_revives_a_disproved_batch(bool lies, bool crashes)
+    public void The_cluster_continues_after_a_Byzantine_replica_revives_a_disproved_batch(bool lies, bool crashes)
     {
         var cluster = new ClusterUnderTest();
         int[] correct = [0, 1, 2];
         cluster.Loses = static (_, to, input) => input.Kind == InputKind.Status || (input.Kind == InputKind.Vote && (to != 1 || input.Vote.Phase == VotePhase.Commit));
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Pass(TimeSpan.FromMilliseconds(100), step: TimeSpan.FromMilliseconds(10));
         var d = Assert.Single(cluster.Events(1, ProtocolEventKind.Prepared)).Digest;
         Assert.Empty(cluster.Events(0, ProtocolEventKind.Prepared).Concat(cluster.Events(2, ProtocolEventKind.Prepared)));
@@ -28,7 +26,7 @@ public sealed class ForgottenProofTests
         cluster.Cut.Add(1);
         cluster.Loses = static (_, _, input) => input.Kind is InputKind.Status or InputKind.Vote;
         Assert.True(cluster.Pass(TimeSpan.FromMinutes(10), () => new[] { 0, 2 }.All(i => cluster[i].Replica is { IsActive: true, View.Number: 6 })), cluster.ToString());
-        cluster.Submit(Make.Open()); // the client asks again: 0 took its opening as a primary, and has dropped it
+        cluster.Submit(Make.Ping()); // the client asks again
         cluster.Pass(TimeSpan.FromMilliseconds(100));
 
         // 1 is back, and hears that the others leave for view 7. It does not hear the earlier NEW-VIEWs.
@@ -40,9 +38,9 @@ public sealed class ForgottenProofTests
 
         if (lies)
         {
-            ViewChange lie = new(new(7), SequenceNumber.Zero, [Held(0)], [], [new(new(1), d, View.Initial)], new(3), Make.Bytes("lie"));
-            var shown = Claims.NewView(cluster[0].Options.Cluster, 8, Said(0), Said(1), lie);
-            Assert.Equal(d, shown.Decision.ChoiceAt(new(1)));
+            ViewChange lie = new(new(7), CheckpointCertificate.Genesis, [], [new(new(1), d, View.Initial)], new(3), Make.Bytes("lie"));
+            var shown = Claims.NewView(cluster[0].Options.Cluster, Said(0), Said(1), lie);
+            Assert.Equal(d, shown.Decision.ReproposalAt(new(1)));
             cluster.Loses = static (_, _, input) => input.Kind is InputKind.Status or InputKind.Vote or InputKind.FetchBatch;
             foreach (var i in correct) cluster.Give(i, Input.Of(shown));
             Assert.All(correct, i => Assert.True(cluster[i].Replica.IsActive));

@@ -6,11 +6,11 @@ public sealed class FoundingTests
     [Theory]
     [InlineData(1)]
     [InlineData(0)]
-    public void Replicas_that_lost_their_journals_together_stay_learners(int firstLost)
+    public void Replicas_that_lost_their_journals_together_keep_recovering(int firstLost)
     {
         var cluster = new ClusterUnderTest(hasIncarnations: true);
         cluster.Pass(TimeSpan.FromSeconds(1));
-        cluster.Submit(Make.Open(), Make.Request(1));
+        cluster.Submit(Make.Ping(), Make.Request(1));
         cluster.AssertAllAt(2, 0, 1, 2, 3);
 
         cluster.Loses = static (_, _, _) => true;
@@ -23,7 +23,7 @@ public sealed class FoundingTests
         cluster.Loses = static (_, _, _) => false;
         cluster.Pass(TimeSpan.FromSeconds(10));
 
-        Assert.All(cluster.Members[firstLost..], static member => Assert.True(member.Replica.IsLearner));
+        Assert.All(cluster.Members[firstLost..], static member => Assert.True(member.Replica.IsRecovering));
     }
 
     [Fact]
@@ -38,10 +38,10 @@ public sealed class FoundingTests
 
         cluster.Loses = static (_, _, _) => false;
         cluster.Pass(TimeSpan.FromSeconds(10));
-        Assert.All(cluster.Members, static member => Assert.True(member.Replica.IsLearner));
+        Assert.All(cluster.Members, static member => Assert.True(member.Replica.IsRecovering));
 
         cluster[2].Replica.IsFounder = true; // its operator has moved the mark to the right place
         cluster.Pass(TimeSpan.FromSeconds(10));
-        Assert.Equal([false, false, false, true], cluster.Members.Select(static member => member.Replica.IsLearner));
+        Assert.Equal([false, false, false, true], cluster.Members.Select(static member => member.Replica.IsRecovering));
     }
 }

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Promise 4, VC-14: a replica gives a view up when f + 1 suspect it, and leaves it only when q have given it up. So nobody is left behind, and
+/// <summary>Promise 4: a replica gives a view up when f + 1 suspect it, and leaves it only when q have given it up. So nobody is left behind, and
 /// nobody has to follow a single replica.</summary>
 public sealed class GivingUpTests
 {
@@ -28,14 +28,14 @@ public sealed class GivingUpTests
         var backup = new ReplicaUnderTest();
         backup.StepAll(new Suspect(View.Initial, new(2)), new Suspect(View.Initial, new(3)));
         backup = new(journal: backup.Journal);
-        backup.Execute(Make.PrePrepare(1, Make.Open()));
+        backup.Execute(Make.PrePrepare(1, Make.Ping()));
         Assert.Equal([VotePhase.Prepare, VotePhase.Commit], backup.Votes.Select(static vote => vote.Phase));
 
         backup.Tick(TimeSpan.FromDays(1));
         Assert.Equal(new View(1), backup.Broadcast<Status>().Last().WantedView);
     }
 
-    /// <summary>A replica without progress asks for what it lacks, and may fetch the state. One liar must not make it do that for the rest of the view.</summary>
+    /// <summary>A replica without progress asks for what it lacks, and may fetch the state. One Byzantine replica must not make it do that for the rest of the view.</summary>
     [Fact]
     public void A_replica_that_gave_up_a_view_still_notices_progress()
     {
@@ -44,7 +44,7 @@ public sealed class GivingUpTests
 
         for (var n = 1; n < backup.Options.CheckpointInterval; n++)
         {
-            backup.Execute(Make.PrePrepare(n, Make.Open(client: n)));
+            backup.Execute(Make.PrePrepare(n, Make.Ping(client: n)));
             backup.Tick(backup.Options.StatusInterval * 0.8);
             Assert.Empty(backup.Broadcast<Status>());
         }
@@ -64,7 +64,7 @@ public sealed class GivingUpTests
         Assert.Equal((new View(1), false), (backup.Replica.View, backup.Replica.IsActive));
     }
 
-    /// <summary>n = 7. A liar names a far view, so the third highest is the first that a correct replica stands for.</summary>
+    /// <summary>n = 7. A Byzantine replica names a far view, so the third highest is the first that a correct replica stands for.</summary>
     [Fact]
     public void A_replica_that_is_behind_gives_up_as_many_views_as_f_plus_1_others()
     {
@@ -82,60 +82,62 @@ public sealed class GivingUpTests
     [InlineData(4, false)]
     [InlineData(4, true)]
     [InlineData(7, false)]
-    public void Nobody_follows_liars_that_wait_in_a_later_view(int n, bool claimToLearn)
+    public void Nobody_follows_Byzantine_replicas_that_wait_in_a_later_view(int n, bool claimToRecover)
     {
         var cluster = new ClusterUnderTest(n);
         var correct = n - ((n - 1) / 3);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var round = 1; round <= 3600; round++)
         {
             var view = round < 1800 ? 1 : round;
-            foreach (var (liar, to) in Enumerable.Range(correct, n - correct).SelectMany(liar => Enumerable.Range(0, correct), static (liar, to) => (liar, to)))
+            foreach (var (byzantine, to) in Enumerable.Range(correct, n - correct).SelectMany(byzantine => Enumerable.Range(0, correct), static (byzantine, to) => (byzantine, to)))
             {
-                cluster.Send(liar, to, new Status(new(view), false, default, default, new(liar)) { Incarnation = claimToLearn ? round : 0 });
-                cluster.Send(liar, to, Claims.Of(liar, view: view));
-                cluster.Send(liar, to, Claims.GivesUp(liar, view));
+                cluster.Send(byzantine, to, new Status(new(view), false, default, default, new(byzantine)) { Incarnation = claimToRecover ? round : 0 });
+                cluster.Send(byzantine, to, Claims.Of(byzantine, view: view));
+                cluster.Send(byzantine, to, Claims.GivesUp(byzantine, view));
             }
 
-            if (round % 100 == 0) cluster.Submit(Make.Request(round / 100));
+            var request = Make.Request(1);
+            var session = SessionId.Create(cluster.Now.Plus(TimeSpan.FromMinutes(1)), round);
+            if (round % 100 == 0) cluster.Submit(new Request(request.Id with { Session = session }, request.Operations, request.Envelope));
             cluster.PassUnrecorded(1, step: TimeSpan.FromMilliseconds(500));
         }
 
         Assert.All(cluster.Members, static member => Assert.Equal((View.Initial, 37), (member.Replica.View, member.Replica.LastExecuted.Value)));
     }
 
-    /// <summary>Liars tell one replica alone that they have given up. When it suspects the view for a moment, it gives it up. But it is not lost to the others.</summary>
+    /// <summary>Byzantine replicas tell one replica alone that they have given up. When it suspects the view for a moment, it gives it up. But it is not lost to the others.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
     [InlineData(10)]
-    public void Liars_cannot_make_a_replica_leave_alone(int n)
+    public void Byzantine_replicas_cannot_make_a_replica_leave_alone(int n)
     {
         var cluster = new ClusterUnderTest(n);
-        int[] liars = [.. Enumerable.Range(n - ((n - 1) / 3), (n - 1) / 3)];
-        cluster.Submit(Make.Open());
-        foreach (var liar in liars) cluster.Send(liar, 2, Claims.Of(liar, view: 1000));
+        int[] faulty = [.. Enumerable.Range(n - ((n - 1) / 3), (n - 1) / 3)];
+        cluster.Submit(Make.Ping());
+        foreach (var byzantine in faulty) cluster.Send(byzantine, 2, Claims.Of(byzantine, view: 1000));
         cluster.Loses = static (from, _, input) => from == 2 && input.Kind == InputKind.Request;
         cluster.Submit(Make.Request(1), to: 2);
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster.BroadcastBy<Suspect>(2).Any(static one => one.IsFinal)));
 
-        cluster.Cut.UnionWith(liars);
+        cluster.Cut.UnionWith(faulty);
         cluster.Submit(Make.Request(1));
 
         cluster.AssertAllAt(2, 0, 1, 2);
         Assert.Equal((View.Initial, true), (cluster[2].Replica.View, cluster[2].Replica.IsActive));
     }
 
-    /// <summary>n = 7; 5 and 6 lie. 1, 2 and 3 give up the view, and only 3 hears that, so it leaves with the help of the liars. The others are busy, and
+    /// <summary>n = 7; 5 and 6 lie. 1, 2 and 3 give up the view, and only 3 hears that, so it leaves with the help of the Byzantine replicas. The others are busy, and
     /// have no reason to say where they stand.</summary>
     [Fact]
     public void A_replica_that_left_is_joined_though_all_that_made_it_leave_was_lost_to_the_others()
     {
         var cluster = new ClusterUnderTest(7);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Loses = static (from, to, _) => to != 3 && from is >= 1 and <= 3;
         foreach (var (from, to) in new[] { (4, 1), (5, 1), (6, 1), (4, 2), (5, 2), (6, 2) }) cluster.Send(from, to, new Suspect(View.Initial, new(from)));
-        foreach (var liar in new[] { 5, 6 }) cluster.Send(liar, 3, Claims.GivesUp(liar));
+        foreach (var byzantine in new[] { 5, 6 }) cluster.Send(byzantine, 3, Claims.GivesUp(byzantine));
         cluster.Settle();
         Assert.Equal([0, 0, 0, 1, 0, 0, 0], cluster.Members.Select(static member => member.Replica.View.Number));
         cluster.Loses = static (_, _, _) => false;

@@ -1,23 +1,27 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>VC-4, VC-5: a primary that crashed before its NEW-VIEW could leave has moved its window to the base of that view. Only that NEW-VIEW can bring the
+/// <summary>A primary that crashed before its NEW-VIEW could leave has moved its window to the starting checkpoint of that view. It must be able to bring the
 /// others there. n = 4, K = 4; nobody lies.</summary>
 public sealed class HiddenBaseTests
 {
-    [Fact]
-    public void A_base_that_only_a_crashed_primary_adopted_does_not_halt_the_others()
+    /// <param name="isCertified">True if 0 executes 4 too, and only 3 gets the certificate. Otherwise f + 1 replicas have that state, which once was enough.</param>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_starting_checkpoint_that_only_a_crashed_primary_knows_does_not_halt_the_others(bool isCertified)
     {
         var cluster = new ClusterUnderTest();
         int[] correct = [0, 1, 2];
         static bool IsCommit(in Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
 
-        // 1. All execute 1 to 3. Only 1 and 3 hear the COMMITs of 4, and execute it. Their CHECKPOINTs are lost.
-        for (var n = 1; n <= 3; n++) cluster.Submit(n == 1 ? Make.Open() : Make.Request(n - 1));
+        // 1. All execute 1 to 3. Only 1 and 3 hear the COMMITs of 4, and execute it. Only 3 hears CHECKPOINTs.
+        for (var n = 1; n <= 3; n++) cluster.Submit(n == 1 ? Make.Ping() : Make.Request(n - 1));
         cluster.AssertAllAt(3, 0, 1, 2, 3);
-        cluster.Loses = static (_, to, input) => input.Kind is InputKind.Checkpoint or InputKind.Status || (IsCommit(input) && to is 0 or 2);
+        cluster.Loses = (_, to, input) =>
+            input.Kind == InputKind.Status || (input.Kind == InputKind.Checkpoint && to != 3) || (IsCommit(input) && (to == 2 || (to == 0 && !isCertified)));
         cluster.Submit(Make.Request(3));
         cluster.AssertAllAt(4, 1, 3);
-        cluster.AssertAllAt(3, 0, 2);
+        cluster.AssertAllAt(3, 2);
 
         // 2. 5 is prepared at 0, 2 and 3. 1 hears nothing of it. All suspect 0.
         cluster.Loses = static (_, to, input) => input.Kind switch
@@ -29,7 +33,7 @@ public sealed class HiddenBaseTests
         cluster.Give(0, Input.Of(Make.Request(4)));
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster.Events(3, ProtocolEventKind.Prepared).Any(static one => one.Sequence.Value == 5)), $"{cluster}");
 
-        // 3. 1 hears the VIEW-CHANGEs of 2 and 3, fetches 5, and decides to begin view 1 at 4. It dies in the middle of the flush that its NEW-VIEW needs.
+        // 3. 1 hears the VIEW-CHANGEs of 2 and 3, fetches 5, and begins view 1. It dies in the middle of the flush that its NEW-VIEW needs.
         cluster.Loses = static (_, to, input) => input.Kind switch
         {
             InputKind.Suspect or InputKind.FetchBatch or InputKind.Batch => false,
@@ -38,7 +42,7 @@ public sealed class HiddenBaseTests
         };
         cluster.Suspect(View.Initial, 0, 2);
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].Replica is { IsActive: true, View.Number: 1 }), $"{cluster}");
-        Assert.Equal(4, cluster[1].Replica.StableCheckpoint.Value);
+        Assert.Equal([0, isCertified ? 4 : 0, 0], correct.Select(i => cluster[i].Replica.StableCheckpoint.Value));
 
         // 4. It starts again, and 3 is down for good. What 1 asks for is lost until the others have given up view 1, and so has it.
         cluster.Cut.Add(3);

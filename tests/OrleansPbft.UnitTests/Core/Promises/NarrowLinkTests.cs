@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>ST-1: nobody lies, is down, or orders anything, and the network loses nothing. But together the donors need more than a second for their answers. If each is
+/// <summary>Nobody lies, is down, or orders anything, and the network loses nothing. But together the donors need more than a second for their answers. If each is
 /// asked again before it has answered, what waits to be sent grows faster than it is sent.</summary>
 public sealed class NarrowLinkTests
 {
@@ -19,7 +19,7 @@ public sealed class NarrowLinkTests
     public void A_replica_gets_the_state_in_three_times_the_time_that_its_bytes_take(int replicas, int megabits, int pause)
     {
         var self = replicas - 1;
-        var donor = new ReplicaUnderTest(0, replicas).WithSession(); // it stands for all of them: their states are equal
+        var donor = new ReplicaUnderTest(0, replicas).WithFirstBatch(); // it stands for all of them: their states are equal
         var links = Enumerable.Range(0, self).Select(static _ => new LinkedList<Chunks>()).ToArray();
         var (next, credit) = (0, 0.0);
         var n = 1;

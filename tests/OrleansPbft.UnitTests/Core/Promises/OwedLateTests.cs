@@ -16,7 +16,7 @@ public sealed class OwedLateTests
             || (input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit && input.Vote.Sequence.Value == 9 && from == 2 && to == 1)
             || (input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit && input.Vote.Sequence.Value == 8 && to == 3)
             || input.Kind == InputKind.Status;
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 7; i++) cluster.Submit(Make.Request(i));
         cluster.Submit(Make.Request(8), to: 0); // the client asks the primary, and f + 1 replicas answer
         cluster.Settle();

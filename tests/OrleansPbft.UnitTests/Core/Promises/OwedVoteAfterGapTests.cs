@@ -15,12 +15,12 @@ public sealed class OwedVoteAfterGapTests
     {
         static bool IsCommit(in Input input, long n) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit && input.Vote.Sequence.Value == n;
 
-        // 1. The liar says COMMIT at 9 to 0 and 1 only, and at 10 to 0 and 3 only. So 10 is committed at 3, but 9 is not.
+        // 1. The Byzantine replica says COMMIT at 9 to 0 and 1 only, and at 10 to 0 and 3 only. So 10 is committed at 3, but 9 is not.
         var cluster = new ClusterUnderTest();
         cluster.Loses = (from, to, input) =>
             (input.Kind == InputKind.Checkpoint && to == 3) || input.Kind == InputKind.Status
             || (from == 2 && ((to == 3 && IsCommit(input, 9)) || (to == 1 && IsCommit(input, 10))));
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 7; i++) cluster.Submit(Make.Request(i));
         cluster.Submit(Make.Request(8), to: 0); // the client asks the primary, and f + 1 replicas answer
         cluster.Settle();
@@ -30,17 +30,17 @@ public sealed class OwedVoteAfterGapTests
         Assert.Equal([8L, 8L, 0L], new[] { 0, 1, 3 }.Select(i => cluster[i].Replica.StableCheckpoint.Value));
         Assert.Contains(cluster[3].Journal, static r => r.Kind == JournalRecordKind.Committed && r.Sequence.Value == 10);
 
-        // 2. 3 is away for a while. The liar says nothing more to 0 and 1.
+        // 2. 3 is away for a while. The Byzantine replica says nothing more to 0 and 1.
         cluster.Loses = static (from, to, _) => from is 2 or 3 || to == 3;
         cluster.Pass(TimeSpan.FromSeconds(seconds), step: TimeSpan.FromMilliseconds(250));
         cluster.Loses = static (from, to, input) => (from == 2 && (to != 3 || IsCommit(input, 10))) || (from, to) is (0, 3) or (3, 0);
         if (crash) cluster.Restart(3);
 
-        // 3. It is back, except for the link to 0. 1 and the liar bring it to 9, and so to 10.
+        // 3. It is back, except for the link to 0. 1 and the Byzantine replica bring it to 9, and so to 10.
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[3].Replica.LastExecuted.Value == 10), cluster.ToString());
         cluster.Pass(TimeSpan.FromSeconds(2));
 
-        // 4. The liar falls silent, and all others hear each other again. 1 needs the COMMIT of 3 at 10.
+        // 4. The Byzantine replica falls silent, and all others hear each other again. 1 needs the COMMIT of 3 at 10.
         cluster.Loses = static (_, _, _) => false;
         cluster.Cut.Add(2);
         int[] correct = [0, 1, 3];

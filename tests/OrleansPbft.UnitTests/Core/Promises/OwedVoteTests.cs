@@ -17,7 +17,7 @@ public sealed class OwedVoteTests
             (input.Kind == InputKind.Checkpoint && to == 3)
             || (input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit && input.Vote.Sequence.Value == 9 && from == 2 && to == 1)
             || input.Kind == InputKind.Status;
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 7; i++) cluster.Submit(Make.Request(i));
         cluster.Submit(Make.Request(8), to: 0); // the client asks the primary, and f + 1 replicas answer
         cluster.Settle();
@@ -30,7 +30,7 @@ public sealed class OwedVoteTests
         {
             cluster.Loses = static (from, _, input) => from == 3 && input.Kind != InputKind.Status;
             Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[3].Replica.StableCheckpoint.Value == 8));
-            cluster.Restart(3, cluster[3].Journal.FindIndex(static r => r.Kind == JournalRecordKind.StableCheckpoint) + 1);
+            cluster.Restart(3, cluster[3].Journal.FindIndex(static r => r.Kind == JournalRecordKind.Certificate) + 1);
         }
 
         cluster.Loses = static (_, _, _) => false; // all is healed
@@ -43,16 +43,16 @@ public sealed class OwedVoteTests
         Assert.All(correct, i => Assert.Equal(View.Initial, cluster[i].Replica.View)); // the primary did nothing wrong
     }
 
-    /// <summary>The same for a learner. Once it takes part, it votes for what it executed before, even if it crashed meanwhile.</summary>
+    /// <summary>The same for a recovering replica. Once it takes part, it votes for what it executed before, even if it crashed meanwhile.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void When_a_learner_takes_part_it_votes_for_the_batches_it_executed_before(bool crash)
+    public void When_a_recovering_replica_takes_part_it_votes_for_the_batches_it_executed_before(bool crash)
     {
-        var learner = Learners.Learner();
-        Learners.Follow(learner, 3);
-        if (crash) learner = new ReplicaUnderTest(journal: learner.Journal);
-        Learners.Vouched(learner, 0, 2);
-        Assert.Equal([1, 2, 3], learner.Votes.Where(static v => v.Phase == VotePhase.Commit).Select(static v => v.Sequence.Value));
+        var recovering = Learners.Learner();
+        Learners.Follow(recovering, 3);
+        if (crash) recovering = new ReplicaUnderTest(journal: recovering.Journal);
+        Learners.Vouched(recovering, 0, 2);
+        Assert.Equal([1, 2, 3], recovering.Votes.Where(static v => v.Phase == VotePhase.Commit).Select(static v => v.Sequence.Value));
     }
 }

@@ -10,15 +10,15 @@ public sealed class OwnOldProposalTests
     [InlineData(true, true)]
     [InlineData(false, false)]
     [InlineData(true, false)]
-    public void A_returned_primary_can_rebuild_the_state_that_it_vouched_for(bool isShown, bool isEarly)
+    public void A_returned_primary_can_rebuild_the_state_that_it_signed(bool isShown, bool isEarly)
     {
         static bool IsCommit(in Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
         var cluster = new ClusterUnderTest(7, hasIncarnations: true);
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster.Members.All(static one => !one.Replica.IsLearner)));
+        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster.Members.All(static one => !one.Replica.IsRecovering)));
 
         // 0 proposes a batch, which prepares, and loses its disk. View 1 carries the batch over. Before it commits, 6 shows 0 the old proposal.
         cluster.Loses = static (_, _, input) => IsCommit(input);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         var own = Assert.Single(cluster.BroadcastBy<PrePrepare>(0));
         cluster.Wipe(0);
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[0].Replica is { IsActive: true, View.Number: 1 }), $"{cluster}");
@@ -27,7 +27,7 @@ public sealed class OwnOldProposalTests
         cluster.Pass(TimeSpan.FromSeconds(1));
         for (var n = 2; n <= 15; n++) cluster.Submit(Make.Request(n - 1));
         cluster.AssertAllAt(15, 0, 1, 2, 3, 4, 5, 6);
-        Assert.False(cluster[0].Replica.IsLearner);
+        Assert.False(cluster[0].Replica.IsRecovering);
         Assert.Empty(cluster.Events(0, ProtocolEventKind.TransferStarted));
         if (isEarly)
         {
@@ -36,42 +36,38 @@ public sealed class OwnOldProposalTests
             return;
         }
 
-        // Only 0, 5 and 6 execute 16. They are f + 1, so the client has its answer, and view 2 begins at that checkpoint.
+        // 3 and 4 do not execute 16. The others certify that checkpoint, and view 2 starts there.
         cluster.Loses = static (from, to, input) =>
-            (IsCommit(input) && to is >= 1 and <= 4) || input.Kind == InputKind.Chunks || (input.Kind == InputKind.ViewChange && from is 3 or 4);
+            (IsCommit(input) && to is 3 or 4) || input.Kind == InputKind.Chunks || (input.Kind == InputKind.ViewChange && from is 3 or 4);
         cluster.Submit(Make.Request(15));
-        cluster.AssertAllAt(16, 0, 5, 6);
+        cluster.AssertAllAt(16, 0, 1, 2, 5, 6);
         foreach (var to in Enumerable.Range(0, 5))
         {
-            foreach (var liar in new[] { 5, 6 }) cluster.Send(liar, to, Claims.GivesUp(liar, view: 1));
+            foreach (var byzantine in new[] { 5, 6 }) cluster.Send(byzantine, to, Claims.GivesUp(byzantine, view: 1));
         }
 
         cluster.Submit(Make.Request(16));
         cluster.Give(1, Input.Resign);
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster.Members.All(static one => one.Replica.StableCheckpoint.Value == 16)), $"{cluster}");
 
-        // 0 restarts, the liars fall silent, and nothing is lost any more.
+        // 0 restarts, the Byzantine replicas fall silent, and nothing is lost any more.
         cluster.Cut.UnionWith([5, 6]);
         RestartWithoutSnapshot(cluster);
+        Assert.InRange(cluster[0].Replica.LastExecuted.Value, 16, 17);
         cluster.Loses = static (_, _, _) => false;
-        for (var round = 0; round < 12 && cluster[1].Replica.LastExecuted.Value < 17; round++)
+        for (var round = 0; round < 12 && cluster[3].Replica.LastExecuted.Value < 17; round++)
         {
             cluster.Submit(Make.Request(16));
             cluster.PassUnrecorded(10, step: TimeSpan.FromMilliseconds(250));
         }
 
-        Assert.True(cluster[1].Replica.LastExecuted.Value >= 17, $"Nothing for two minutes: {cluster}");
+        Assert.True(cluster[3].Replica.LastExecuted.Value >= 17, $"Nothing for two minutes: {cluster}");
     }
 
     /// <summary>A real journal notices the gap, and begins a snapshot at the next stable checkpoint. Nobody waits for that. Here it was not finished.</summary>
     private static void RestartWithoutSnapshot(ClusterUnderTest cluster)
     {
-        var journal = cluster[0].Journal;
-        for (var i = 0; i < journal.Count; i++)
-        {
-            if (journal[i].Kind == JournalRecordKind.StableCheckpoint) journal[i] = journal[i] with { Subject = null };
-        }
-
+        cluster[0].Journal.RemoveAll(static record => record.Kind == JournalRecordKind.StableState);
         cluster.Restart(0);
     }
 }

@@ -2,12 +2,12 @@ using static OrleansPbft.Core.Tests.Claims;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>N-2, VC-4: a view change takes the Q entry of one correct replica as proof that a batch was timely. So no correct replica may accept a
+/// <summary>A view change takes the Q entry of one correct replica as proof that a batch was timely. So no correct replica may accept a
 /// far timestamp where nothing has committed.</summary>
 public sealed class PoisonedTimeTests
 {
-    private static readonly Batch Bait = Make.Batch(new(WireLimits.TimestampMax - 1), Make.Open());
-    private static readonly Batch Poison = Make.Batch(new(WireLimits.TimestampMax), Make.Open());
+    private static readonly Batch Bait = Make.Batch(new(WireLimits.TimestampMax - 1), Make.Ping());
+    private static readonly Batch Poison = Make.Batch(new(WireLimits.TimestampMax), Make.Ping());
 
     /// <summary>n = 4; 0 lies. No message between correct replicas is lost or late, and all clocks are right.</summary>
     [Theory]
@@ -18,27 +18,27 @@ public sealed class PoisonedTimeTests
     {
         var cluster = new ClusterUnderTest(configure: o => o with { CheckpointInterval = k, LogWindow = 2 * k });
 
-        // 0 tells 3 nothing up to the checkpoint. 3 fetches the state from 1 and 2. They are fewer than q, so its window stays.
+        // 0 tells 3 nothing up to the checkpoint. 3 fetches the state from 1 and 2.
         cluster[3].KeepsStates = false;
         cluster.Loses = static (from, to, _) => from == 0 && to == 3;
         for (var n = 1; n <= k; n++)
         {
-            cluster.Submit(n == 1 ? Make.Open() : Make.Request(n - 1), to: 0);
+            cluster.Submit(n == 1 ? Make.Ping() : Make.Request(n - 1), to: 0);
             cluster.Settle();
         }
 
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[3].Replica.LastExecuted.Value == k), $"{cluster}");
-        Assert.Equal(0, cluster[3].Replica.StableCheckpoint.Value);
+        Assert.Equal(k, cluster[3].Replica.StableCheckpoint.Value);
         cluster.Cut.Add(0);
 
-        // Up to its fetched state, 3 accepts any time. It restarts while that state is being written, so its journal has only the proposal.
+        // Up to its fetched state, 3 once accepted any time. It restarts while that state is being written.
         if (baits) cluster.Give(3, Input.Of(Make.PrePrepare(k, Bait)));
         cluster[3].Journal.RemoveAll(static record => record.Kind == JournalRecordKind.StateFetched);
         cluster.Restart(3);
 
         // The next proposal is a microsecond later. Then 0 resigns, and claims to have prepared it.
         cluster.Give(3, Input.Of(Make.PrePrepare(k + 1, Poison)));
-        Claim(cluster, liars: [0], view: 1, new(new(k + 1), Poison.Digest, View.Initial), StateOf(cluster, 1));
+        Claim(cluster, faulty: [0], view: 1, new(new(k + 1), Poison.Digest, View.Initial), StateOf(cluster, 1));
 
         AssertGoesOn(cluster, Make.Request(k), correct: [1, 2, 3]);
     }
@@ -47,35 +47,35 @@ public sealed class PoisonedTimeTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_late_new_view_lets_no_liars_end_time(bool baits)
+    public void A_late_new_view_lets_no_Byzantine_replicas_end_time(bool baits)
     {
         // View 1 does not begin. 0 to 4 execute four batches in view 2. 5 stays in view 0, and fetches that state.
         var cluster = new ClusterUnderTest(7);
         cluster.Loses = static (from, to, input) =>
-            to == 6 || (to == 5 && (from < 2 || input.Kind is not (InputKind.Checkpoint or InputKind.Chunks))) || (to == 1 && input.Kind == InputKind.ViewChange)
+            to == 6 || (to == 5 && (from < 2 || input.Kind is not (InputKind.StableCheckpoint or InputKind.Chunks))) || (to == 1 && input.Kind == InputKind.ViewChange)
             || (to == 0 && input.Kind == InputKind.Request);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[2].Replica is { View.Number: 2, LastExecuted.Value: 1 }), $"{cluster}");
         for (var n = 2; n <= 4; n++) cluster.Submit(Make.Request(n - 1));
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[5].Replica is { View.Number: 0, LastExecuted.Value: 4 }), $"{cluster}");
         cluster.Cut.UnionWith([0, 1]);
 
-        // 5 accepts any time at 4, and then hears that view 0 is over. With its VIEW-CHANGE, 1 makes a valid NEW-VIEW that chooses the bait.
+        // 5 is offered the bait at 4, and then hears that view 0 is over. With its VIEW-CHANGE, 1 makes a valid NEW-VIEW, in which it wants the bait.
         if (baits) cluster.Give(5, Input.Of(Make.PrePrepare(4, Bait)));
         ViewChange Said(int i) => cluster.BroadcastBy<ViewChange>(i).First(static one => one.View.Number == 1);
         for (var i = 2; i <= 4; i++) cluster.Give(5, Input.Of(Said(i)));
         LogEntry bait = new(new(4), Bait.Digest, View.Initial);
-        ViewChange OfLiar(int i) => baits ? Lie(i, 1, bait, Held(0)) : Of(i, view: 1);
-        cluster.Give(6, Input.Of(Claims.NewView(new(7), 8, OfLiar(0), OfLiar(1), Said(2), Said(3), Said(5))));
+        ViewChange OfByzantine(int i) => baits ? Lie(i, 1, bait, Held(0)) : Of(i, view: 1);
+        cluster.Give(6, Input.Of(Claims.NewView(new(7), OfByzantine(0), OfByzantine(1), Said(2), Said(3), Said(5))));
 
-        // 6 accepts the choice. The next proposal is a microsecond later.
+        // 6 is offered the bait too. The next proposal is a microsecond later.
         cluster.Give(6, Input.Of(Make.PrePrepare(4, Bait, sender: 1, view: 1)));
         cluster.Give(6, Input.Of(Make.PrePrepare(5, Poison, sender: 1, view: 1)));
 
-        // All correct replicas meet in view 2. One of them waits in vain for a request, and the liars join in.
+        // All correct replicas meet in view 2. One of them waits in vain for a request, and the Byzantine replicas join in.
         cluster.Loses = static (_, to, input) => to == 2 && input.Kind == InputKind.Request;
         cluster.Pass(TimeSpan.FromSeconds(3));
-        Claim(cluster, liars: [0, 1], view: 3, new(new(5), Poison.Digest, new(1)), StateOf(cluster, 2));
+        Claim(cluster, faulty: [0, 1], view: 3, new(new(5), Poison.Digest, new(1)), StateOf(cluster, 2));
         cluster.Submit(Make.Request(4), to: 4);
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[3].Replica is { View.Number: 3, IsActive: true }), $"{cluster}");
 
@@ -83,7 +83,7 @@ public sealed class PoisonedTimeTests
     }
 
     /// <summary>n = 7; 0 and 6 lie. Like the test above, but the primary of the late view is correct. It must not date
-    /// its own proposal after the choice, because its entry in Q would be the one that the liars need.</summary>
+    /// its own proposal after the re-proposal, because its entry in Q would be the one that the Byzantine replicas need.</summary>
     [Fact]
     public void A_correct_primary_does_not_continue_an_invented_time()
     {
@@ -95,7 +95,7 @@ public sealed class PoisonedTimeTests
         cluster.Give(1, Input.Of(new FetchedBatch(new(1), Bait, new(5))));
         Assert.True(cluster[1].Replica is { IsActive: true, View.Number: 1 }, $"{cluster}");
 
-        cluster.Submit(Make.Open(client: 2), to: 1);
+        cluster.Submit(Make.Ping(client: 2), to: 1);
         cluster.Settle();
 
         Assert.Equal(cluster.Now, Assert.Single(cluster.BroadcastBy<PrePrepare>(1)).Batch.Timestamp);
@@ -106,11 +106,11 @@ public sealed class PoisonedTimeTests
     [Theory]
     [InlineData(false, 365)]
     [InlineData(true, 0)]
-    public void A_wrong_clock_helps_a_later_liar_only_until_the_next_stable_checkpoint(bool isPassed, int daysAhead)
+    public void A_wrong_clock_helps_a_later_Byzantine_replica_only_until_the_next_stable_checkpoint(bool isPassed, int daysAhead)
     {
         var cluster = new ClusterUnderTest();
         cluster.LeaderOf(0).Step(cluster.Now, LeaderInput.WallClock(cluster.Now.Plus(TimeSpan.FromDays(365))), new());
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         var refused = Assert.Single(cluster.BroadcastBy<PrePrepare>(0));
         cluster.LeaderOf(0).Step(cluster.Now, LeaderInput.WallClock(cluster.Now), new());
         if (isPassed)
@@ -121,29 +121,29 @@ public sealed class PoisonedTimeTests
 
         var (view, executed) = (cluster[1].Replica.View.Next, cluster[1].Replica.LastExecuted);
         cluster.Cut.Add(3);
-        Claim(cluster, liars: [3], view.Number, new(new(1), refused.Digest, View.Initial), Held(0));
+        Claim(cluster, faulty: [3], view.Number, new(new(1), refused.Digest, View.Initial), Held(0));
         if (isPassed) cluster.Give(1, Input.Resign);
-        cluster.Submit(Make.Open(client: 2));
+        cluster.Submit(Make.Ping(client: 2));
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[1].Replica.LastExecuted > executed));
 
         Assert.Equal(view, cluster[1].Replica.View);
         Assert.Equal(daysAhead, Math.Round(cluster[1].State.LastTimestamp.Since(cluster.Now).TotalDays));
     }
 
-    private static HeldCheckpoint StateOf(ClusterUnderTest cluster, int replica) => new(cluster[replica].Replica.LastExecuted, cluster[replica].State.ComputeDigest());
+    private static CheckpointId StateOf(ClusterUnderTest cluster, int replica) => new(cluster[replica].Replica.LastExecuted, cluster[replica].State.ComputeDigest());
 
-    private static ViewChange Lie(int liar, long view, LogEntry entry, HeldCheckpoint held) =>
-        new(new(view), held.Sequence, [held], [entry], [entry], new(liar), Make.Bytes($"lie {liar} {view}"));
+    private static ViewChange Lie(int byzantine, long view, LogEntry entry, CheckpointId held) =>
+        new(new(view), Certificate(held), [entry], [entry], new(byzantine), Make.Bytes($"lie {byzantine} {view}"));
 
-    private static void Claim(ClusterUnderTest cluster, int[] liars, long view, LogEntry entry, HeldCheckpoint held)
+    private static void Claim(ClusterUnderTest cluster, int[] faulty, long view, LogEntry entry, CheckpointId held)
     {
-        foreach (var to in Enumerable.Range(0, cluster.Members.Length).Except(liars))
+        foreach (var to in Enumerable.Range(0, cluster.Members.Length).Except(faulty))
         {
-            foreach (var liar in liars) cluster.Give(to, Input.Of(Lie(liar, view, entry, held)));
+            foreach (var byzantine in faulty) cluster.Give(to, Input.Of(Lie(byzantine, view, entry, held)));
         }
     }
 
-    /// <summary>The liars are silent from now on. Only what the real decoder refuses is lost. After half an hour, all correct replicas restart.</summary>
+    /// <summary>The Byzantine replicas are silent from now on. Only what the real decoder refuses is lost. After half an hour, all correct replicas restart.</summary>
     private static void AssertGoesOn(ClusterUnderTest cluster, Request request, int[] correct)
     {
         var limits = new WireLimits(cluster[0].Options);

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>VC-4, VC-5: a NEW-VIEW is its primary's vote for all choices. So its primary must have them in Q before anybody hears it. One that was far behind
+/// <summary>A NEW-VIEW is its primary's vote for all re-proposals. So its primary must have them in Q before anybody hears it. One that was far behind
 /// began without their batches, and so did one that crashed. n = 4; nobody lies.</summary>
 public sealed class PrimaryFarBehindTests
 {
@@ -12,12 +12,12 @@ public sealed class PrimaryFarBehindTests
     [InlineData(5, true)]
     public void Later_views_can_decide_even_if_the_primary_of_a_view_lacked_a_batch(int missed, bool crashes)
     {
-        var cluster = new ClusterUnderTest();
+        var cluster = new ClusterUnderTest(configure: static o => o with { SilenceTimeout = TimeSpan.FromHours(1) }); // so view 1 waits for its primary
         int[] correct = [0, 1, 2];
         for (var n = 1; n <= 16; n++)
         {
             if (n == missed) cluster.Cut.Add(1);
-            cluster.Submit(n == 1 ? Make.Open() : Make.Request(n - 1));
+            cluster.Submit(n == 1 ? Make.Ping() : Make.Request(n - 1));
         }
 
         cluster.AssertAllAt(16, 0, 2, 3);

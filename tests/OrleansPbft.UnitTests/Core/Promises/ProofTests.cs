@@ -1,18 +1,16 @@
-using static OrleansPbft.Core.Tests.TransferTests;
-
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Promise 2, "I can prove what I said": after a crash at any moment, a replica can rebuild from its own journal whatever it answered or vouched for.</summary>
+/// <summary>Promise 2, "I can prove what I said": after a crash at any moment, a replica can rebuild from its own journal whatever it answered or signed.</summary>
 public sealed class ProofTests
 {
     /// <summary>If a replica executed a batch without having accepted its proposal, the journal did not get the contents of the batch.</summary>
     [Fact]
-    public void A_checkpoint_survives_a_crash_though_a_request_was_doubted()
+    public void A_checkpoint_survives_a_crash_though_a_request_was_unauthenticated()
     {
-        var backup = new ReplicaUnderTest(self: 1).WithSession();
-        var doubted = Make.PrePrepare(2, Make.Request(1));
-        backup.Step(new PrePrepare(doubted.View, doubted.Sequence, doubted.Batch, doubted.Sender, doubted.Envelope) { IsDoubtful = true });
-        foreach (var i in new[] { 0, 2, 3 }) backup.Step(Make.Commit(doubted, i));
+        var backup = new ReplicaUnderTest(self: 1).WithFirstBatch();
+        var proposal = Make.PrePrepare(2, Make.Request(1));
+        backup.Step(new PrePrepare(proposal.View, proposal.Sequence, proposal.Batch, proposal.Sender, proposal.Envelope) { IsUnauthenticated = true });
+        foreach (var i in new[] { 0, 2, 3 }) backup.Step(Make.Commit(proposal, i));
         backup.Execute(Make.PrePrepare(3, Make.Request(2)));
         backup.Execute(Make.PrePrepare(4, Make.Request(3)));
         Assert.Single(backup.Broadcast<Checkpoint>());
@@ -25,7 +23,7 @@ public sealed class ProofTests
     [Fact]
     public void A_batch_executed_ahead_of_the_window_keeps_its_place_after_a_crash()
     {
-        var backup = new ReplicaUnderTest(self: 3).WithSession();
+        var backup = new ReplicaUnderTest(self: 3).WithFirstBatch();
         for (var n = 2; n <= 8; n++) backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         var eight = backup.State.ComputeDigest();
         var ahead = Make.PrePrepare(9, Make.Request(8));
@@ -41,18 +39,18 @@ public sealed class ProofTests
         Assert.Empty(again.Votes);
     }
 
-    /// <summary>With one liar, the cluster stopped for good after that crash.</summary>
+    /// <summary>With one Byzantine replica, the cluster stopped for good after that crash.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void The_cluster_continues_after_a_replica_with_a_doubted_request_crashes(bool isDoubted)
+    public void The_cluster_continues_after_a_replica_with_an_unauthenticated_request_crashes(bool isUnauthenticated)
     {
-        // 0 is the liar and the primary. 1 doubts the request at n = 2. 3 hears no COMMIT at n = 4.
+        // 0 is the Byzantine replica and the primary. 1 cannot authenticate the request at n = 2. 3 hears no COMMIT at n = 4.
         var cluster = new ClusterUnderTest();
         PrePrepare? hidden = null;
         cluster.Loses = (from, to, input) =>
         {
-            if (isDoubted && to == 1 && input.Kind == InputKind.PrePrepare && input.PrePrepare.Sequence.Value == 2)
+            if (isUnauthenticated && to == 1 && input.Kind == InputKind.PrePrepare && input.PrePrepare.Sequence.Value == 2)
             {
                 hidden = input.PrePrepare;
                 return true;
@@ -62,14 +60,14 @@ public sealed class ProofTests
                 || (input.Kind == InputKind.Checkpoint && (to == 3 || (from == 0 && to == 1)))
                 || input.Kind == InputKind.Status;
         };
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 3; i++)
         {
             cluster.Submit(Make.Request(i));
             if (i == 1 && hidden is { } h)
             {
-                var doubtful = new PrePrepare(h.View, h.Sequence, h.Batch, h.Sender, h.Envelope) { IsDoubtful = true };
-                cluster[1].Step(doubtful); // q COMMITs are there, so it executes
+                var unauthenticated = new PrePrepare(h.View, h.Sequence, h.Batch, h.Sender, h.Envelope) { IsUnauthenticated = true };
+                cluster[1].Step(unauthenticated); // q COMMITs are there, so it executes
             }
         }
 
@@ -84,53 +82,48 @@ public sealed class ProofTests
         Assert.True(works, cluster.ToString());
     }
 
-    /// <summary>A replica fetched a state within its window, and sent the CHECKPOINT before any journal had that state.</summary>
+    /// <summary>A replica once sent a CHECKPOINT that relied on a fetched state before any journal had that state.</summary>
     [Theory]
     [InlineData(6)]
     [InlineData(7)]
-    public void A_checkpoint_of_a_fetched_state_survives_a_crash(int replicas)
+    public void A_checkpoint_after_a_fetched_state_survives_a_crash(int replicas)
     {
-        ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(i => VotesTests.Donor(i, replicas, 8))];
-        var d8 = donors[0].State.ComputeDigest();
         var behind = new ReplicaUnderTest(replicas - 1, replicas);
-        behind.StepAll(Enumerable.Range(0, behind.Options.Cluster.WeakQuorum).Select(i => new Checkpoint(new(8), d8, new(i))));
-        behind.Tick(TimeSpan.FromMilliseconds(10));
-        behind.Tick(TimeSpan.FromMilliseconds(300));
-        VotesTests.ServeTo(behind, donors, Fetches(behind).ToArray(), replicas - 1);
-        Assert.Single(behind.Broadcast<Checkpoint>());
+        VotesTests.Fetch(behind, checkpoint: 8);
+        for (var n = 9; n <= 12; n++) behind.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        var signed = Assert.Single(behind.Broadcast<Checkpoint>());
+
         var again = new ReplicaUnderTest(replicas - 1, replicas, journal: behind.Journal);
-        Assert.Equal(8, again.Replica.LastExecuted.Value);
+
+        Assert.Equal((12, signed.Digest), (again.Replica.LastExecuted.Value, again.State.ComputeDigest()));
     }
 
-    /// <summary>A faulty primary makes each of the others doubt one request. All three lose power while they write their snapshots of the stable checkpoint.</summary>
+    /// <summary>A faulty primary proposes to each of the others one request that it cannot authenticate. All three lose power while they write their snapshots of the stable checkpoint.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Acknowledged_requests_survive_a_crash_of_all_replicas(bool isDoubted)
+    public void Acknowledged_requests_survive_a_crash_of_all_replicas(bool isUnauthenticated)
     {
         var cluster = new ClusterUnderTest();
         PrePrepare? hidden = null;
         cluster.Loses = (_, to, input) =>
         {
-            if (!isDoubted || input.Kind != InputKind.PrePrepare || to == 0 || input.PrePrepare.Sequence.Value != to + 1) return false;
+            if (!isUnauthenticated || input.Kind != InputKind.PrePrepare || to == 0 || input.PrePrepare.Sequence.Value != to + 1) return false;
             hidden = input.PrePrepare;
             return true;
         };
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         for (var i = 1; i <= 3; i++)
         {
             hidden = null;
             cluster.Submit(Make.Request(i));
-            if (hidden is { } h) cluster[i].Step(new PrePrepare(h.View, h.Sequence, h.Batch, h.Sender, h.Envelope) { IsDoubtful = true });
+            if (hidden is { } h) cluster[i].Step(new PrePrepare(h.View, h.Sequence, h.Batch, h.Sender, h.Envelope) { IsUnauthenticated = true });
         }
 
         foreach (var i in new[] { 1, 2, 3 })
         {
             Assert.Equal((i, 4L, 4L), (i, cluster[i].Replica.LastExecuted.Value, cluster[i].Replica.StableCheckpoint.Value));
-            for (var r = 0; r < cluster[i].Journal.Count; r++)
-            {
-                if (cluster[i].Journal[r].Kind == JournalRecordKind.StableCheckpoint) cluster[i].Journal[r] = cluster[i].Journal[r] with { Subject = null }; // not written yet
-            }
+            cluster[i].Journal.RemoveAll(static record => record.Kind == JournalRecordKind.StableState); // not written yet
         }
 
         cluster.Cut.Add(0);
@@ -145,16 +138,14 @@ public sealed class ProofTests
 
     /// <summary>Writing a large state takes a while. Until the journal keeps it, the replica says nothing that a crash could take back. It still votes.</summary>
     [Fact]
-    public void A_replica_announces_a_fetched_state_only_when_its_journal_keeps_it()
+    public void A_replica_relies_on_a_fetched_state_only_when_its_journal_keeps_it()
     {
-        ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 4, last: 4))];
         var behind = new ReplicaUnderTest(self: 3) { KeepsStates = false };
-        behind.StepAll(Enumerable.Range(0, 2).Select(i => new Checkpoint(new(4), donors[0].State.ComputeDigest(), new(i))));
-        behind.Tick(TimeSpan.FromMilliseconds(300));
-        VotesTests.ServeTo(behind, donors, Fetches(behind).ToArray(), self: 3);
-        Assert.Equal(4, behind.Replica.LastExecuted.Value);
+        VotesTests.Fetch(behind, checkpoint: 4);
 
-        behind.Execute(Make.PrePrepare(5, Make.Request(4)));
+        for (var n = 5; n <= 8; n++) behind.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        Assert.Empty(behind.Replies);
+        Assert.Empty(behind.Broadcast<Checkpoint>());
         Assert.Equal([VotePhase.Prepare, VotePhase.Commit], behind.Votes.Select(static vote => vote.Phase));
         behind.Step(Make.Request(4)); // executed: it would be answered from the cache
         Assert.Empty(behind.Replies);
@@ -163,10 +154,10 @@ public sealed class ProofTests
         behind.Tick(TimeSpan.FromSeconds(1));
         Assert.DoesNotContain(behind.Effects, static effect => effect is { Kind: EffectKind.Broadcast or EffectKind.Send, IsVote: false, Message: Checkpoint });
 
-        behind.Step(Input.StateKept(new(3)));
+        behind.Step(Input.StateSaved(new(3)));
         Assert.Empty(behind.Broadcast<Checkpoint>()); // an older one
-        behind.Step(Input.StateKept(new(4)));
-        Assert.Equal(4, Assert.Single(behind.Broadcast<Checkpoint>()).Sequence.Value);
+        behind.Step(Input.StateSaved(new(4)));
+        Assert.Equal(8, Assert.Single(behind.Broadcast<Checkpoint>()).Sequence.Value);
         behind.Step(Make.Request(4));
         Assert.Single(behind.Replies);
     }
@@ -175,71 +166,69 @@ public sealed class ProofTests
     [Fact]
     public void A_replica_that_waits_for_its_journal_blames_nobody()
     {
-        ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 4, last: 4))];
-        var behind = new ReplicaUnderTest(self: 3) { KeepsStates = false };
-        behind.StepAll(Enumerable.Range(0, 3).Select(i => new Checkpoint(new(4), donors[0].State.ComputeDigest(), new(i))));
+        var behind = new ReplicaUnderTest(self: 3, configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) }) { KeepsStates = false };
         behind.Step(Make.Request(3));
-        behind.Tick(TimeSpan.FromMilliseconds(300));
-        VotesTests.ServeTo(behind, donors, Fetches(behind).ToArray(), self: 3);
-        Assert.Equal((4L, 4L), (behind.Replica.LastExecuted.Value, behind.Replica.StableCheckpoint.Value));
+        VotesTests.Fetch(behind, checkpoint: 4);
 
         for (var n = 5; n <= 12; n++)
         {
-            behind.Execute(Make.PrePrepare(n, n == 5 ? Make.Open(client: 2) : Make.Request(n - 5, session: 5, client: 2)));
-            behind.Tick(TimeSpan.FromMilliseconds(190));
+            behind.Execute(Make.PrePrepare(n, n == 5 ? Make.Ping(client: 2) : Make.Request(n - 5, session: 5, client: 2)));
+            behind.Tick(behind.Options.RequestTimeout * 2);
             Assert.Empty(behind.Broadcast<Suspect>());
         }
 
-        behind.Step(Input.StateKept(new(4)));
+        behind.Step(Input.StateSaved(new(4)));
         Assert.Contains(behind.Replies, static reply => reply.Request == Make.Id(3));
     }
 
-    /// <summary>The peers may need that CHECKPOINT to move on. If f liars fall silent, there is no other.</summary>
-    [Fact]
-    public void A_replica_sends_the_checkpoint_of_a_fetched_state_even_after_a_crash()
+    /// <summary>The peers may need that certificate to move on. If f Byzantine replicas fall silent, there is no other.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_replica_shows_the_certificate_of_a_fetched_state_even_after_a_crash(bool isSaved)
     {
-        ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 4, last: 8))];
         var behind = new ReplicaUnderTest(self: 3) { KeepsStates = false };
-        behind.StepAll(Enumerable.Range(0, 2).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i))));
-        behind.Tick(TimeSpan.FromMilliseconds(300));
-        VotesTests.ServeTo(behind, donors, Fetches(behind).ToArray(), self: 3);
-        Assert.Equal((8, 0), (behind.Replica.LastExecuted.Value, behind.Replica.StableCheckpoint.Value));
+        VotesTests.Fetch(behind, checkpoint: 8);
 
-        var again = new ReplicaUnderTest(self: 3, journal: behind.Journal);
+        var again = new ReplicaUnderTest(self: 3, journal: behind.Journal.Where(record => isSaved || record.Kind != JournalRecordKind.StateFetched));
+        again.Step(new Status(View.Initial, true, new(4), new(7), new(1)));
 
-        Assert.Equal(8, Assert.Single(again.Broadcast<Checkpoint>()).Sequence.Value);
+        Assert.Equal(new(new(8), behind.State.ComputeDigest()), Assert.Single(again.Sent<StableCheckpoint>(1)).Certificate.Id);
     }
 
-    /// <summary>K-3: a replica whose state was wrong took its CHECKPOINT back. A crash must not bring that CHECKPOINT back.</summary>
+    /// <summary>A replica's memory was damaged when it signed a checkpoint. A restart repairs it, and must not bring that CHECKPOINT back.</summary>
     [Fact]
     public void The_latest_version_of_a_checkpoint_counts_after_a_crash()
     {
+        var right = new CheckpointId(new(4), VotesTests.Donor(0, replicas: 4, last: 4).State.ComputeDigest());
         var replica = VotesTests.Donor(3, replicas: 4, last: 3);
+        replica.Service.Corrupt();
         replica.Execute(Make.PrePrepare(4, Make.Request(3)));
-        var said = replica.Journal.FindIndex(static r => r.Kind == JournalRecordKind.CheckpointSaid);
-        replica.Journal.Insert(said, replica.Journal[said] with { Digest = Make.Digest("wrong") });
+        Assert.NotEqual(right.Digest, Assert.Single(replica.Broadcast<Checkpoint>()).Digest);
 
         var again = new ReplicaUnderTest(self: 3, journal: replica.Journal);
 
         Assert.Empty(again.Accusations); // of itself
+        Assert.Equal(right.Digest, Assert.Single(again.Broadcast<Checkpoint>()).Digest);
+        again.StepAll(Enumerable.Range(0, 2).Select(i => new Checkpoint(right.Sequence, right.Digest, new(i))));
         ViewChangeTests.Leave(again, 0, 2);
-        Assert.Equal(new HeldCheckpoint(new(4), replica.State.ComputeDigest()), again.Broadcast<ViewChange>().Last().Checkpoints[^1]);
+        Assert.Equal(right, again.Broadcast<ViewChange>().Last().Certificate.Id);
     }
 
-    /// <summary>K-3: a replica's memory rotted before the checkpoint at 4, and nobody noticed. Once it has fetched the state at 8, it knows
+    /// <summary>A replica's memory rotted before the checkpoint at 4, and nobody noticed. Once it has fetched the state at 8, it knows
     /// nothing any more of the one at 4.</summary>
     [Fact]
     public void A_replica_sends_no_checkpoints_from_before_a_transfer()
     {
-        ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 4, last: 8))];
         var behind = VotesTests.Donor(3, replicas: 4, last: 3);
         behind.Service.Corrupt();
         behind.Execute(Make.PrePrepare(4, Make.Request(3)));
-        behind.StepAll(Enumerable.Range(0, 2).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i))));
-        behind.Tick(TimeSpan.FromMilliseconds(300));
+        VotesTests.Fetch(behind, checkpoint: 8);
+        List<Effect> said = [.. behind.Effects];
 
-        VotesTests.ServeTo(behind, donors, Fetches(behind).ToArray(), self: 3);
+        said.AddRange(behind.Step(new Status(View.Initial, true, default, default, new(1))));
+        said.AddRange(behind.Tick(TimeSpan.FromSeconds(1)));
 
-        Assert.Equal([new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(3)) { At = behind.Now }], behind.Broadcast<Checkpoint>());
+        Assert.DoesNotContain(said, static effect => effect is { Kind: EffectKind.Broadcast or EffectKind.Send, IsVote: false, Message: Checkpoint });
     }
 }

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>ST-1: a liar cannot make a transfer last. Otherwise it could halt the cluster, because the others may need the votes of the replica that fetches
+/// <summary>A Byzantine replica cannot make a transfer last. Otherwise it could halt the cluster, because the others may need the votes of the replica that fetches
 /// the state (n = 4, f = 1).</summary>
 public sealed class SlowDonorTests
 {
@@ -13,7 +13,7 @@ public sealed class SlowDonorTests
     {
         const int last = 257;
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = K, LogWindow = 2 * K });
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(2);
         var next = 1;
         for (; next < K; next++) Ask(cluster, Make.Request(next, operations: [.. Enumerable.Range(0, 3).Select(part => $"{next} {part}".PadRight(40_000))]));
@@ -26,14 +26,14 @@ public sealed class SlowDonorTests
         Heal(cluster, request);
     }
 
-    /// <summary>Replicas 0 and 3 vouch for a checkpoint beyond the window of 2. So its window moves there before it has the state, and it drops the log in which
+    /// <summary>Replicas 0 and 3 sign a checkpoint beyond the window of 2. If that moved its window, it would drop the log in which
     /// replica 1 needs its votes.</summary>
     [Fact]
-    public void A_slow_donor_does_not_halt_the_cluster_when_a_needed_vote_can_no_longer_be_given()
+    public void A_slow_donor_does_not_halt_the_cluster_when_a_needed_vote_is_below_an_uncertified_checkpoint()
     {
         const int at = 300;
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = K, LogWindow = 2 * K });
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         cluster.Cut.Add(2);
         var next = 1;
         for (; next < K; next++) Ask(cluster, Make.Request(next, operations: [.. Enumerable.Range(0, 3).Select(part => $"{next} {part}".PadRight(40_000))]));
@@ -42,7 +42,7 @@ public sealed class SlowDonorTests
             || (to == 1 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit } && input.Vote.Sequence.Value >= at));
         for (; next < 3 * K; next++) Ask(cluster, Make.Request(next));
         Assert.Equal((3 * K, at - 1, 1), (At(cluster, 0), At(cluster, 1), At(cluster, 2)));
-        cluster.Give(2, Input.Of(new Checkpoint(new(3 * K), cluster[3].State.ComputeDigest(), new(3)) { At = cluster.Now }));
+        cluster.Give(2, Input.Of(new Checkpoint(new(3 * K), cluster[3].State.ComputeDigest(), new(3))));
 
         Heal(cluster, Make.Request(at - 1));
     }
@@ -80,7 +80,7 @@ public sealed class SlowDonorTests
         bool IsAnswered() => Enumerable.Range(0, donor).Count(i => cluster[i].State.Answer(request, View.Initial, new(i)) is not null) >= 2;
     }
 
-    /// <summary>The client asks the primary only, and is content with the answers of it and the liars.</summary>
+    /// <summary>The client asks the primary only, and is content with the answers of it and the Byzantine replicas.</summary>
     private static void Ask(ClusterUnderTest cluster, Request request)
     {
         cluster.Submit(request, to: 0);

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>ST-1, VC-9: 3 lies. 2 was away and fetches the state. Nothing commits at 1 without the vote of 2. 2 votes meanwhile if the others
+/// <summary>3 lies. 2 was away and fetches the state. Nothing commits at 1 without the vote of 2. 2 votes meanwhile if the others
 /// send it the proposals, however far these are beyond the stable checkpoint.</summary>
 public sealed class VoteOfTransferringTests
 {
@@ -15,7 +15,7 @@ public sealed class VoteOfTransferringTests
         const int Stable = 128;
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }); // the defaults
         cluster.Cut.Add(2);
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         var next = 1;
         for (; next < Stable; next++) cluster.Submit(Make.Request(next, operations: [.. Enumerable.Range(0, 3).Select(part => $"{next} {part}".PadRight(40_000))]));
         for (var i = 0; i < ahead; i++) cluster.Submit(Make.Request(next++));

@@ -6,31 +6,20 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>Promise 1, "I stand by my votes": whatever a replica voted for above its stable checkpoint is in its next VIEW-CHANGE.</summary>
 public sealed class VotesTests
 {
-    /// <summary>A replica fetched a state past the base of a NEW-VIEW. Its window stayed behind the base, and its next VIEW-CHANGE left out its
+    /// <summary>A replica fetched a state past the starting checkpoint of a NEW-VIEW. Its window stayed behind that checkpoint, and its next VIEW-CHANGE left out its
     /// votes beyond that window.</summary>
     [Theory]
     [InlineData(4)]
     [InlineData(6)]
     [InlineData(7)]
-    public void A_view_change_names_the_votes_given_after_fetching_a_state_past_the_base(int replicas)
+    public void A_view_change_names_the_votes_given_after_fetching_a_state_past_the_starting_checkpoint(int replicas)
     {
-        ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(i => Donor(i, replicas, 8))];
         var d4 = Donor(0, replicas, 4).State.ComputeDigest();
-        var d8 = donors[0].State.ComputeDigest();
-        var self = replicas - 1;
-        var f = donors[0].Options.Cluster.MaxFaulty;
-        var q = donors[0].Options.Cluster.Quorum;
-        var behind = new ReplicaUnderTest(self, replicas);
-        behind.StepAll(Enumerable.Range(0, f + 1).Select(i => new Checkpoint(new(8), d8, new(i))));
-        behind.Tick(TimeSpan.FromMilliseconds(10));
-        behind.Tick(TimeSpan.FromMilliseconds(300));
-        var fetches = Fetches(behind).ToArray();
-        Assert.NotEmpty(fetches);
-        if (replicas == 4) behind.Step(new Checkpoint(new(8), D("taken back"), new(1))); // only here, f + 1 and the replica itself would be q
-        ServeTo(behind, donors, fetches, self);
-        Assert.Equal((new SequenceNumber(8), new SequenceNumber(0)), (behind.Replica.LastExecuted, behind.Replica.StableCheckpoint));
+        var behind = new ReplicaUnderTest(replicas - 1, replicas);
+        var q = behind.Options.Cluster.Quorum;
+        Fetch(behind, checkpoint: 8);
 
-        HeldCheckpoint held = new(new(4), d4);
+        CheckpointId held = new(new(4), d4);
         behind.Step(ViewChangeTests.NewView(behind, 1, [.. Enumerable.Range(0, q).Select(i => Of(i, "12:null@0", "12:null@0", 4, view: 1, held: held))]));
         Assert.Equal(12, behind.Votes.Max(static vote => vote.Sequence.Value));
 
@@ -43,7 +32,7 @@ public sealed class VotesTests
     [Fact]
     public void A_crash_between_a_new_view_and_its_window_forgets_no_vote()
     {
-        HeldCheckpoint held = new(new(4), D("x"));
+        CheckpointId held = new(new(4), D("x"));
         var behind = new ReplicaUnderTest(self: 3);
         behind.Step(ViewChangeTests.NewView(behind, 1, [.. Enumerable.Range(0, 3).Select(i => Of(i, "12:null@0", "12:null@0", 4, view: 1, held: held))]));
         var entered = behind.Journal.FindIndex(static r => r.Kind == JournalRecordKind.ViewEntered);
@@ -56,10 +45,10 @@ public sealed class VotesTests
 
     /// <summary>The consequence: replica 2 lies, and two correct replicas executed different batches at n = 9, after the client was answered.</summary>
     [Fact]
-    public void A_liar_cannot_fork_the_replicas_by_withdrawing_a_checkpoint()
+    public void A_Byzantine_replica_cannot_fork_the_replicas_by_withdrawing_a_checkpoint()
     {
         ReplicaUnderTest a = new(0), b = new(1), x = new(3);
-        PrePrepare[] p = [null!, Make.PrePrepare(1, Make.Open()), .. Enumerable.Range(2, 9).Select(static n => Make.PrePrepare(n, Make.Request(n - 1)))];
+        PrePrepare[] p = [null!, Make.PrePrepare(1, Make.Ping()), .. Enumerable.Range(2, 9).Select(static n => Make.PrePrepare(n, Make.Request(n - 1)))];
 
         // View 0: a and b execute 1 ... 4, and the checkpoint at 4 is stable there. x hears nothing.
         for (var n = 1; n <= 10; n++)
@@ -80,40 +69,42 @@ public sealed class VotesTests
         var d4 = b.State.ComputeDigest();
         var d8 = a.State.ComputeDigest();
 
-        // x fetches the state at 8, for which a and the liar vouch. Then the liar takes its CHECKPOINT back.
+        // a and the Byzantine replica sign the state at 8, and then the Byzantine replica takes its CHECKPOINT back. x once fetched that state, and left its window behind.
         x.StepAll(new Checkpoint(new(8), d8, new(0)), new Checkpoint(new(8), d8, new(2)));
-        x.Tick(TimeSpan.FromMilliseconds(10));
         x.Tick(TimeSpan.FromMilliseconds(300));
-        var fetches = Fetches(x).ToArray();
+        Assert.Empty(Fetches(x));
         x.Step(new Checkpoint(new(8), D("taken back"), new(2)));
-        ServeTo(x, [a, b, a], fetches, 3);
-        Assert.Equal((8, 0), (x.Replica.LastExecuted.Value, x.Replica.StableCheckpoint.Value));
-        Assert.Equal(d8, x.State.ComputeDigest());
 
-        // View 1: b begins it with the VIEW-CHANGEs of a, b and the liar.
+        // View 1: b begins it with the VIEW-CHANGEs of a, b and the Byzantine replica.
         foreach (var one in new[] { a, b, x }) ViewChangeTests.Leave(one, one == b ? [0, 2] : [1, 2]);
         var said = a.Broadcast<ViewChange>().Last();
         b.Step(said);
-        b.Step(new ViewChange(new(1), new(4), [new(new(4), d4)], [], [], new(2), Make.Bytes("liar 1")));
+        b.Step(Of(2, view: 1, held: new(new(4), d4)));
         var first = b.Broadcast<NewView>().Single();
-        Assert.Equal((4, 10), (first.Decision.Base.Sequence.Value, first.Decision.Last.Value));
+        Assert.Equal((4, 10), (first.Decision.Start.Sequence.Value, first.Decision.Last.Value));
         a.Step(first);
         x.Step(first);
-        var wanted = x.Effects.Where(static e => e is { Kind: EffectKind.Send, IsVote: false, Message: FetchBatch } && e.To.Index == 0)
-            .Select(static e => (FetchBatch)e.Message).ToArray();
+
+        // x fetches the re-proposed batches and the state at 4.
         List<Vote> votes = [];
-        foreach (var fetch in wanted)
+        var asked = new Queue<Effect>(x.Effects);
+        while (asked.TryDequeue(out var effect))
         {
-            a.Now = a.Now.Plus(a.Options.StatusInterval);
-            a.Step(fetch);
-            foreach (var batch in a.Sent<FetchedBatch>(3).ToArray())
-            {
-                x.Step(batch);
-                votes.AddRange(x.Votes);
-            }
+            if (effect is not { Kind: EffectKind.Send, IsVote: false, Message: FetchBatch or FetchChunks, To.Index: 0 or 1 }) continue;
+            var peer = effect.To.Index == 0 ? a : b;
+            peer.Step(effect.Message);
+            foreach (var next in x.StepAll([.. peer.Sent<IPeerMessage>(3)])) asked.Enqueue(next);
+            votes.AddRange(x.Votes);
         }
 
-        // 9 and 10 commit at a, with the votes of a, x and the liar. b hears none of it.
+        foreach (var n in Enumerable.Range(5, 4))
+        {
+            foreach (var i in new[] { 0, 1, 2 }) x.Step(new Vote(VotePhase.Commit, new(1), new(n), p[n].Digest, new(i)));
+        }
+
+        Assert.Equal((8, 4), (x.Replica.LastExecuted.Value, x.Replica.StableCheckpoint.Value));
+
+        // 9 and 10 commit at a, with the votes of a, x and the Byzantine replica. b hears none of it.
         foreach (var n in new[] { 9, 10 })
         {
             Vote Of1(VotePhase phase, int i) => new(phase, new(1), new(n), p[n].Digest, new(i));
@@ -131,12 +122,12 @@ public sealed class VotesTests
 
         Assert.Equal((10, 10), (a.Replica.LastExecuted.Value, x.Replica.LastExecuted.Value));
 
-        // View 2: the liar begins it with the VIEW-CHANGEs of b, x and itself, by the rules.
+        // View 2: the Byzantine replica begins it with the VIEW-CHANGEs of b, x and itself, by the rules.
         foreach (var one in new[] { b, x }) ViewChangeTests.Leave(one, one == b ? [0, 2] : [1, 2]);
-        ViewChange lie = new(new(2), new(4), [new(new(4), d4), new(new(8), d8)], [], [], new(2), Make.Bytes("liar 2"));
-        var second = Claims.NewView(b.Options.Cluster, 8, b.Broadcast<ViewChange>().Last(), lie, x.Broadcast<ViewChange>().Last());
-        Assert.Equal((8, 10), (second.Decision.Base.Sequence.Value, second.Decision.Last.Value));
-        foreach (var n in new[] { 9, 10 }) Assert.Equal(p[n].Digest, second.Decision.ChoiceAt(new(n)));
+        var lie = Of(2, view: 2, held: new(new(8), d8)); // a, x and it have signed that state
+        var second = Claims.NewView(b.Options.Cluster, b.Broadcast<ViewChange>().Last(), lie, x.Broadcast<ViewChange>().Last());
+        Assert.Equal((8, 10), (second.Decision.Start.Sequence.Value, second.Decision.Last.Value));
+        foreach (var n in new[] { 9, 10 }) Assert.Equal(p[n].Digest, second.Decision.ReproposalAt(new(n)));
     }
 
     /// <summary>A replica may accept a proposal while its state is wrong, and say COMMIT for it once it is repaired.</summary>
@@ -144,7 +135,7 @@ public sealed class VotesTests
     public void A_repaired_replica_remembers_what_it_committed_to()
     {
         var donors = Donors(last: 4);
-        var rotten = new ReplicaUnderTest(self: 3).WithSession();
+        var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
         rotten.Execute(Big(2));
         rotten.Service.Corrupt();
         rotten.Execute(Big(3));
@@ -169,34 +160,47 @@ public sealed class VotesTests
         Assert.Equal(next.Digest, again.Broadcast<ViewChange>().Last().PreparedAt(new(5))?.Digest);
     }
 
-    /// <summary>The window moved to a checkpoint that the replica had executed itself, because the replica fetches another state far ahead. If
-    /// the replica did not say that it has this checkpoint, and f liars were silent, no view could begin.</summary>
+    /// <summary>If a replica could not prove where its window begins, and f Byzantine replicas were silent, no view could begin.</summary>
     [Fact]
-    public void A_view_change_names_the_replicas_checkpoint_at_the_start_of_its_window()
+    public void A_view_change_proves_the_start_of_its_window_even_if_the_replica_lacks_that_state()
     {
         var behind = Donor(6, replicas: 7, last: 3);
-        behind.Execute(Make.PrePrepare(4, Make.Request(3)));
-        var said = Assert.Single(behind.Broadcast<Checkpoint>());
-        Hear(behind, checkpoint: 12);
-        Assert.Equal(4, behind.Replica.StableCheckpoint.Value);
+        Hear(behind, checkpoint: 12, signers: 5);
+
         ViewChangeTests.Leave(behind);
-        Assert.Equal([new HeldCheckpoint(said.Sequence, said.Digest)], behind.Broadcast<ViewChange>().Last().Checkpoints);
+
+        var proof = behind.Broadcast<ViewChange>().Last().Certificate;
+        Assert.Equal((new CheckpointId(new(12), D("x")), 5), (proof.Id, proof.Checkpoints.Length));
     }
 
-    /// <summary>Nobody accepts a VIEW-CHANGE whose window does not begin at a checkpoint.</summary>
-    [Fact]
-    public void A_window_begins_at_a_checkpoint_even_if_L_is_not_a_multiple_of_K()
+    /// <summary>With fewer than q signers, the votes that the replica would drop may be the only ones left.</summary>
+    [Theory]
+    [InlineData(3, 0)]
+    [InlineData(4, 0)]
+    [InlineData(5, 24)]
+    public void Only_a_certificate_moves_the_window_however_far_ahead_the_others_are(int signers, int expected)
     {
         var behind = new ReplicaUnderTest(self: 6, replicas: 7, configure: static o => o with { LogWindow = 10 });
-        Hear(behind, checkpoint: 24);
-        Assert.Equal(16, behind.Replica.StableCheckpoint.Value);
+        Hear(behind, checkpoint: 24, signers);
+        Assert.Equal(expected, behind.Replica.StableCheckpoint.Value);
     }
 
-    private static void Hear(ReplicaUnderTest behind, int checkpoint)
+    private static void Hear(ReplicaUnderTest behind, int checkpoint, int signers)
     {
-        behind.StepAll(Enumerable.Range(0, behind.Options.Cluster.WeakQuorum).Select(i => new Checkpoint(new(checkpoint), D("x"), new(i))));
+        behind.StepAll(Enumerable.Range(0, signers).Select(i => new Checkpoint(new(checkpoint), D("x"), new(i))));
         behind.Tick(TimeSpan.FromMilliseconds(10));
         behind.Tick(TimeSpan.FromMilliseconds(300));
+    }
+
+    /// <summary>Makes the last replica of a cluster learn of a stable checkpoint, and fetch its state.</summary>
+    internal static void Fetch(ReplicaUnderTest behind, int checkpoint)
+    {
+        var cluster = behind.Options.Cluster;
+        ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(i => Donor(i, cluster.Replicas, checkpoint))];
+        behind.StepAll(Enumerable.Range(0, cluster.Quorum).Select(i => new Checkpoint(new(checkpoint), donors[0].State.ComputeDigest(), new(i))));
+        behind.Tick(TimeSpan.FromMilliseconds(300));
+        ServeTo(behind, donors, Fetches(behind).ToArray(), cluster.Replicas - 1);
+        Assert.Equal((checkpoint, checkpoint), (behind.Replica.LastExecuted.Value, behind.Replica.StableCheckpoint.Value));
     }
 
     internal static ReplicaUnderTest Donor(int self, int replicas, int last)
@@ -204,7 +208,7 @@ public sealed class VotesTests
         var donor = new ReplicaUnderTest(self, replicas);
         for (var n = 1; n <= last; n++)
         {
-            donor.Execute(n == 1 ? Make.PrePrepare(1, Make.Open()) : Make.PrePrepare(n, Make.Request(n - 1)));
+            donor.Execute(n == 1 ? Make.PrePrepare(1, Make.Ping()) : Make.PrePrepare(n, Make.Request(n - 1)));
             if (n % 4 != 0) continue;
             var digest = donor.State.ComputeDigest();
             for (var i = 0; i < replicas; i++) donor.Step(new Checkpoint(new(n), digest, new(i)));

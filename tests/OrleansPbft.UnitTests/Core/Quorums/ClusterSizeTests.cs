@@ -3,7 +3,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Safety and liveness depend on these thresholds. They are checked for every possible n (LESSONS B8, B9).</summary>
+/// <summary>Safety and liveness depend on these thresholds. They are checked for every possible n.</summary>
 public sealed class ClusterSizeTests
 {
     public static TheoryData<int> Sizes => [1, .. Enumerable.Range(4, ClusterSize.ReplicasMax - 3)];

@@ -4,7 +4,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>N-6: each replica has one vote for one digest, whatever it sends, how often, and in which order.</summary>
+/// <summary>Each replica has one vote for one digest, whatever it sends, how often, and in which order.</summary>
 public sealed class VoteTallyTests
 {
     private static readonly Digest[] Digests = [Make.Digest("a"), Make.Digest("b"), Make.Digest("c")];

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>When a client accepts the answers to a read, asks again, or has the read ordered (C-7).</summary>
+/// <summary>When a client accepts the answers to a read, asks again, or has the read ordered.</summary>
 public sealed class QuorumReadTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(640);
@@ -55,7 +55,7 @@ public sealed class QuorumReadTests
     }
 
     [Fact]
-    public void A_liar_with_an_absurd_sequence_is_left_out_as_soon_as_q_others_answer()
+    public void A_Byzantine_replica_with_an_absurd_sequence_is_left_out_as_soon_as_q_others_answer()
     {
         Answer(_read, 3, "lie", executed: WireLimits.NumberMax, prepared: WireLimits.NumberMax);
         Answer(_read, 0, "a");

@@ -2,13 +2,13 @@ using System.Text;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>What a replica answers to reads (C-7), and how it limits their effects.</summary>
+/// <summary>What a replica answers to reads, and how it limits their effects.</summary>
 public sealed class ReplicaReadsTests
 {
     [Fact]
     public void A_read_is_answered_at_once_from_the_current_state_without_ordering()
     {
-        var replica = new ReplicaUnderTest().WithSession();
+        var replica = new ReplicaUnderTest().WithFirstBatch();
         replica.Execute(Make.PrePrepare(2, Make.Request(1, operations: ["put"])));
 
         replica.Step(Make.Read(5, client: 9));
@@ -24,7 +24,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void A_read_waits_only_for_batches_that_were_prepared_when_it_arrived()
     {
-        var replica = new ReplicaUnderTest().WithSession();
+        var replica = new ReplicaUnderTest().WithFirstBatch();
         var second = Make.PrePrepare(2, Make.Request(1, operations: ["second"]));
         var third = Make.PrePrepare(3, Make.Request(2, operations: ["third"]));
         Prepare(replica, second);
@@ -44,7 +44,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void A_delayed_answer_names_what_was_prepared_when_the_read_arrived()
     {
-        var replica = new ReplicaUnderTest().WithSession();
+        var replica = new ReplicaUnderTest().WithFirstBatch();
         var second = Make.PrePrepare(2, Make.Request(1));
         var third = Make.PrePrepare(3, Make.Request(2));
         Prepare(replica, second);
@@ -61,7 +61,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void A_read_is_answered_at_once_from_an_older_state_if_there_is_no_room_to_wait()
     {
-        var replica = new ReplicaUnderTest(configure: static options => options with { PendingMax = 4 }).WithSession();
+        var replica = new ReplicaUnderTest(configure: static options => options with { PendingMax = 4 }).WithFirstBatch();
         Prepare(replica, Make.PrePrepare(2, Make.Request(1)));
         for (var i = 1; i <= 4; i++)
         {
@@ -80,7 +80,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void The_highest_prepared_number_survives_a_checkpoint()
     {
-        var replica = new ReplicaUnderTest().WithSession();
+        var replica = new ReplicaUnderTest().WithFirstBatch();
         for (var n = 2; n <= 4; n++) replica.Execute(Make.PrePrepare(n, Make.Request(n)));
         var ahead = Make.PrePrepare(7, Make.Request(9));
         Prepare(replica, ahead);
@@ -96,7 +96,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void The_highest_prepared_number_survives_a_restart()
     {
-        var before = new ReplicaUnderTest().WithSession();
+        var before = new ReplicaUnderTest().WithFirstBatch();
         var second = Make.PrePrepare(2, Make.Request(1));
         var records = new List<JournalRecord>();
         records.AddRange(Records(before.Step(second)));
@@ -115,7 +115,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void A_misbehaving_query_gets_a_definite_answer_and_changes_no_state()
     {
-        var replica = new ReplicaUnderTest().WithSession();
+        var replica = new ReplicaUnderTest().WithFirstBatch();
         var before = replica.State.ComputeDigest();
 
         replica.Step(Make.Read(1, 1, "last", "throw", "put", "huge", "last"));
@@ -164,7 +164,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void Large_answers_use_up_the_room_of_their_client()
     {
-        var replica = new ReplicaUnderTest(configure: static options => options with { PendingMax = 100 }).WithSession();
+        var replica = new ReplicaUnderTest(configure: static options => options with { PendingMax = 100 }).WithFirstBatch();
         replica.Execute(Make.PrePrepare(2, Make.Request(1, operations: ["say 60000"])));
 
         for (var i = 1; i <= 2; i++) replica.Step(Make.Read(i, 1, "say 60000"));
@@ -178,7 +178,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void Reads_are_charged_for_their_operations()
     {
-        var replica = new ReplicaUnderTest().WithSession();
+        var replica = new ReplicaUnderTest().WithFirstBatch();
         var operations = Enumerable.Repeat("last", replica.Options.OperationsMax).ToArray();
         var done = 0;
         for (var i = 1; i <= 100; i++)
@@ -194,7 +194,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void A_read_with_too_many_large_results_is_stopped_early()
     {
-        var replica = new ReplicaUnderTest().WithSession();
+        var replica = new ReplicaUnderTest().WithFirstBatch();
 
         replica.Step(Make.Read(1, 9, [.. Enumerable.Repeat("huge", 1000), "last"]));
 
@@ -206,7 +206,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void Reads_that_waited_are_answered_as_far_as_there_is_room()
     {
-        var replica = new ReplicaUnderTest().WithSession();
+        var replica = new ReplicaUnderTest().WithFirstBatch();
         var second = Make.PrePrepare(2, Make.Request(1));
         Prepare(replica, second);
         for (var i = 1; i <= 100; i++) replica.Step(Make.Read(i, 9, "say 100000"));
@@ -222,7 +222,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void A_read_does_not_wait_for_a_batch_prepared_beyond_a_gap()
     {
-        var replica = new ReplicaUnderTest().WithSession();
+        var replica = new ReplicaUnderTest().WithFirstBatch();
         Prepare(replica, Make.PrePrepare(8, Make.Request(50)));
 
         for (var n = 2; n <= 4; n++)
@@ -238,7 +238,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void A_diverged_replica_answers_no_reads()
     {
-        var replica = new ReplicaUnderTest().WithSession();
+        var replica = new ReplicaUnderTest().WithFirstBatch();
         for (var n = 2; n <= 3; n++) replica.Execute(Make.PrePrepare(n, Make.Request(n)));
         var fourth = Make.PrePrepare(4, Make.Request(4));
         Prepare(replica, fourth);

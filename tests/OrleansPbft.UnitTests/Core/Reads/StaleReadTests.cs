@@ -3,14 +3,14 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>No read is answered from a state that is older than one that any replica executed before the read began (C-7). This tests the argument of
+/// <summary>No read is answered from a state that is older than one that any replica executed before the read began. This tests the argument of
 /// <see cref="QuorumRead"/>.</summary>
 /// <remarks>The model follows the rules of a correct cluster. A correct replica executes s only if the correct replicas that prepared it, together with all faulty ones, are at
 /// least q. It reports everything that it prepared. The state after s has the value "s".</remarks>
 public sealed class StaleReadTests
 {
     [Fact]
-    public void A_read_from_four_replicas_is_never_stale_whatever_a_liar_does()
+    public void A_read_from_four_replicas_is_never_stale_whatever_a_Byzantine_replica_does()
     {
         var accepted = 0;
         var stale = 0;

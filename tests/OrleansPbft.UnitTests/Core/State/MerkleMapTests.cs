@@ -5,7 +5,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>K-2: the root depends only on the content, and updating it costs only as much as has changed.</summary>
+/// <summary>The root depends only on the content, and updating it costs only as much as has changed.</summary>
 public sealed class MerkleMapTests
 {
     [Fact]

@@ -1,19 +1,19 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>K-2: a digest hashes only what changed since the last one. When the last one was computed makes no difference.</summary>
+/// <summary>A digest hashes only what changed since the last one. When the last one was computed makes no difference.</summary>
 public sealed class ReplicatedStateTests
 {
     [Fact]
     public void A_digest_taken_twice_is_the_same()
     {
         var state = new StateUnderTest();
-        state.Execute(Make.Open());
-        state.Execute(Make.Request(1));
+        state.Execute(Make.Batch(Make.Noon, Make.Ping()));
+        state.Execute(Make.Batch(Make.Noon, Make.Request(1)));
 
         Assert.Equal(state.Digest, state.Digest);
     }
 
-    /// <summary>One state computes its digest at random moments, as for a status page, and another only at the end. Meanwhile sessions are evicted, windows move and results are
+    /// <summary>One state computes its digest at random moments, as for a status page, and another only at the end. Meanwhile sessions are removed, windows move and results are
     /// dropped. Each of these invalidates what a digest had cached.</summary>
     [Fact]
     public void The_digest_does_not_depend_on_when_earlier_digests_were_computed()
@@ -27,11 +27,11 @@ public sealed class ReplicatedStateTests
             for (var step = 0; step < 80; step++)
             {
                 var client = 1 + random.Next(4);
-                var request = random.Next(8) == 0
-                    ? Make.Open(client, nonce: 1 + random.Next(4))
-                    : Make.Request(1 + random.Next(12), session: 1 + random.Next(6), client, new string('x', random.Next(200)));
-                asked.Execute(request);
-                left.Execute(request);
+                var time = Make.Noon.Plus(TimeSpan.FromSeconds(5 * step));
+                var session = SessionId.Create(Make.Noon.Plus(TimeSpan.FromSeconds(100 * ((step / 20) + 1 - (random.Next(8) / 6)))), random: 0);
+                var batch = Make.Batch(time, new Request(new(Make.Client(client), session, 1 + random.Next(9)), [new byte[random.Next(200)]], default));
+                asked.Execute(batch);
+                left.Execute(batch);
                 outcomes.UnionWith(left.Outcomes);
                 if (random.Next(3) == 0) _ = asked.Digest;
             }
@@ -41,7 +41,7 @@ public sealed class ReplicatedStateTests
 
         ReplyStatus[] seen =
         [
-            ReplyStatus.Executed, ReplyStatus.SessionOpened, ReplyStatus.SessionUnknown, ReplyStatus.BelowWindow, ReplyStatus.AboveWindow, ReplyStatus.ResultDropped,
+            ReplyStatus.Executed, ReplyStatus.SessionExpired, ReplyStatus.Busy, ReplyStatus.SessionUnknown, ReplyStatus.BelowWindow, ReplyStatus.AboveWindow, ReplyStatus.ResultDropped,
         ];
         Assert.Superset(new HashSet<ReplyStatus>(seen), outcomes);
     }
@@ -53,9 +53,9 @@ public sealed class ReplicatedStateTests
         var roomy = new SessionTable(new() { Cluster = new(4), SessionReplyBytesMax = 400 });
         var cramped = new SessionTable(new() { Cluster = new(4), SessionReplyBytesMax = 399 });
         var roots = new List<(Digest Roomy, Digest Cramped)>();
-        Change(table => table.Open(Make.Id(number: 7, session: 0), new(1), Make.Noon));
-        Change(table => table.Keep(table.Find(Make.Id(1))!, number: 1, new(2), request: default, new byte[200]));
-        Change(table => table.Keep(table.Find(Make.Id(2))!, number: 2, new(3), request: default, new byte[200]));
+        Change(table => table.TryOpen(Make.Id(1)));
+        Change(table => table.Record(table.Find(Make.Id(1))!, new(number: 1, new(2), request: default, new byte[200])));
+        Change(table => table.Record(table.Find(Make.Id(2))!, new(number: 2, new(3), request: default, new byte[200])));
 
         Assert.Equal([true, true, false], roots.Select(static r => r.Roomy == r.Cramped));
         Assert.NotNull(roomy.Find(Make.Id(1))!.ReplyOf(1).Results);
@@ -80,10 +80,10 @@ public sealed class ReplicatedStateTests
 
         public IEnumerable<ReplyStatus> Outcomes => [.. _outbox.Effects.ToArray().Select(static effect => effect.ReplyMessage.Status)];
 
-        public void Execute(Request request)
+        public void Execute(Batch batch)
         {
             _outbox.Clear();
-            _state.Execute(_state.LastExecuted.Next, Make.Batch(Make.Noon, request), View.Initial, new(0), _outbox);
+            _state.Execute(_state.LastExecuted.Next, batch, View.Initial, new(0), _outbox);
         }
     }
 }

@@ -4,7 +4,7 @@ using System.Text;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>S-1, S-3: the effect of an operation depends only on the agreed order and state, not on anything that differs between replicas.</summary>
+/// <summary>The effect of an operation depends only on the agreed order and state, not on anything that differs between replicas.</summary>
 public sealed class SameOutcomeTests
 {
     /// <summary>Reads leave nothing behind that could influence the next operation, such as a larger buffer.</summary>
@@ -12,8 +12,8 @@ public sealed class SameOutcomeTests
     public void A_replica_that_answered_reads_gets_the_same_results_as_the_others()
     {
         ReplicatedState one = NewState(), other = NewState();
-        Execute(one, Make.Open());
-        Execute(other, Make.Open());
+        Execute(one, Make.Ping());
+        Execute(other, Make.Ping());
 
         one.Query(Make.Read(1, 9, "say 33000"), out _);
         one.Query(Make.Read(2, 9, "say 40000"), out _);
@@ -28,7 +28,7 @@ public sealed class SameOutcomeTests
     public void A_replica_that_restarted_gets_the_same_results_as_the_others()
     {
         ReplicatedState stayed = NewState(), restarted = NewState();
-        Execute(stayed, Make.Open());
+        Execute(stayed, Make.Ping());
         Execute(stayed, Make.Request(1, operations: "say 33000"));
         Execute(stayed, Make.Request(2, operations: "say 40000"));
         Assert.True(restarted.RestoreSnapshot(stayed.TakeSnapshot()));
@@ -42,7 +42,7 @@ public sealed class SameOutcomeTests
     public void Reads_at_some_replicas_do_not_make_their_states_differ()
     {
         var cluster = new ClusterUnderTest();
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         foreach (var reader in new[] { 0, 1 })
         {
             cluster[reader].Step(Make.Read(1, 9, "say 33000"));
@@ -74,7 +74,6 @@ public sealed class SameOutcomeTests
                 written += now;
             }
         }), resultBytesMax: 1024);
-        Execute(state, Make.Open());
 
         Assert.Equal((status, status == "Done" ? bytes : 0), Execute(state, Make.Request(1)));
     }
@@ -87,7 +86,7 @@ public sealed class SameOutcomeTests
     public void A_service_that_asks_for_far_too_much_room_is_refused(int room)
     {
         var state = NewState(new Writer(result => result.GetSpan(room)[0] = 1), resultBytesMax: 1024);
-        Execute(state, Make.Open());
+        Execute(state, Make.Ping());
         var before = GC.GetAllocatedBytesForCurrentThread();
 
         var outcome = Execute(state, Make.Request(1));
@@ -107,7 +106,7 @@ public sealed class SameOutcomeTests
             if (fills) room.Fill(7);
             result.Advance(100);
         }));
-        Execute(state, Make.Open());
+        Execute(state, Make.Ping());
         Execute(state, Make.Request(1));
         fills = false;
 
@@ -125,7 +124,7 @@ public sealed class SameOutcomeTests
             result.GetSpan(2000);
             result.Advance(2001);
         }));
-        Execute(state, Make.Open());
+        Execute(state, Make.Ping());
 
         Assert.Equal(("Failed", 0), Execute(state, Make.Request(1)));
     }
@@ -135,7 +134,7 @@ public sealed class SameOutcomeTests
     public void The_culture_of_the_host_does_not_change_a_result()
     {
         var state = NewState(new Writer(static result => result.Write(Encoding.UTF8.GetBytes($"{-1.5}"))));
-        Execute(state, Make.Open());
+        Execute(state, Make.Ping());
         var before = CultureInfo.CurrentCulture;
         var hosts = (CultureInfo)CultureInfo.InvariantCulture.Clone();
         hosts.NumberFormat = new() { NegativeSign = "minus ", NumberDecimalSeparator = "," };
@@ -158,7 +157,6 @@ public sealed class SameOutcomeTests
     public void An_operation_that_runs_out_of_memory_or_stack_gives_no_result()
     {
         var state = NewState(new Writer(static _ => throw new InvalidOperationException("The index could not be made.", new InsufficientExecutionStackException())));
-        Execute(state, Make.Open());
 
         Assert.Throws<InvalidOperationException>(() => Execute(state, Make.Request(1)));
         Assert.True(OperationResults.TryRead(state.Query(Make.Read(1), out _), out var read));
@@ -175,7 +173,6 @@ public sealed class SameOutcomeTests
             runs++;
             result.Write(new byte[2000]);
         }), resultBytesMax: 1024);
-        Execute(state, Make.Open());
 
         var results = Results(state, Make.Request(1, operations: [.. Enumerable.Repeat("x", 16)]));
 

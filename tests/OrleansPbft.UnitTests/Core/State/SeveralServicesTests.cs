@@ -68,19 +68,19 @@ public sealed class SeveralServicesTests
         Assert.Equal(empty, refusing.ComputeDigest()); // the store had taken its tree already, and gave it back
     }
 
-    /// <summary>C-1: a faulty primary may propose what a stranger asks, but no replica executes it. The list is part of the order.</summary>
+    /// <summary>A faulty primary may propose what a stranger asks, but no replica executes it. The list is part of the order.</summary>
     [Fact]
     public void What_a_client_asks_that_is_not_on_the_list_is_not_executed()
     {
         var state = Create(new Counter(), new ClientRegister([(Make.Client(), "operator")]));
         var stranger = Make.Client(2);
-        var opening = Make.Batch(Make.Noon, Make.Open(client: 2));
+        var asked = Make.Batch(Make.Noon, Make.Ping(client: 2));
 
-        Assert.Equal((ReplyStatus.SessionUnknown, 0), Open(opening));
+        Assert.Equal((ReplyStatus.NotListed, 0), Order(asked));
         Execute(state, To(1, StateMachine<ClientCommand, ListedEntry[]>.Encode(new AllowClient($"{stranger}", "stranger"))));
-        Assert.Equal((ReplyStatus.SessionOpened, 2), Open(opening));
+        Assert.Equal((ReplyStatus.Executed, 2), Order(asked));
 
-        (ReplyStatus, int) Open(Batch batch)
+        (ReplyStatus, int) Order(Batch batch)
         {
             _outbox.Clear();
             state.Execute(state.LastExecuted.Next, batch, View.Initial, new(0), _outbox);
@@ -94,7 +94,7 @@ public sealed class SeveralServicesTests
 
     private OperationResult[] Execute(ReplicatedState state, params ReadOnlyMemory<byte>[] operations)
     {
-        if (_number++ == 0) state.Execute(state.LastExecuted.Next, Make.Batch(Make.Noon, Make.Open()), View.Initial, new(0), _outbox);
+        _number++;
         _outbox.Clear();
         state.Execute(state.LastExecuted.Next, Make.Batch(Make.Noon, new Request(Make.Id(_number), [.. operations], Make.Bytes("request"))), View.Initial, new(0), _outbox);
         Assert.True(OperationResults.TryRead(_outbox.Effects[0].ReplyMessage.Results, out var results));

@@ -4,7 +4,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>ST-1, B39: only exactly the requested chunk is accepted from a donor, and nothing that a donor sends does harm.</summary>
+/// <summary>Only exactly the requested chunk is accepted from a donor, and nothing that a donor sends does harm.</summary>
 public sealed class StateChunkTests
 {
     /// <summary>Chunks of every kind: the header, inner nodes, the digests of buckets, and one or many entries.</summary>
@@ -98,7 +98,7 @@ public sealed class StateChunkTests
     public void A_chunk_is_no_larger_than_asked_for_unless_it_is_one_entry_or_digests()
     {
         var donor = new StateUnderTest();
-        donor.Execute(Make.Batch(Make.Noon, Make.Open()));
+        donor.Execute(Make.Batch(Make.Noon, Make.Ping()));
         for (var i = 0; i < 40; i++)
         {
             donor.Execute(Make.Batch(Make.Noon, StateUnderTest.Write(i + 1, KeyValueOperation.Put($"large/{i}", new byte[i * 1000]))));
@@ -171,12 +171,12 @@ public sealed class StateChunkTests
         Assert.Equal(chunks.Count, chunks.Select(static c => c.Id).Distinct().Count());
     }
 
-    /// <summary>docs/wire-format.md, word by word: the header chunk, the chunk of the tree, and all digests up to that of the checkpoint.</summary>
+    /// <summary>docs/reference/wire-format.md, word by word: the header chunk, the chunk of the tree, and all digests up to that of the checkpoint.</summary>
     [Fact]
     public void Chunks_and_digests_follow_the_documented_wire_format()
     {
         var donor = new StateUnderTest();
-        donor.Execute(Make.Batch(new(77), Make.Open(), StateUnderTest.Write(1, KeyValueOperation.Put("key", "value"u8))));
+        donor.Execute(Make.Batch(Make.Noon, StateUnderTest.Write(1, KeyValueOperation.Put("key", "value"u8))));
         var chunks = donor.State.TakeSnapshot().AllChunks(1 << 16);
         var service = chunks.Single(static c => c.Id.Tree == ChunkId.Service).Bytes;
         var session = chunks.Single(static c => c.Id.Tree == ChunkId.Sessions).Bytes;
@@ -186,16 +186,17 @@ public sealed class StateChunkTests
         byte[] results = [.. session.AsSpan(session.Length - 22)]; // one result of 13 bytes
         var put = KeyValueOperation.Put("key", "value"u8);
         var request = Sha([.. U32(1), .. U32(put.Length), .. put]);
-        byte[] sessionFields = [.. I64(1), .. new byte[15], 1, .. I64(Make.Open().Id.Number), .. I64(1), .. I64(1), .. I64(2)];
+        var id = I64(Make.Session().Value);
+        byte[] sessionFields = [.. id, .. new byte[15], 1, .. I64(1)];
         Assert.Equal([2, .. sessionFields, .. U32(1), .. I64(1), .. I64(1), .. request, 1, .. U32(results.Length), .. results], session);
 
-        byte[] sessionDigested = [.. "OrleansPbft/1 session\0"u8, .. I64(1), 1, .. new byte[15], .. sessionFields.AsSpan(24), .. I64(1), .. I64(1), .. request, 1, .. Sha(results)];
+        byte[] sessionDigested = [.. "OrleansPbft/1 session\0"u8, .. id, 1, .. new byte[15], .. sessionFields.AsSpan(24), .. I64(1), .. I64(1), .. request, 1, .. Sha(results)];
         var serviceRoot = Sha([0, .. Sha(key), .. Sha([.. I64(1), .. value])]);
-        var sessionsRoot = Sha([0, .. Sha([0, 0, 0, 0, 0, 0, 0, 1]), .. Sha(sessionDigested)]);
+        var sessionsRoot = Sha([0, .. Sha([.. new byte[15], 1, .. id]), .. Sha(sessionDigested)]);
         byte[] header =
         [
-            .. I64(77), 2,
-            0, .. sessionsRoot, 16, 0, .. I64(1), .. I64(2),
+            .. I64(Make.Noon.Microseconds), 2,
+            0, .. sessionsRoot, 8, 0, .. I64(0),
             15, .. "KeyValueStore/1"u8, .. serviceRoot, 8, 0, .. I64(1),
         ];
         Assert.Equal(header, chunks.Single(static c => c.Id == ChunkId.Header).Bytes);

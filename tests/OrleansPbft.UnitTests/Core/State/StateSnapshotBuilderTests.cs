@@ -3,7 +3,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>D-2: a state that was written chunk by chunk is rebuilt from these chunks, and only from them.</summary>
+/// <summary>A state that was written chunk by chunk is rebuilt from these chunks, and only from them.</summary>
 public sealed class StateSnapshotBuilderTests
 {
     [Theory]

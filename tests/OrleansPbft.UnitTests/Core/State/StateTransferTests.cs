@@ -5,7 +5,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>ST-1, ST-2, K-3: a fetched state is equal to the donor's and behaves like it. Only the parts that differ were fetched.</summary>
+/// <summary>A fetched state is equal to the donor's and behaves like it. Only the parts that differ were fetched.</summary>
 public sealed class StateTransferTests
 {
     private enum Receiver
@@ -105,7 +105,7 @@ public sealed class StateTransferTests
         Assert.Equal((1, true), (again.ChunksTaken, again.IsComplete)); // the header shows that nothing is missing
     }
 
-    /// <summary>ST-2: sixty entries changed all over a large state. All its larger parts differ, but little of each is fetched.</summary>
+    /// <summary>Sixty entries changed all over a large state. All its larger parts differ, but little of each is fetched.</summary>
     [Fact]
     public void A_state_with_few_scattered_changes_is_not_fetched_as_a_whole()
     {
@@ -125,7 +125,7 @@ public sealed class StateTransferTests
         Assert.Equal(donor.Digest, receiver.Digest);
     }
 
-    /// <summary>B42: the target changes after every few chunks, and every entry changes now and then. Fetched parts are kept.</summary>
+    /// <summary>The target changes after every few chunks, and every entry changes now and then. Fetched parts are kept.</summary>
     [Fact]
     public void A_transfer_keeps_fetched_parts_when_its_target_changes()
     {
@@ -151,7 +151,7 @@ public sealed class StateTransferTests
         Assert.Equal(donor.Digest, receiver.Digest);
     }
 
-    /// <summary>K-3: a byte flipped in memory does not change digests that were computed before. Computing them again reveals it, and the difference is one chunk.</summary>
+    /// <summary>A byte flipped in memory does not change digests that were computed before. Computing them again reveals it, and the difference is one chunk.</summary>
     [Theory]
     [InlineData(ChunkId.Service)]
     [InlineData(ChunkId.Sessions)]
@@ -231,7 +231,7 @@ public sealed class StateTransferTests
         Assert.Equal(donor.Digest, receiver.Digest);
     }
 
-    /// <summary>K-2: a snapshot is not a copy. With snapshots alive, the next digest still costs one path for one write.</summary>
+    /// <summary>A snapshot is not a copy. With snapshots alive, the next digest still costs one path for one write.</summary>
     [Fact]
     public void A_snapshot_costs_only_the_changes_after_it()
     {

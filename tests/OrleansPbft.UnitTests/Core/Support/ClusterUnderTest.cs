@@ -15,7 +15,7 @@ internal sealed class ClusterUnderTest
 
     /// <param name="replicas">How many replicas there are.</param>
     /// <param name="configure">Changes the options.</param>
-    /// <param name="hasIncarnations">True if a replica that starts without a record joins as a learner (D-5). Otherwise it takes part at once.</param>
+    /// <param name="hasIncarnations">True if a replica that starts without a record joins as a learner. Otherwise it takes part at once.</param>
     /// <param name="createSecond">Makes the second service of a replica; null if there is one service.</param>
     /// <param name="down">Replicas that are down from the start.</param>
     public ClusterUnderTest(
@@ -58,7 +58,9 @@ internal sealed class ClusterUnderTest
 
     public Leader LeaderOf(int replica) => _leaders[replica];
 
-    public IEnumerable<Reply> RepliesOf(int replica) => Log.Where(l => l.Of == replica && l.Effect.Kind == EffectKind.Reply).Select(static l => l.Effect.ReplyMessage);
+    /// <summary>A replica's replies, without those that only point to the primary.</summary>
+    public IEnumerable<Reply> RepliesOf(int replica) =>
+        Log.Where(l => l.Of == replica && l.Effect is { Kind: EffectKind.Reply, ReplyMessage.Status: not ReplyStatus.NotPrimary }).Select(static l => l.Effect.ReplyMessage);
 
     public IEnumerable<ProtocolEvent> Events(int replica, ProtocolEventKind kind) =>
         Log.Where(l => l.Of == replica && l.Effect.Kind == EffectKind.Report && l.Effect.Event.Kind == kind).Select(static l => l.Effect.Event);
@@ -86,42 +88,25 @@ internal sealed class ClusterUnderTest
         Settle();
     }
 
+    /// <summary>Has one request of <paramref name="client"/> executed, which shows the leader how long a batch takes.</summary>
+    public void WarmUp(int client, TimeSpan step)
+    {
+        var ping = Make.Ping(client);
+        Submit(ping, to: 0);
+        Assert.True(Pass(TimeSpan.FromSeconds(1), () => AnswerTo(ping.Id) is not null, step));
+        Pass(2 * step, step: step);
+    }
+
     /// <summary>A client sends a request to one replica.</summary>
     public void Submit(Request request, int to) => Deliver(-1, to, Input.Of(request));
 
-    /// <summary>A client opens a session, while time passes in steps of <paramref name="step"/>. Returns its number.</summary>
-    public long Open(int client, TimeSpan step, long nonce = 7)
-    {
-        var open = Make.Open(client, nonce);
-        Submit(open, to: 0);
-        Assert.True(Pass(TimeSpan.FromSeconds(1), () => AnswerTo(open.Id) is not null, step));
-        Pass(2 * step, step: step);
-        return AnswerTo(open.Id)!.Session.Value;
-    }
-
-    /// <summary>Each client opens a session, and uses it. There are not so many at a time that they end one another's. Messages take 1 ms.</summary>
-    public void OpenAndUse(Request[] openings)
-    {
-        var step = TimeSpan.FromMilliseconds(1);
-        foreach (var some in openings.Chunk(100))
-        {
-            Forget();
-            foreach (var open in some) Submit(open, to: 0);
-            Pass(200 * step, step: step);
-            var opened = RepliesOf(0).Where(static reply => reply.Status == ReplyStatus.SessionOpened).ToArray();
-            Assert.Equal(some.Length, opened.Length);
-            foreach (var reply in opened) Submit(Make.Request(1, reply.Session.Value, (int)reply.Request.Client.Value), to: 0);
-            Pass(200 * step, step: step);
-        }
-    }
-
     /// <summary>The reply on which two of the first three replicas agree, which is f + 1 of four. Null if there is none.</summary>
-    public Reply? AnswerTo(RequestId id) => Enumerable.Range(0, 3).SelectMany(RepliesOf).Where(reply => reply.Request == id && reply.Status != ReplyStatus.Busy)
-        .GroupBy(static reply => (reply.Status, reply.Session, reply.Sequence))
+    public Reply? AnswerTo(RequestId id) => Enumerable.Range(0, 3).SelectMany(RepliesOf).Where(reply => reply.Request == id && !Reply.IsHint(reply.Status))
+        .GroupBy(static reply => (reply.Status, reply.Sequence))
         .FirstOrDefault(static equal => equal.Select(static reply => reply.Sender).Distinct().Count() >= 2)?.First();
 
     /// <summary>A replica passes a request on to another.</summary>
-    public void PassOn(Request request, int from, int to) => Deliver(from, to, Input.Of(request));
+    public void Forward(Request request, int from, int to) => Deliver(from, to, Input.Of(request));
 
     /// <summary>A client sends a request to all replicas but the primary of view 0.</summary>
     public void SubmitToBackups(Request request)
@@ -253,7 +238,7 @@ internal sealed class ClusterUnderTest
                     break;
                 case EffectKind.Send: Deliver(index, effect.To.Index, Sealed(effect)); break;
                 case EffectKind.Relay: Deliver(index, effect.To.Index, effect.AsInput()); break;
-                case EffectKind.Order: Lead(index, LeaderInput.Of(effect.Request!, effect.AskedBy)); break;
+                case EffectKind.Order: Lead(index, LeaderInput.Of(effect.Request!)); break;
                 case EffectKind.InformLeader: Lead(index, LeaderInput.Of(effect.LeaderUpdate)); break;
             }
         }
@@ -272,13 +257,11 @@ internal sealed class ClusterUnderTest
     private static IPeerMessage Sealed(IPeerMessage message) => message switch
     {
         PrePrepare { Envelope.IsEmpty: true } p => new PrePrepare(p.View, p.Sequence, p.Batch, p.Sender, Make.Bytes(p.ToString())),
-        ViewChange { Envelope.IsEmpty: true } v => Sealed(v),
-        NewView { Envelope.IsEmpty: true } v => new NewView(v.View, v.WithSealed(Sealed).ViewChanges, v.Decision, v.Sender, Make.Bytes(v.ToString())),
+        Checkpoint { Envelope.IsEmpty: true } c => c with { Envelope = Make.Bytes(c.ToString()) },
+        ViewChange { Envelope.IsEmpty: true } v => v with { Envelope = Make.Bytes(v.ToString()) },
+        NewView { Envelope.IsEmpty: true } v => (NewView)v.SignNested(static one => Make.Bytes($"{one}")) with { Envelope = Make.Bytes(v.ToString()) },
         _ => message,
     };
-
-    private static ViewChange Sealed(ViewChange v) =>
-        new(v.View, v.StableCheckpoint, v.Checkpoints, v.Prepared, v.PrePrepared, v.Sender, Make.Bytes(v.ToString()));
 
     /// <inheritdoc/>
     public override string ToString() => string.Join("; ", Members.Select(static m =>

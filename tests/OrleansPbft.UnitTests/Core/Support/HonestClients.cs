@@ -6,21 +6,20 @@ internal sealed class HonestClients
     private readonly ClusterUnderTest _cluster;
     private readonly Dictionary<ClientId, RequestId> _asked;
 
-    /// <param name="cluster">The cluster. Each client has opened a session there since the log was last forgotten. It uses its first one.</param>
+    /// <param name="cluster">The cluster.</param>
     /// <param name="first">The number of the first client.</param>
     /// <param name="count">How many there are.</param>
     public HonestClients(ClusterUnderTest cluster, int first, int count)
     {
         _cluster = cluster;
-        var sessions = cluster.RepliesOf(1).ToLookup(static reply => reply.Request.Client, static reply => reply.Session.Value);
-        _asked = Enumerable.Range(first, count).ToDictionary(static client => Make.Client(client), client => Make.Id(0, sessions[Make.Client(client)].First(), client));
+        _asked = Enumerable.Range(first, count).ToDictionary(static client => Make.Client(client), static client => Make.Id(0, client: client));
     }
 
     /// <summary>The replicas that they ask.</summary>
     public int[] To { get; init; } = [0];
 
     /// <summary>What they ask for.</summary>
-    public Func<RequestId, Request> Makes { get; init; } = static id => Make.Request(id.Number, id.Session.Value, (int)id.Client.Value);
+    public Func<RequestId, Request> Makes { get; init; } = static id => Make.Request(id.Number, session: 1, (int)id.Client.Value);
 
     /// <summary>Each client sends its next request.</summary>
     public void Ask()

@@ -5,7 +5,7 @@ internal static class Learners
 {
     public const long Incarnation = 77;
 
-    public static readonly PrePrepare First = Make.PrePrepare(1, Make.Open());
+    public static readonly PrePrepare First = Make.PrePrepare(1, Make.Ping());
 
     public static ReplicaUnderTest Learner(int self = 1, Func<ProtocolOptions, ProtocolOptions>? configure = null, long incarnation = Incarnation) =>
         new(self, configure: configure, incarnation: incarnation);
@@ -22,15 +22,15 @@ internal static class Learners
     public static void Vouched(ReplicaUnderTest learner, params int[] by)
     {
         learner.Remember([.. by.SelectMany(i => learner.Step(Voucher(i, learner.Replica.Snapshot().Id.Index)))]);
-        Assert.False(learner.Replica.IsLearner);
+        Assert.False(learner.Replica.IsRecovering);
     }
 
     public static void Later(ReplicaUnderTest replica) => replica.Now = replica.Now.Plus(replica.Options.StatusInterval);
 
     public static PrePrepare Proposal(int n) => n == 1 ? First : Make.PrePrepare(n, Make.Request(n - 1));
 
-    public static ViewChange At(int sender, HeldCheckpoint held, long view = 1) =>
-        new(new(view), held.Sequence, [held], [], [], new(sender), Make.Bytes($"at {sender} {view}"));
+    public static ViewChange At(int sender, CheckpointId held, long view = 1) =>
+        new(new(view), Claims.Certificate(held), [], [], new(sender), Make.Bytes($"at {sender} {view}"));
 
     /// <summary>Others leave view 0, and the learner goes with them.</summary>
     public static void LeaveWith(ReplicaUnderTest learner, params int[] others)
@@ -81,7 +81,7 @@ internal static class Learners
         Stabilise(learner, 4, []);
         Stabilise(learner, 8, []);
         digest = learner.State.ComputeDigest();
-        Assert.False(learner.Replica.IsLearner);
+        Assert.False(learner.Replica.IsRecovering);
         return learner;
     }
 

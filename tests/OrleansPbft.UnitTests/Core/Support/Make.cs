@@ -9,14 +9,13 @@ internal static class Make
 
     public static ClientId Client(int number = 1) => new((UInt128)number);
 
-    public static RequestId Id(long number, long session = 1, int client = 1) => new(Client(client), new SessionId(session), number);
+    public static RequestId Id(long number, long session = 1, int client = 1) => new(Client(client), Session(session), number);
 
-    /// <summary>Opens a session. A small <paramref name="nonce"/> counts as drawn at noon.</summary>
-    public static Request Open(int client = 1, long nonce = 7)
-    {
-        if (nonce < int.MaxValue) nonce = SessionNonce.Draw(Noon, nonce);
-        return new(new(Client(client), SessionId.None, nonce), [], Bytes($"open {client} {nonce}"));
-    }
+    /// <summary>A session that expires nine minutes after noon.</summary>
+    public static SessionId Session(long number = 1) => SessionId.Create(Noon.Plus(TimeSpan.FromMinutes(9)), (int)number);
+
+    /// <summary>A request that the service ignores, in a session of its own.</summary>
+    public static Request Ping(int client = 1, long session = 7) => Request(1, 1_000_000 + session, client, RecordingService.Ping);
 
     public static Request Request(long number, long session = 1, int client = 1, params string[] operations)
     {

@@ -8,6 +8,9 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>A service that remembers every applied operation, in order. "throw", "reject" and "huge" do what they say. "say N" returns N letters.</summary>
 internal sealed class RecordingService : IStateMachine
 {
+    /// <summary>An operation that does nothing, and is not remembered.</summary>
+    public const string Ping = "ping";
+
     private StateTree _tree = new();
 
     public List<string> Applied { get; } = [];
@@ -27,6 +30,7 @@ internal sealed class RecordingService : IStateMachine
         switch (text)
         {
             case "throw": throw new InvalidOperationException($"on {Environment.CurrentManagedThreadId}");
+            case Ping: return;
             case "reject": throw new OperationRejectedException("not like this");
             case "huge":
                 result.Write(new byte[10 << 20]);

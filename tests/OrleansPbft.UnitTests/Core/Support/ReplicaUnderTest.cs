@@ -48,7 +48,10 @@ internal sealed class ReplicaUnderTest
 
     public IEnumerable<Vote> Votes => Effects.Where(e => e is { Kind: EffectKind.Broadcast, IsVote: true }).Select(e => e.Vote);
 
-    public IEnumerable<Reply> Replies => Effects.Where(e => e.Kind == EffectKind.Reply).Select(e => e.ReplyMessage);
+    /// <summary>The replies of the last step, without those that only point to the primary.</summary>
+    public IEnumerable<Reply> Replies => AllReplies.Where(static reply => reply.Status != ReplyStatus.NotPrimary);
+
+    public IEnumerable<Reply> AllReplies => Effects.Where(e => e.Kind == EffectKind.Reply).Select(e => e.ReplyMessage);
 
     public IEnumerable<ReadReply> ReadReplies => Effects.Where(e => e.Kind == EffectKind.AnswerRead).Select(e => e.ReadReplyMessage);
 
@@ -57,10 +60,10 @@ internal sealed class ReplicaUnderTest
     public IEnumerable<IgnoreReason> Ignored => Effects
         .Where(e => e is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Ignored }).Select(e => (IgnoreReason)e.Event.Amount);
 
-    /// <summary>True if it has given up its current view (VC-14).</summary>
+    /// <summary>True if it has given up its current view.</summary>
     public bool HasGivenUp => Journal.Exists(record => record.Kind == JournalRecordKind.ViewsGivenUp && record.View > Replica.View);
 
-    /// <summary>True if its journal confirms at once that it keeps a fetched state. Otherwise a test gives <see cref="Input.StateKept"/>.</summary>
+    /// <summary>True if its journal confirms at once that it keeps a fetched state. Otherwise a test gives <see cref="Input.StateSaved"/>.</summary>
     public bool KeepsStates { get; set; } = true;
 
     public Effect[] Step(in Input input)
@@ -71,7 +74,7 @@ internal sealed class ReplicaUnderTest
         var effects = Take();
         if (KeepsStates && Array.Find(effects, static e => e is { Kind: EffectKind.Persist, Record.Kind: JournalRecordKind.StateFetched }) is { Kind: EffectKind.Persist } kept)
         {
-            effects = Effects = [.. effects, .. Step(Input.StateKept(kept.Record.Sequence))];
+            effects = Effects = [.. effects, .. Step(Input.StateSaved(kept.Record.Sequence))];
         }
 
         return effects;
@@ -81,7 +84,6 @@ internal sealed class ReplicaUnderTest
     private Input Dated(in Input input) => input switch
     {
         { Kind: InputKind.Suspect, Suspect: { At.Microseconds: 0 } suspect } => Input.Of(suspect with { At = Now }),
-        { Kind: InputKind.Checkpoint, Checkpoint: { At.Microseconds: 0 } checkpoint } => Input.Of(checkpoint with { At = Now }),
         _ => input,
     };
 
@@ -136,10 +138,10 @@ internal sealed class ReplicaUnderTest
 
     public IEnumerable<ProtocolEvent> Events(ProtocolEventKind kind) => Effects.Where(e => e.Kind == EffectKind.Report && e.Event.Kind == kind).Select(e => e.Event);
 
-    /// <summary>Opens session 1 for client 1 at n = 1.</summary>
-    public ReplicaUnderTest WithSession()
+    /// <summary>Executes a first batch, at n = 1.</summary>
+    public ReplicaUnderTest WithFirstBatch()
     {
-        Execute(Make.PrePrepare(1, Make.Open()));
+        Execute(Make.PrePrepare(1, Make.Ping()));
         return this;
     }
 

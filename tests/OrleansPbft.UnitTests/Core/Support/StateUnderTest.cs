@@ -7,7 +7,7 @@ namespace OrleansPbft.Core.Tests;
 internal sealed class StateUnderTest
 {
     public static readonly ProtocolOptions Options =
-        new() { Cluster = new(4), SessionsMax = 3, SessionWindow = 4, ResultBytesMax = 16 << 10, SessionReplyBytesMax = 24 << 10, OperationsMax = 100 };
+        new() { Cluster = new(4), SessionsMax = 12, SessionWindow = 4, ResultBytesMax = 16 << 10, SessionReplyBytesMax = 24 << 10, OperationsMax = 100 };
 
     private readonly Outbox _outbox = new();
 
@@ -30,26 +30,20 @@ internal sealed class StateUnderTest
         foreach (var batch in batches) Execute(batch);
     }
 
-    /// <summary>Batches of every kind of request: sessions opened, evicted and opened again, windows that move, repeats, entries written and deleted.</summary>
+    /// <summary>Batches of every kind of request: sessions that begin, expire and find no room, windows that move, repeats, entries written and deleted.</summary>
     /// <param name="random">Draws them.</param>
     /// <param name="batches">How many.</param>
     /// <param name="keys">How many keys they use.</param>
     /// <param name="from">How many batches of a load there were before. This one goes on with their sessions.</param>
     public static IReadOnlyList<Batch> Load(Random random, int batches, int keys, int from = 0)
     {
-        Request[] opening = [Make.Open(1, nonce: 1), Make.Open(2, nonce: 1)];
-        return
-        [
-            .. from == 0 ? [Make.Batch(new(1_000_000), opening)] : Array.Empty<Batch>(),
-            .. Enumerable.Range(from, batches).Select(i =>
-                Make.Batch(new(1_000_001 + i), [.. Enumerable.Range(0, random.Next(4)).Select(_ => Request(random, keys, 1 + (i / 16)))])),
-        ];
+        return [.. Enumerable.Range(from, batches).Select(i => Make.Batch(TimeOf(i), [.. Enumerable.Range(0, random.Next(4)).Select(_ => Request(random, keys, i))]))];
     }
 
     /// <summary>One session, and <paramref name="keys"/> entries written through it.</summary>
     public static IReadOnlyList<Batch> Fill(int keys, int valueBytes = 16) =>
     [
-        Make.Batch(Make.Noon, Make.Open()),
+        Make.Batch(Make.Noon, Make.Ping()),
         .. Enumerable.Range(0, keys).Chunk(100).Select((chunk, i) =>
             Make.Batch(Make.Noon, Write(i + 1, [.. chunk.Select(key => KeyValueOperation.Put(Key(key), new byte[valueBytes]))]))),
     ];
@@ -64,12 +58,13 @@ internal sealed class StateUnderTest
 
     public static string Key(int number) => $"key/{number}";
 
-    private static Request Request(Random random, int keys, int number)
+    private static Instant TimeOf(int batch) => Make.Noon.Plus(TimeSpan.FromSeconds(batch));
+
+    private static Request Request(Random random, int keys, int batch)
     {
-        var client = 1 + random.Next(2);
-        if (random.Next(40) == 0) return Make.Open(client, nonce: 1 + random.Next(4));
-        var operations = Enumerable.Range(0, random.Next(12)).Select(_ => Operation(random, keys)).ToImmutableArray();
-        return new(Make.Id(number + random.Next(5), 1 + random.Next(4), client), operations, default);
+        var session = SessionId.Create(TimeOf((batch / 32 * 32) + (random.Next(3) * 32)), random.Next(2));
+        var operations = Enumerable.Range(0, 1 + random.Next(12)).Select(_ => Operation(random, keys)).ToImmutableArray();
+        return new(new(Make.Client(1 + random.Next(2)), session, 1 + (batch % 32 / 8) + random.Next(5)), operations, default);
     }
 
     private static ReadOnlyMemory<byte> Operation(Random random, int keys)
@@ -87,5 +82,5 @@ internal sealed class StateUnderTest
         };
     }
 
-    private static string Describe(Reply reply) => $"{reply.Request} {reply.Session} {reply.Sequence} {reply.Status} {Convert.ToHexString(reply.Results.Span)}";
+    private static string Describe(Reply reply) => $"{reply.Request} {reply.Sequence} {reply.Status} {Convert.ToHexString(reply.Results.Span)}";
 }

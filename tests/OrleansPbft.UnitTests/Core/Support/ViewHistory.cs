@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>What n replicas can have prepared and committed through several views, if f of them are liars. It is PBFT without messages, drawn from a seed.</summary>
@@ -16,6 +14,7 @@ internal sealed class ViewHistory
     private readonly Member[] _members;
     private readonly Dictionary<long, Digest> _committed = [];
     private readonly bool _isHarsh;
+    private long _certified;
 
     public ViewHistory(int seed)
     {
@@ -35,9 +34,6 @@ internal sealed class ViewHistory
     /// <summary>How many sets of VIEW-CHANGEs gave no decision.</summary>
     public int Waits { get; private set; }
 
-    /// <summary>How often the correct replicas had to show each other the base of a NEW-VIEW that not all of them had.</summary>
-    public int Shown { get; private set; }
-
     private int Liars => _cluster.MaxFaulty;
 
     public ViewHistory Run(int views)
@@ -54,7 +50,7 @@ internal sealed class ViewHistory
             {
                 entering[i] = decisions[_random.Next(decisions.Count)];
                 enters[i] = Chance();
-                if (enters[i] && entering[i] is { } decision) _members[i].MoveTo(decision.Base);
+                if (enters[i] && entering[i] is { } decision) _members[i].MoveTo(decision.Start);
             }
 
             for (var n = 1L; n <= _members.Max(static m => m.Stable) + Window; n++) Order(view, n, entering, enters, isLiar);
@@ -69,26 +65,17 @@ internal sealed class ViewHistory
     private List<ViewChangeDecision?> Decide(long view, int most)
     {
         var correct = _members.Select((m, i) => m.Describe(view, i)).ToArray();
-        if (ViewChangeDecision.Decide(_cluster, Window, correct) is null)
-        {
-            // A lying primary has shown one correct replica a base that only the f liars and that replica hold. The replica shows the others the proof.
-            var highest = Claims.Held(_members.Max(static m => m.Stable));
-            foreach (var member in _members) member.MoveTo(highest);
-            correct = [.. _members.Select((m, i) => m.Describe(view, i))];
-            Shown++;
-        }
-
-        Assert.NotNull(ViewChangeDecision.Decide(_cluster, Window, correct)); // liveness: the correct ones are enough
+        Assert.NotNull(ViewChangeDecision.Decide(_cluster, correct)); // liveness: the correct ones are enough
         var decisions = new List<ViewChangeDecision?>();
         for (var i = 0; i < most; i++)
         {
             ViewChange[] all = [.. correct, .. Enumerable.Range(_correct, Liars).Select(j => Lie(view, j))];
-            Assert.NotNull(ViewChangeDecision.Decide(_cluster, Window, all)); // whatever the others say
+            Assert.NotNull(ViewChangeDecision.Decide(_cluster, all)); // whatever the others say
             _random.Shuffle(all);
             var set = all[.._random.Next(_cluster.Quorum, all.Length + 1)];
-            var decision = ViewChangeDecision.Decide(_cluster, Window, set);
+            var decision = ViewChangeDecision.Decide(_cluster, set);
             _random.Shuffle(set);
-            Assert.Equal(decision, ViewChangeDecision.Decide(_cluster, Window, set));
+            Assert.Equal(decision, ViewChangeDecision.Decide(_cluster, set));
             if (decision is null) Waits++;
             else Check(decision);
             if (decision is not null) decisions.Add(decision);
@@ -99,15 +86,15 @@ internal sealed class ViewHistory
 
     private void Check(ViewChangeDecision decision)
     {
-        Assert.Equal(Claims.Held(decision.Base.Sequence.Value), decision.Base);
-        if (decision.Base.Sequence > SequenceNumber.Zero) Bases++;
-        Assert.True(decision.Choices.Length <= Window);
+        Assert.Equal(Claims.Held(decision.Start.Sequence.Value), decision.Start);
+        if (decision.Start.Sequence > SequenceNumber.Zero) Bases++;
+        Assert.True(decision.Reproposals.Length <= Window);
         foreach (var (n, digest) in _committed)
         {
             var sequence = new SequenceNumber(n);
-            if (sequence <= decision.Base.Sequence) continue;
+            if (sequence <= decision.Start.Sequence) continue;
             Assert.True(sequence <= decision.Last, $"{sequence} committed and was not chosen: {decision}");
-            Assert.Equal(digest, decision.ChoiceAt(sequence));
+            Assert.Equal(digest, decision.ReproposalAt(sequence));
             Carried++;
         }
     }
@@ -123,8 +110,8 @@ internal sealed class ViewHistory
             if (!enters[i] || n <= member.Stable || n > member.Stable + Window || !Chance()) continue;
             accepted[i] = entering[i] switch
             {
-                { } decision when n <= decision.Base.Sequence.Value => null,
-                { } decision when n <= decision.Last.Value => decision.ChoiceAt(new(n)),
+                { } decision when n <= decision.Start.Sequence.Value => null,
+                { } decision when n <= decision.Last.Value => decision.ReproposalAt(new(n)),
                 _ => proposals[isLiar ? _random.Next(2) : 0],
             };
             if (accepted[i] is { } digest) member.PrePrepare(n, digest, view);
@@ -154,6 +141,7 @@ internal sealed class ViewHistory
         for (var n = (long)K; n <= highest; n += K)
         {
             if (_members.Count(m => m.Executed >= n) + Liars < _cluster.Quorum) continue;
+            _certified = n;
             foreach (var member in _members.Where(m => m.Executed >= n && Chance())) member.MoveTo(Claims.Held(n));
         }
     }
@@ -161,7 +149,7 @@ internal sealed class ViewHistory
     /// <summary>What a liar says: anything that its receivers accept as valid, most of it close to the truth.</summary>
     private ViewChange Lie(long view, int sender)
     {
-        var stable = _random.Next(3) * K;
+        var stable = _random.Next((int)(_certified / K) + 1) * K; // it cannot invent a certificate
         var entries = new List<LogEntry>();
         var proposed = new List<LogEntry>();
         for (var n = stable + 1; n <= stable + Window; n++)
@@ -172,8 +160,7 @@ internal sealed class ViewHistory
 
         return new(
             new(view),
-            new(stable),
-            [_random.Next(2) == 0 || stable == 0 ? Claims.Held(stable) : new(new(stable), Claims.D("lie")), new(new(stable + K), Claims.D("lie"))],
+            Claims.Certificate(Claims.Held(stable)),
             [.. entries],
             [.. proposed],
             new(sender));
@@ -212,7 +199,7 @@ internal sealed class ViewHistory
             while (Committed.Contains(Executed + 1)) Executed++;
         }
 
-        public void MoveTo(HeldCheckpoint checkpoint)
+        public void MoveTo(CheckpointId checkpoint)
         {
             if (checkpoint.Sequence.Value <= Stable) return;
             Stable = checkpoint.Sequence.Value;
@@ -223,12 +210,9 @@ internal sealed class ViewHistory
 
         public ViewChange Describe(long view, int sender)
         {
-            var checkpoints = ImmutableArray.CreateBuilder<HeldCheckpoint>();
-            for (var n = Stable; n <= Executed; n += K) checkpoints.Add(Claims.Held(n));
             return new(
                 new(view),
-                new(Stable),
-                checkpoints.ToImmutable(),
+                Claims.Certificate(Claims.Held(Stable)),
                 [.. _prepared.Values],
                 [.. _proposed.SelectMany(static at => at.Value.Select(one => new LogEntry(new(at.Key), one.Key, new(one.Value))).OrderBy(static e => e.Digest))],
                 new(sender));

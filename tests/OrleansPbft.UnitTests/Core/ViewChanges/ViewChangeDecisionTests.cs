@@ -2,7 +2,7 @@ using static OrleansPbft.Core.Tests.Claims;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>VC-4 clause by clause (TOCS 2002, 4.5 and figure 4), and the mistakes that others made (LESSONS B23 ... B26). Every example is decided with its set in several
+/// <summary>The decision clause by clause (TOCS 2002, 4.5 and figure 4), and the mistakes that others made. Every example is decided with its set in several
 /// orders.</summary>
 public sealed class ViewChangeDecisionTests
 {
@@ -18,48 +18,19 @@ public sealed class ViewChangeDecisionTests
     {
         var cluster = new ClusterSize(replicas);
 
-        Assert.Null(ViewChangeDecision.Decide(cluster, Window, [.. Ignorant(cluster.Quorum - 1, from: 0)]));
-        Assert.Equal("base n0 choices []", Decide(cluster, [.. Ignorant(cluster.Quorum, from: 0)]));
+        Assert.Null(ViewChangeDecision.Decide(cluster, [.. Ignorant(cluster.Quorum - 1, from: 0)]));
+        Assert.Equal(Chosen(), Decide(cluster, [.. Ignorant(cluster.Quorum, from: 0)]));
     }
 
-    /// <summary>B24: min-s is the highest proven checkpoint, not the lowest one that is named. If it equals max-s, there is nothing to choose.</summary>
+    /// <summary>min-s is the highest proven checkpoint, not the lowest one that is named. If it equals max-s, there is nothing to re-propose.</summary>
     [Fact]
-    public void The_base_is_the_highest_checkpoint_that_f_plus_1_hold()
+    public void A_view_starts_at_the_highest_checkpoint_that_any_member_proves()
     {
-        Assert.Equal("base n4 choices []", Decide(4, Of(0), Of(1, stable: 4), Of(2, stable: 4)));
-        Assert.Equal("base n8 choices []", Decide(4, Of(0, checkpoints: "4:state 8:state"), Of(1, stable: 4), Of(2, stable: 8)));
-        Assert.Equal("base n4 choices []", Decide(4, Of(0, "3:A@0", "3:A@0"), Of(1, "4:B@0", "4:B@0", stable: 0, "4:state"), Of(2, stable: 4)));
-    }
-
-    [Theory]
-    [InlineData(4)]
-    [InlineData(5)]
-    [InlineData(6)]
-    [InlineData(7)]
-    [InlineData(10)]
-    public void F_replicas_cannot_vouch_for_a_checkpoint_but_f_plus_1_can(int replicas)
-    {
-        var cluster = new ClusterSize(replicas);
-        var f = cluster.MaxFaulty;
-        var liars = Enumerable.Range(0, f).Select(static i => Of(i, checkpoints: "8:x")).ToArray();
-
-        Assert.Equal("base n0 choices []", Decide(cluster, [.. liars, .. Ignorant(cluster.Quorum - f, from: f)]));
-        Assert.Equal("base n8 choices []", Decide(cluster, [.. liars, Of(f, checkpoints: "8:x"), .. Ignorant(cluster.Quorum - f - 1, from: f + 1)]));
-    }
-
-    [Fact]
-    public void Holders_of_different_digests_do_not_add_up() =>
-        Assert.Equal("base n0 choices []", Decide(4, Of(0, checkpoints: "8:x"), Of(1, checkpoints: "8:y"), Of(2)));
-
-    /// <summary>B26: f + 1 hold the lower checkpoint, but too many replicas are beyond it. Only one replica knows the higher checkpoint.</summary>
-    [Fact]
-    public void A_checkpoint_is_no_base_if_too_many_replicas_are_beyond_it()
-    {
-        Assert.Null(Decide(4, Of(0), Of(1), Of(2, stable: 4)));
-        Assert.Null(Decide(7, Of(0, stable: 4), Of(1, stable: 4), Of(2, stable: 4), Of(3, stable: 8), Of(4, stable: 8)));
-
-        Assert.Equal("base n4 choices []", Decide(4, Of(0), Of(1, checkpoints: "4:state"), Of(2, stable: 4)));
-        Assert.Equal("base n0 choices []", Decide(4, Of(0), Of(1), Of(2, stable: 4), Of(3)));
+        Assert.Equal(StartsAt(4), Decide(4, Of(0), Of(1), Of(2, stable: 4)));
+        Assert.Equal(StartsAt(4), Decide(4, Of(0), Of(1), Of(2, stable: 4), Of(3)));
+        Assert.Equal(StartsAt(8), Decide(4, Of(0), Of(1, stable: 4), Of(2, stable: 8)));
+        Assert.Equal(StartsAt(8), Decide(7, Of(0, stable: 4), Of(1, stable: 4), Of(2, stable: 4), Of(3, stable: 8), Of(4, stable: 8)));
+        Assert.Equal(StartsAt(4), Decide(4, Of(0, "3:A@0", "3:A@0"), Of(1, "4:B@0", "4:B@0"), Of(2, stable: 4)));
     }
 
     [Fact]
@@ -69,7 +40,7 @@ public sealed class ViewChangeDecisionTests
         Assert.Equal(Chosen("A"), Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:A@0", "1:A@0"), Of(2, "1:A@0", "1:A@0")));
     }
 
-    /// <summary>B23: one replica prepared A in view 0, another B in view 1. The later one is chosen, in whatever order the set is.</summary>
+    /// <summary>One replica prepared A in view 0, another B in view 1. The later one is chosen, in whatever order the set is.</summary>
     [Fact]
     public void The_certificate_of_the_highest_view_is_chosen()
     {
@@ -83,10 +54,10 @@ public sealed class ViewChangeDecisionTests
     public void A_later_certificate_speaks_against_an_earlier_one()
     {
         Assert.Null(Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0"))); // B fails A2, A fails A1
-        Assert.Equal(Chosen("A"), Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0"), Of(3))); // the replica with B is the only liar
+        Assert.Equal(Chosen("A"), Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0"), Of(3))); // the replica with B is the only Byzantine replica
     }
 
-    /// <summary>A1: another digest that was prepared in the same view also counts against it. If all correct replicas are in the set, they outvote the liar.</summary>
+    /// <summary>A1: another digest that was prepared in the same view also counts against it. If all correct replicas are in the set, they outvote the Byzantine replica.</summary>
     [Fact]
     public void A_certificate_of_the_same_view_for_another_batch_counts_against_it()
     {
@@ -94,7 +65,7 @@ public sealed class ViewChangeDecisionTests
         Assert.Equal(Chosen("A"), Decide(4, Of(0, "1:A@1", "1:A@1"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@1"), Of(3)));
     }
 
-    /// <summary>A2 (B25): a P entry that fewer than f + 1 know was invented.</summary>
+    /// <summary>A2: a P entry that fewer than f + 1 know was invented.</summary>
     [Fact]
     public void A_fabricated_certificate_is_not_chosen()
     {
@@ -104,7 +75,7 @@ public sealed class ViewChangeDecisionTests
 
     /// <summary>A2: a proposal in an earlier view does not confirm a certificate of a later view. One in a later view does.</summary>
     [Fact]
-    public void Proposals_vouch_for_their_view_and_earlier_ones()
+    public void Proposals_confirm_their_view_and_earlier_ones()
     {
         Assert.Null(Decide(4, Of(0, "1:A@1", "1:A@1"), Of(1, "", "1:A@0"), Of(2)));
         Assert.Equal(Chosen("A"), Decide(4, Of(0, "1:A@1", "1:A@1"), Of(1, "", "1:A@1"), Of(2)));
@@ -113,7 +84,7 @@ public sealed class ViewChangeDecisionTests
 
     /// <summary>A2: proposals with another digest, or at another n, do not confirm it.</summary>
     [Fact]
-    public void Proposals_vouch_for_their_own_digest_only()
+    public void Proposals_confirm_their_own_digest_only()
     {
         Assert.Null(Decide(4, Of(0, "1:A@1", "1:A@1"), Of(1, "", "1:B@1"), Of(2)));
         Assert.Null(Decide(4, Of(0, "2:A@1", "2:A@1"), Of(1, "", "1:A@1 3:A@1"), Of(2)));
@@ -121,7 +92,7 @@ public sealed class ViewChangeDecisionTests
 
     /// <summary>A2: each replica confirms a digest once, however often it names it.</summary>
     [Fact]
-    public void A_replica_vouches_for_a_digest_only_once() =>
+    public void A_replica_confirms_a_digest_only_once() =>
         Assert.Null(Decide(4, Of(0, "1:A@1", "1:A@1 1:A@2"), Of(1), Of(2)));
 
     [Theory]
@@ -147,14 +118,13 @@ public sealed class ViewChangeDecisionTests
         Assert.Null(Decide(cluster, Set(agreeing: q, naming: f)));
     }
 
-    /// <summary>A1 and null: replicas whose window is beyond n do not count for n.</summary>
+    /// <summary>A replica whose window is beyond n has dropped its votes there. So nothing may be decided at n, not even a null batch.</summary>
     [Fact]
-    public void Replicas_whose_window_is_beyond_n_do_not_count_for_n()
+    public void Nothing_is_reproposed_where_a_member_has_dropped_its_log()
     {
-        Assert.Null(Decide(4, Of(0, "2:A@0", "2:A@0"), Of(1, "2:B@5", "2:B@5"), Of(2, "", "2:A@0"), Of(3, stable: 4)));
-        Assert.Null(Decide(4, Of(0, "4:A@0", "4:A@0"), Of(1, "4:B@5", "4:B@5"), Of(2, "", "4:A@0"), Of(3, stable: 4)));
-        Assert.Null(Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1), Of(2), Of(3, stable: 1 * 4)));
-        Assert.Null(Decide(4, Of(0, "4:A@0", "4:A@0"), Of(1), Of(2), Of(3, stable: 4)));
+        Assert.Equal(StartsAt(4), Decide(4, Of(0, "2:A@0", "2:A@0"), Of(1, "2:B@5", "2:B@5"), Of(2, "", "2:A@0"), Of(3, stable: 4)));
+        Assert.Equal(StartsAt(4), Decide(4, Of(0, "4:A@0", "4:A@0"), Of(1), Of(2), Of(3, stable: 4)));
+        Assert.Equal(StartsAt(4, "B"), Decide(4, Of(0, "4:A@0 5:B@0", "4:A@0 5:B@0"), Of(1, "", "5:B@0"), Of(3, stable: 4)));
     }
 
     /// <summary>A null batch is chosen only if q replicas prepared nothing. f + 1 or q - 1 are not enough.</summary>
@@ -169,7 +139,7 @@ public sealed class ViewChangeDecisionTests
     /// <summary>Proposals alone prove nothing. If nobody prepared a batch, it has not committed.</summary>
     [Fact]
     public void A_batch_that_nobody_prepared_is_not_chosen() =>
-        Assert.Equal("base n0 choices []", Decide(4, Of(0, "", "1:A@0"), Of(1, "", "1:A@0"), Of(2, "", "1:A@0")));
+        Assert.Equal(Chosen(), Decide(4, Of(0, "", "1:A@0"), Of(1, "", "1:A@0"), Of(2, "", "1:A@0")));
 
     /// <summary>A null batch is a batch too. If it was prepared, it is carried over like any other, and wins against batches that were prepared earlier.</summary>
     [Fact]
@@ -179,7 +149,7 @@ public sealed class ViewChangeDecisionTests
         Assert.Equal(Chosen("null"), Decide(4, Of(0, "1:null@1", "1:null@1"), Of(1, "1:null@1", "1:null@1"), Of(2, "1:null@1", "1:null@1")));
     }
 
-    /// <summary>There are two certificates of one view, and f liars support both. Every replica chooses the same one.</summary>
+    /// <summary>There are two certificates of one view, and f Byzantine replicas support both. Every replica chooses the same one.</summary>
     [Fact]
     public void Every_replica_breaks_a_tie_in_the_same_way()
     {
@@ -188,31 +158,24 @@ public sealed class ViewChangeDecisionTests
         Assert.Equal(Chosen(first), Decide(4, Of(0, "1:A@1", "1:A@1"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@1"), Of(3, "", "1:B@1")));
     }
 
-    /// <summary>Choices go up to h* + L. A liar's claim beyond that is shown to be false, or the decision waits.</summary>
+    /// <summary>No valid VIEW-CHANGE names anything beyond its own window, so re-proposals end within the window of the starting checkpoint.</summary>
     [Fact]
-    public void Nothing_is_chosen_beyond_the_window()
-    {
-        Assert.Equal(
-            Chosen([.. Enumerable.Repeat("null", Window - 1), "A"]), Decide(4, Of(0, "8:A@0", "8:A@0"), Of(1, "", "8:A@0"), Of(2)));
-        Assert.Equal("base n0 choices []", Decide(4, Of(0, "9:A@0", "9:A@0"), Of(1), Of(2), Of(3)));
-        Assert.Equal(Chosen("A"), Decide(4, Of(0, "1:A@0 9:B@0", "1:A@0 9:B@0"), Of(1, "", "1:A@0"), Of(2), Of(3)));
-        Assert.Null(Decide(4, Of(0, "9:A@0", "9:A@0"), Of(1), Of(2)));
-    }
+    public void Reproposals_may_fill_the_whole_window() =>
+        Assert.Equal(Chosen([.. Enumerable.Repeat("null", Window - 1), "A"]), Decide(4, Of(0, "8:A@0", "8:A@0"), Of(1, "", "8:A@0"), Of(2)));
 
-    /// <summary>If a batch was really prepared beyond h* + L, there is a higher base that is not known yet.</summary>
     [Fact]
-    public void A_decision_waits_if_a_batch_was_prepared_beyond_the_window()
+    public void A_batch_that_was_prepared_beyond_the_window_of_some_members_is_chosen()
     {
-        ViewChange[] set = [Of(0), Of(1), Of(2), Of(3, "12:A@0", "12:A@0", stable: 8)];
+        var (prepared, proposed) = (Of(2, "10:A@0", "10:A@0", stable: 8), Of(3, "", "10:A@0", stable: 4));
 
-        Assert.Equal("base n0 choices []", Decide(4, set));
-        Assert.Null(Decide(4, Of(0), Of(1, "12:A@0", "12:A@0", stable: 0), Of(2, "", "12:A@0"), Of(3, "12:A@0", "12:A@0")));
+        Assert.Null(Decide(4, Of(0), Of(1), prepared));
+        Assert.Equal(StartsAt(8, "null", "A"), Decide(4, Of(0), prepared, proposed));
     }
 
     [Fact]
-    public void Decisions_are_equal_when_base_and_choices_are()
+    public void Decisions_are_equal_when_start_and_reproposals_are()
     {
-        ViewChangeDecision Of(long at, params string[] choices) => new(Held(at), [.. choices.Select(D)]);
+        ViewChangeDecision Of(long at, params string[] reproposals) => new(Held(at), [.. reproposals.Select(D)]);
 
         Assert.Equal(Of(4, "A", "B"), Of(4, "A", "B"));
         Assert.Equal(Of(4, "A", "B").GetHashCode(), Of(4, "A", "B").GetHashCode());
@@ -221,22 +184,24 @@ public sealed class ViewChangeDecisionTests
         Assert.NotEqual(Of(4, "A"), Of(8, "A"));
         Assert.NotEqual(Of(4, "A"), new(new(new(4), D("other")), [D("A")]));
         Assert.Equal(new(6), Of(4, "A", "B").Last);
-        Assert.Equal([D("A"), D("B")], [Of(4, "A", "B").ChoiceAt(new(5)), Of(4, "A", "B").ChoiceAt(new(6))]);
+        Assert.Equal([D("A"), D("B")], [Of(4, "A", "B").ReproposalAt(new(5)), Of(4, "A", "B").ReproposalAt(new(6))]);
     }
 
-    private static string Chosen(params string[] choices) => new ViewChangeDecision(Held(0), [.. choices.Select(D)]).ToString();
+    private static string Chosen(params string[] reproposals) => StartsAt(0, reproposals);
+
+    private static string StartsAt(long start, params string[] reproposals) => new ViewChangeDecision(Held(start), [.. reproposals.Select(D)]).ToString();
 
     private static string? Decide(int replicas, params ViewChange[] set) => Decide(new ClusterSize(replicas), set);
 
     /// <summary>Decides with the set in several orders. The result must be the same.</summary>
     private static string? Decide(ClusterSize cluster, ViewChange[] set)
     {
-        var decision = ViewChangeDecision.Decide(cluster, Window, set);
+        var decision = ViewChangeDecision.Decide(cluster, set);
         for (var i = 1; i < set.Length; i++)
         {
             ViewChange[] turned = [.. set[i..], .. set[..i]];
-            Assert.Equal(decision, ViewChangeDecision.Decide(cluster, Window, turned));
-            Assert.Equal(decision, ViewChangeDecision.Decide(cluster, Window, [.. turned.Reverse()]));
+            Assert.Equal(decision, ViewChangeDecision.Decide(cluster, turned));
+            Assert.Equal(decision, ViewChangeDecision.Decide(cluster, [.. turned.Reverse()]));
         }
 
         return decision?.ToString();

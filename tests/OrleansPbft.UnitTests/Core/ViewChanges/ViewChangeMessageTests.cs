@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>VC-3: when two VIEW-CHANGEs are equal, and what no VIEW-CHANGE may contain.</summary>
+/// <summary>When two VIEW-CHANGEs are equal, and what no VIEW-CHANGE may contain.</summary>
 public sealed class ViewChangeMessageTests
 {
     private static readonly LogEntry Entry = new(new(5), Make.Digest("a"), new(1));
@@ -16,7 +16,7 @@ public sealed class ViewChangeMessageTests
                 Of(view: 4),
                 Of(stable: 8),
                 Of(sender: 2),
-                Of(checkpoints: [new(new(4), Make.Digest("other"))]),
+                Of(state: "other"),
                 Of(prepared: [Entry with { Digest = Make.Digest("b") }]),
                 Of(prepared: []),
                 Of(prePrepared: [Entry with { View = new(2) }]),
@@ -25,7 +25,7 @@ public sealed class ViewChangeMessageTests
             other => Assert.False(one.SaysTheSame(other) || other.SaysTheSame(one)));
     }
 
-    /// <summary>VC-5: a NEW-VIEW disproves a batch that was prepared in an earlier view if it did not choose it. It never disproves one of its own view.</summary>
+    /// <summary>A NEW-VIEW disproves a batch that was prepared in an earlier view if it did not choose it. It never disproves one of its own view.</summary>
     [Theory]
     [InlineData(5, "a", 1, false)] // it was chosen
     [InlineData(5, "b", 1, true)]
@@ -34,7 +34,7 @@ public sealed class ViewChangeMessageTests
     [InlineData(6, "a", 2, true)] // a null batch was chosen
     [InlineData(7, "a", 2, true)] // nothing was chosen
     [InlineData(7, "a", 3, false)]
-    [InlineData(4, "b", 1, false)] // below the base, so it has committed
+    [InlineData(4, "b", 1, false)] // below the starting checkpoint, so it has committed
     public void A_new_view_disproves_earlier_batches_that_it_did_not_choose(long sequence, string digest, long view, bool expected)
     {
         var decision = new ViewChangeDecision(new(new(4), Make.Digest("state")), [Make.Digest("a"), BatchEncoding.Null.Digest]);
@@ -44,11 +44,10 @@ public sealed class ViewChangeMessageTests
     }
 
     private static ViewChange Of(
-        long view = 3, long stable = 4, int sender = 1, HeldCheckpoint[]? checkpoints = null, LogEntry[]? prepared = null, LogEntry[]? prePrepared = null) =>
+        long view = 3, long stable = 4, int sender = 1, string state = "state", LogEntry[]? prepared = null, LogEntry[]? prePrepared = null) =>
         new(
             new(view),
-            new(stable),
-            [.. checkpoints ?? [new(new(4), Make.Digest("state"))]],
+            Claims.Certificate(new(new(stable), Make.Digest(state))),
             [.. prepared ?? [Entry]],
             [.. prePrepared ?? [Entry]],
             new(sender));

@@ -97,14 +97,19 @@ internal sealed class FaultyReplica : IDisposable
         return proposal;
     }
 
-    /// <summary>Opens session 1 of the client at n = 1.</summary>
-    public FaultyReplica WithSession()
+    /// <summary>Executes a write in another session of the client at n = 1.</summary>
+    public FaultyReplica WithFirstBatch()
     {
-        Execute(1, Client.SealOpenSession(7));
+        Execute(1, Ping(Client));
         return this;
     }
 
-    public Request Put(long number, string value) => Client.SealRequest(new(1), number, [KeyValueOperation.Put("key", Encode(value))]);
+    public static SessionId Session(int number) => SessionId.Create(Noon.Plus(TimeSpan.FromMinutes(2)), number);
+
+    /// <summary>The first request of a session. Its operation does not matter.</summary>
+    public static Request Ping(ClientSealer client) => client.SealRequest(Session(7), 1, [KeyValueOperation.Put("ping", default)]);
+
+    public Request Put(long number, string value) => Client.SealRequest(Session(1), number, [KeyValueOperation.Put("key", Encode(value))]);
 
     /// <summary>Lets the client read the value that <see cref="Put"/> wrote.</summary>
     public void Read(long number) => Step(Input.Of(Client.SealRead(number, [KeyValueOperation.Get("key")])));

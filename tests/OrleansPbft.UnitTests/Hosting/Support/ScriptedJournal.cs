@@ -6,7 +6,7 @@ namespace OrleansPbft.Hosting.Tests.Support;
 /// <summary>A journal whose flushes fail when a test says so.</summary>
 internal sealed class ScriptedJournal : IReplicaJournal
 {
-    public Action<SequenceNumber> OnStateKept { get; set; } = static _ => { };
+    public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
     public Exception? Failure { get; set; }
 

@@ -12,7 +12,7 @@ internal static class ClusterRuns
         configure?.Invoke(cluster);
         cluster.Start();
         var number = 0L;
-        cluster.Submit(Make.Open());
+        cluster.Submit(Make.Ping());
         Put(6);
         cluster.Loses = static (_, _, input) => input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
         Put(2); // prepared, but not committed

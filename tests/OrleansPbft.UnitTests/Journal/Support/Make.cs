@@ -12,20 +12,22 @@ internal static class Make
 
     public static readonly byte[] ClientKey = [.. Enumerable.Range(1, EnvelopeEncoding.KeyBytes).Select(static i => (byte)i)];
 
-    public static Request Open() => Request(session: 0, number: 7);
+    /// <summary>A request of its own session, with a read that changes nothing in the store.</summary>
+    public static Request Ping() => Request(session: 2, number: 1, KeyValueOperation.Get("ping"));
 
     public static Request Put(long number, string key, int valueBytes = 20) =>
         Request(session: 1, number, KeyValueOperation.Put(key, [.. Enumerable.Range(0, valueBytes).Select(i => (byte)(i + number))]));
 
-    public static Request Request(long session, long number, params ReadOnlyMemory<byte>[] operations)
+    public static Request Request(int session, long number, params ReadOnlyMemory<byte>[] operations)
     {
+        var id = SessionId.Create(Noon.Plus(TimeSpan.FromMinutes(9)), session);
         var bodyBytes = MessageEncoding.RequestBodyBytesMin + operations.Sum(static one => MessageEncoding.OperationHeaderBytes + one.Length);
         var envelope = new byte[EnvelopeEncoding.SignedBytes(MessageKind.Request) + bodyBytes];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, Cluster, ClientKey, bodyBytes);
-        MessageEncoding.WriteRequest(ref writer, new(session), number, operations);
+        MessageEncoding.WriteRequest(ref writer, id, number, operations);
         writer.WriteByte((byte)SealType.Signature);
-        return new(new(ClientId.Of(ClientKey), new(session), number), [.. operations], envelope);
+        return new(new(ClientId.Of(ClientKey), id, number), [.. operations], envelope);
     }
 
     public static PrePrepare PrePrepare(long sequence, params Request[] requests) =>
@@ -37,15 +39,21 @@ internal static class Make
         new(JournalRecordKind.Prepared, new(view), new(sequence), Digest.Of(BitConverter.GetBytes(sequence)), null);
 
     /// <summary>The message as it arrives, with an envelope.</summary>
-    public static IPeerMessage Sealed(IPeerMessage message) => message switch
+    public static IPeerMessage Sealed(IPeerMessage message) => !message.Envelope.IsEmpty ? message : message.SignNested(Envelope) switch
     {
-        PrePrepare { Envelope.IsEmpty: true } p => new PrePrepare(p.View, p.Sequence, p.Batch, p.Sender, Envelope(p)),
-        ViewChange { Envelope.IsEmpty: true } v => Sealed(v),
-        NewView { Envelope.IsEmpty: true } v => Sealed(v.WithSealed(Sealed)),
-        _ => message,
+        PrePrepare p => new PrePrepare(p.View, p.Sequence, p.Batch, p.Sender, Envelope(p)),
+        Checkpoint c => c with { Envelope = Envelope(c) },
+        ViewChange v => v with { Envelope = Envelope(v) },
+        NewView v => v with { Envelope = Envelope(v), ViewChanges = [.. v.ViewChanges.Select(static one => (ViewChange)one.SignNested(Envelope))] },
+        var other => other,
     };
 
-    public static ViewChange Sealed(ViewChange v) => new(v.View, v.StableCheckpoint, v.Checkpoints, v.Prepared, v.PrePrepared, v.Sender, Envelope(v));
+    /// <summary>The record with which replica 0 leaves all views before <paramref name="view"/>, with nothing in its log.</summary>
+    public static JournalRecord Left(long view, IEnumerable<JournalRecord> records)
+    {
+        var certificate = records.Select(static one => one.Subject).OfType<StableCheckpoint>().Last().Certificate;
+        return new(JournalRecordKind.ViewLeft, new(view), certificate.Sequence, default, new ViewChange(new(view), certificate, [], [], new(0)));
+    }
 
     /// <summary>The whole content of a record, as text.</summary>
     public static string Describe(in JournalRecord record)
@@ -55,6 +63,7 @@ internal static class Make
             PrePrepare p => $"{p.Sender} {Convert.ToHexString(p.Batch.Encoding.Span)} {Convert.ToHexString(p.Envelope.Span)} {string.Join(',', p.Batch.Requests)}",
             ViewChange v => $"{v} {v.Sender} {Convert.ToHexString(v.Envelope.Span)} {Body(v)}",
             NewView v => $"{v} {Convert.ToHexString(v.Envelope.Span)} {string.Join(';', v.ViewChanges.Select(one => Convert.ToHexString(one.Envelope.Span) + Body(one)))}",
+            StableCheckpoint c => $"{c.Sender} {Describe(c.Certificate)}",
             StateSnapshot s => $"{s.Sequence} {s.Digest}",
             KnownIncarnations l => $"{l} {string.Join(',', l.Known)}",
             _ => "",
@@ -62,18 +71,14 @@ internal static class Make
         return $"{record.Kind} {record.View} {record.Sequence} {record.Digest.ToHex()} {subject}";
     }
 
-    private static NewView Sealed(NewView v) => new(v.View, v.ViewChanges, v.Decision, v.Sender, Envelope(v));
+    private static string Body(ViewChange message) => $"{Describe(message.Certificate)} {string.Join(',', message.Prepared)} {string.Join(',', message.PrePrepared)}";
 
-    private static string Body(ViewChange message)
-    {
-        var bytes = new byte[message.BodyBytes];
-        var writer = new WireWriter(bytes);
-        message.WriteBody(ref writer);
-        return Convert.ToHexString(bytes);
-    }
+    private static string Describe(CheckpointCertificate certificate) =>
+        $"{certificate} {string.Join(',', certificate.Checkpoints.Select(static one => Convert.ToHexString(one.Envelope.Span)))}";
 
     private static byte[] Envelope(IPeerMessage message)
     {
+        message = message.SignNested(Envelope);
         var hasPayload = EnvelopeFrame.HasPayload(message.Kind);
         var envelope = new byte[EnvelopeEncoding.SignedBytes(message.Kind) + message.BodyBytes + (hasPayload ? sizeof(uint) + message.Payload.Length : 0)];
         var writer = new WireWriter(envelope);

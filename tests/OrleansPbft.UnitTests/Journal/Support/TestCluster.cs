@@ -11,7 +11,7 @@ internal sealed class TestCluster
 
     public TestCluster(int replicas = 4, int checkpointInterval = 4, int logWindow = 8)
     {
-        Options = new() { Cluster = new(replicas), CheckpointInterval = checkpointInterval, LogWindow = logWindow, HeartbeatInterval = TimeSpan.FromSeconds(1) };
+        Options = new() { Cluster = new(replicas), CheckpointInterval = checkpointInterval, LogWindow = logWindow, PrimaryTerm = TimeSpan.FromDays(1) };
         Members = new TestMember[replicas];
         Records = [.. Enumerable.Range(0, replicas).Select(static _ => new List<JournalRecord>())];
     }
@@ -25,7 +25,7 @@ internal sealed class TestCluster
 
     public Instant Now { get; private set; } = Make.Noon;
 
-    /// <summary>Whether a replica that starts without a record joins as a learner (D-5). If not, it takes part at once.</summary>
+    /// <summary>Whether a replica that starts without a record joins as a recovering replica. If not, it takes part at once.</summary>
     public bool HasIncarnations { get; set; }
 
     /// <summary>Replicas that neither receive nor send anything.</summary>
@@ -132,7 +132,8 @@ internal sealed class TestCluster
                     break;
                 case EffectKind.Send: _sent.Enqueue((index, effect.To.Index, Sealed(effect))); break;
                 case EffectKind.Relay: _sent.Enqueue((index, effect.To.Index, effect.AsInput())); break;
-                case EffectKind.Order: Lead(index, LeaderInput.Of(effect.Request!, effect.AskedBy)); break;
+                case EffectKind.Persist when effect.Record.Kind == JournalRecordKind.StateFetched: _sent.Enqueue((index, index, Input.StateSaved(effect.Record.Sequence))); break;
+                case EffectKind.Order: Lead(index, LeaderInput.Of(effect.Request!)); break;
                 case EffectKind.InformLeader: Lead(index, LeaderInput.Of(effect.LeaderUpdate)); break;
             }
         }

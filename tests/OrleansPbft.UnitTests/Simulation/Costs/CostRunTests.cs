@@ -3,7 +3,7 @@ using OrleansPbft.Simulation.Costs;
 
 namespace OrleansPbft.Simulation.Tests.Costs;
 
-/// <summary>Without faults, a request costs what the paper says, and nothing else is sent (PBFT 4.2, 4.3; rules N-1 to N-4, K-1, A-2).</summary>
+/// <summary>Without faults, a request costs what the paper says, and nothing else is sent (PBFT 4.2, 4.3).</summary>
 public sealed class CostRunTests
 {
     public static MatrixTheoryData<AuthenticationMode, int, int> Clusters => new(
@@ -38,14 +38,14 @@ public sealed class CostRunTests
     }
 
     [Fact]
-    public void Only_requests_and_proposals_are_signed_in_normal_operation_with_macs()
+    public void Only_requests_proposals_and_checkpoints_are_signed_in_normal_operation_with_macs()
     {
         var point = CostRun.Measure(new() { Replicas = 7, Batch = 1, Authentication = AuthenticationMode.Macs, Requests = 10 });
 
         // 6 PRE-PREPAREs, 36 PREPAREs, 42 COMMITs, a request and 7 replies. Of these, the PRE-PREPARE and the request are signed, and the request has 7 MACs.
         Assert.Equal(
             (92 * point.Requests, 2 * point.Requests, (36 + 42 + 7 + 7) * point.Requests), (point.NormalCase.Messages, point.NormalCase.Signatures, point.NormalCase.Macs));
-        Assert.Equal((42L, 0L, 42L), (point.Checkpoint.Messages, point.Checkpoint.Signatures, point.Checkpoint.Macs));
+        Assert.Equal((42L, 7L, 0L), (point.Checkpoint.Messages, point.Checkpoint.Signatures, point.Checkpoint.Macs));
     }
 
     [Fact]

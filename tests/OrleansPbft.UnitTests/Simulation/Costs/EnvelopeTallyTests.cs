@@ -29,7 +29,7 @@ public sealed class EnvelopeTallyTests : IDisposable
     public void Replies_of_one_batch_count_as_separate_messages_with_one_signature()
     {
         Reply[] replies = [.. Enumerable.Range(1, 5).Select(static number => new Reply(
-            View.Initial, new(new(7), new(1), number), new(1), new(number), ReplyStatus.Executed, new byte[3], new(2)))];
+            View.Initial, new(new(7), new(1), number), new(number), ReplyStatus.Executed, new byte[3], new(2)))];
         var envelopes = Sealer(2).SealReplies(replies);
         foreach (var envelope in envelopes) _tally.Add(envelope);
 
@@ -73,7 +73,7 @@ public sealed class EnvelopeTallyTests : IDisposable
         Sessions(3, wire).Announce();
         wire.Deliver(new(_membership, Options, new(new()), sessions: client));
 
-        var request = new ClientSealer(_membership.Id, key, new(Options), sessions: client).SealOpenSession(1);
+        var request = new ClientSealer(_membership.Id, key, new(Options), sessions: client).SealRequest(new(1), 1, [new byte[1]]);
         _tally.Add(request.Envelope);
         _tally.Add(request.Envelope); // forwarded, so no new seal is made
 

@@ -17,7 +17,6 @@ internal static class CrashScenario
         BatchDelayMax = TimeSpan.FromMilliseconds(1), // many small batches give many disk operations
         Pipeline = 2,
         RequestTimeout = TimeSpan.FromMilliseconds(150),
-        OrderingDelayMax = TimeSpan.FromMilliseconds(150),
         StatusInterval = TimeSpan.FromMilliseconds(40),
         HeartbeatInterval = TimeSpan.FromMilliseconds(160),
         ViewChangeTimeout = TimeSpan.FromMilliseconds(150),

@@ -11,7 +11,7 @@ public sealed class SabotageTests(ITestOutputHelper output)
 {
     private static readonly string[] Promises = ["Proof", "Double vote", "Vote account", "Agreement", "Accusation"];
 
-    /// <summary>Rule D-1: a record that was reported as durable before its flush is missing after the crash.</summary>
+    /// <summary>A record that was reported as durable before its flush is missing after the crash.</summary>
     [Fact]
     public void A_segment_that_is_not_flushed_is_found_out() =>
         RequireFound(new() { Medium = static medium => new SkippingStorage(medium, "segment", flushesKept: 1) }, CrashOutcome.Lost); // the head of the segment is still flushed
@@ -21,7 +21,7 @@ public sealed class SabotageTests(ITestOutputHelper output)
     public void A_journal_that_reports_records_as_durable_before_the_flush_is_found_out() =>
         RequireFound(new() { Journal = static journal => new HastyJournal(journal) }, CrashOutcome.Killed);
 
-    /// <summary>LESSONS B44: the name of a new segment is lost, and with it everything since.</summary>
+    /// <summary>The name of a new segment is lost, and with it everything since.</summary>
     [Fact]
     public void A_directory_that_is_not_flushed_is_found_out() =>
         RequireFound(new() { Medium = static medium => new SkippingStorage(medium, skipsNames: true) }, CrashOutcome.Lost);
@@ -112,7 +112,7 @@ public sealed class SabotageTests(ITestOutputHelper output)
     {
         private int _asked;
 
-        public Action<SequenceNumber> OnStateKept { get => journal.OnStateKept; set => journal.OnStateKept = value; }
+        public Action<SequenceNumber> OnStateSaved { get => journal.OnStateSaved; set => journal.OnStateSaved = value; }
 
         public void Append(in JournalRecord record) => journal.Append(record);
 

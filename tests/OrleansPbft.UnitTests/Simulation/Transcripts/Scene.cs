@@ -18,7 +18,7 @@ internal sealed class Scene : IDisposable
     private readonly TraceObserver _transcript;
     private readonly List<(int From, Input Message)> _sent = [];
 
-    public Scene(string title, int replicas = 4, int clients = 1, Func<ProtocolOptions, ProtocolOptions>? configure = null)
+    public Scene(string title, int replicas = 4, int clients = 1, Func<ProtocolOptions, ProtocolOptions>? configure = null, TimeSpan clockError = default)
     {
         var options = new ProtocolOptions { Cluster = new(replicas), CheckpointInterval = 8, LogWindow = 16, BatchDelayMax = TimeSpan.FromMilliseconds(2) };
         if (configure is not null) options = configure(options);
@@ -42,7 +42,8 @@ internal sealed class Scene : IDisposable
                 _cluster,
                 i,
                 new() { Cluster = options.Cluster, Window = options.SessionWindow, RetransmitAfter = TimeSpan.FromMilliseconds(100) },
-                options.SessionWindow);
+                options.SessionWindow,
+                clockError);
             _transcript.Know(Clients[i].Id, i);
         }
 
@@ -57,15 +58,15 @@ internal sealed class Scene : IDisposable
 
     public IList<SimulatedReplica> Replicas => _cluster.Replicas;
 
-    /// <summary>Opens the sessions of all clients without recording it: s1, s2, ... at n1, n2, ...</summary>
-    public Scene WithSessions()
+    /// <summary>Has a read of each client executed at n1, n2, ... without recording it.</summary>
+    public Scene WithFirstBatch()
     {
         _transcript.IsRecording = false;
         foreach (var client in Clients)
         {
-            client.Open();
+            client.Submit(Encode("get k"));
             Run(milliseconds: 20);
-            Assert.NotEqual(SessionId.None, client.Session);
+            Assert.True(client.IsDone);
         }
 
         _transcript.IsRecording = true;

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Tests.Transcripts;
 
-/// <summary>View changes and state transfers, message by message, and schedules that broke other implementations (LESSONS B13, B36).</summary>
+/// <summary>View changes and state transfers, message by message, and schedules that broke other implementations.</summary>
 public sealed class ViewChangeTranscriptTests
 {
     [Fact]
@@ -19,7 +19,7 @@ public sealed class ViewChangeTranscriptTests
     [Fact]
     public void A_prepared_request_is_carried_over_and_executed_once()
     {
-        using var scene = SceneOf("VC-4: n2 prepares everywhere in v0 and commits nowhere, as all COMMITs are lost; then 0 is silent. P names it, v1 chooses it.");
+        using var scene = SceneOf("N2 prepares everywhere in v0 and commits nowhere, as all COMMITs are lost; then 0 is silent. P names it, v1 chooses it.");
         scene.Links.Lose(static (_, _, kind) => kind == MessageKind.Commit);
         scene.Submit("increment k");
         scene.Run(milliseconds: 10);
@@ -36,7 +36,7 @@ public sealed class ViewChangeTranscriptTests
     [Fact]
     public void An_equivocating_primary_is_caught_and_replaced()
     {
-        using var scene = SceneOf("VC-8: 0 proposes different batches at n2 to different backups. Their votes and relays give it away.");
+        using var scene = SceneOf("0 proposes different batches at n2 to different backups. Their votes and relays give it away.");
         scene.Spoil(0, FaultKind.Equivocate);
         scene.Submit("increment k");
         scene.Run(milliseconds: 700);
@@ -46,7 +46,7 @@ public sealed class ViewChangeTranscriptTests
     [Fact]
     public void Two_primaries_in_a_row_are_silent()
     {
-        using var scene = SceneOf("VC-7: f = 2, 0 and 1 are silent. v1 never begins; its time-out leads to v2.", replicas: 7);
+        using var scene = SceneOf("F = 2, 0 and 1 are silent. v1 never begins; its time-out leads to v2.", replicas: 7);
         scene.Links.Lose(static (from, _, _) => from is 0 or 1);
         scene.Submit("increment k");
         scene.Run(milliseconds: 700);
@@ -56,13 +56,13 @@ public sealed class ViewChangeTranscriptTests
     [Fact]
     public void A_new_view_that_its_view_changes_do_not_decide_is_refused()
     {
-        using var scene = SceneOf("VC-5: 0 is cut off; 1 begins v1 with a choice more than its VIEW-CHANGEs decide. Everybody finds that out alone; v2 works.");
+        using var scene = SceneOf("0 is cut off; 1 begins v1 with a choice more than its VIEW-CHANGEs decide. Everybody finds that out alone; v2 works.");
         Func<int, int, MessageKind, bool> lost = static (from, to, kind) => from == 0 || to == 0 || (from == 1 && kind == MessageKind.NewView);
         scene.Links.Lose(lost);
         scene.Submit("increment k");
         while (scene.Replicas[1].Machine is not { View.Number: 1, IsActive: true }) scene.Run(milliseconds: 1);
         var honest = scene.LastSent(1, InputKind.NewView).NewView;
-        var decision = new ViewChangeDecision(honest.Decision.Base, honest.Decision.Choices.Add(Digest.Of("made up"u8)));
+        var decision = new ViewChangeDecision(honest.Decision.Start, honest.Decision.Reproposals.Add(Digest.Of("made up"u8)));
         scene.Note("what 1 says instead");
         scene.Links.Heal();
         foreach (var to in new[] { 2, 3 }) scene.Lie(1, to, new NewView(honest.View, honest.ViewChanges, decision, new(1)));
@@ -93,11 +93,11 @@ public sealed class ViewChangeTranscriptTests
         Verify(scene, done: 5);
     }
 
-    /// <summary>LESSONS B13: in pbft-java, replica 3 executed a batch at another slot than the others.</summary>
+    /// <summary>A vote counts only for the sequence number that it names, or one replica would execute the batch elsewhere.</summary>
     [Fact]
     public void A_proposal_moved_to_another_slot_for_one_replica_executes_nowhere_else()
     {
-        using var scene = SceneOf("B13: 0 tells 3 that the batch is for n3, and all others that it is for n2.");
+        using var scene = SceneOf("0 tells 3 that the batch is for n3, and all others that it is for n2.");
         Func<int, int, MessageKind, bool> lost = static (from, to, kind) => kind == MessageKind.PrePrepare && from == 0 && to == 3;
         scene.Links.Lose(lost);
         scene.Submit("increment k");
@@ -109,18 +109,18 @@ public sealed class ViewChangeTranscriptTests
         scene.Links.Heal();
         scene.Run(milliseconds: 500);
 
-        // 3 shows the others its proposal, so the batch is ordered a second time. Its request gets the reply from n2 again.
+        // 3 fetches the batch for n2. Nobody else votes for n3.
         var backups = scene.Replicas.Skip(1).ToArray();
-        Assert.All(backups, static replica => Assert.Equal(new(3), replica.Machine.LastExecuted));
+        Assert.All(backups, static replica => Assert.Equal(new(2), replica.Machine.LastExecuted));
         Assert.Single(backups.Select(static replica => replica.State.ComputeDigest()).Distinct());
         Verify(scene, done: 1);
     }
 
-    /// <summary>LESSONS B36: after this schedule, the clients of pbft-java waited for ever. Rounds are message delays of one millisecond.</summary>
+    /// <summary>Partitions and false votes in turn must not leave a request stuck. Rounds are message delays of one millisecond.</summary>
     [Fact]
-    public void The_schedule_that_stopped_another_implementation_does_not_stop_this_one()
+    public void Partitions_and_false_votes_leave_no_request_stuck()
     {
-        using var scene = SceneOf("B36: 3 is faulty; in round 5 2 is alone and 3 lies, in round 8 everybody is alone and 3 lies again; then the network is well.");
+        using var scene = SceneOf("3 is faulty; in round 5 2 is alone and 3 lies, in round 8 everybody is alone and 3 lies again; then the network is well.");
         scene.Submit("increment k");
         scene.Submit("increment k");
         scene.Run(milliseconds: 4);
@@ -146,19 +146,19 @@ public sealed class ViewChangeTranscriptTests
             options = options with
             {
                 RequestTimeout = TimeSpan.FromMilliseconds(50),
-                OrderingDelayMax = TimeSpan.FromMilliseconds(50),
+                PrimaryTerm = TimeSpan.FromHours(1),
                 ViewChangeTimeout = TimeSpan.FromMilliseconds(50),
                 ViewChangeTimeoutMax = TimeSpan.FromMilliseconds(400),
                 StatusInterval = TimeSpan.FromMilliseconds(100),
                 HeartbeatInterval = TimeSpan.FromMilliseconds(400),
             };
             return configure is null ? options : configure(options);
-        }).WithSessions();
+        }).WithFirstBatch();
 
     private static void Verify(Scene scene, int done, [CallerMemberName] string name = "")
     {
         Assert.True(scene.Clients[0].IsDone);
-        Assert.Equal(done, scene.Clients[0].Completed);
+        Assert.Equal(done, scene.Clients[0].Completed - 1); // without the first batch
         Transcript.Verify(scene, name);
     }
 }

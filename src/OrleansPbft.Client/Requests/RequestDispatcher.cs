@@ -1,0 +1,410 @@
+using System.Diagnostics;
+using System.Security.Cryptography;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Client;
+
+/// <summary>Has a client's calls ordered: puts them into requests, signs and sends those, and ends each call. Thread-safe.</summary>
+/// <remarks><see cref="ClientSession"/> makes the decisions of the protocol. Signing and sending happen outside the lock.</remarks>
+internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
+{
+    // How often other work may go first, after many calls were answered together. Their callers usually call again at once.
+    private const int GatherTurns = 2;
+
+    private readonly ClientContext _context;
+    private readonly ClientSessionOptions _sessionOptions;
+    private readonly Lock _gate = new(); // guards everything below
+    private readonly CallQueue _queue;
+    private readonly CallErrors _errors;
+    private readonly CallSpans _spans = new();
+    private readonly DeadlineTimer _timer;
+    private readonly SessionIdSource _sessionIds;
+    private readonly List<SessionInUse> _sessions = []; // the last takes new requests; the others still have some in flight
+    private readonly List<ClientEffect> _effects = [];
+    private bool _isGathering;
+    private bool _isDisposed;
+
+    public RequestDispatcher(ClientContext context)
+    {
+        _context = context;
+        _sessionOptions = new()
+        {
+            Cluster = context.Cluster,
+            Window = context.Protocol.SessionWindow,
+            RetransmitAfter = context.Options.RetransmitAfter,
+            RetransmitAfterMax = context.Options.RetransmitAfterMax,
+        };
+        _queue = new(context);
+        _errors = new(context);
+        _timer = new(context.Time, OnTimer);
+        _sessionIds = new(context.Protocol.MaxSessionLifetime);
+        context.Mailbox.Add(this);
+    }
+
+    public bool IsWaiting
+    {
+        get
+        {
+            lock (_gate) return _queue.Count > 0 || Requests.Any();
+        }
+    }
+
+    private IEnumerable<OpenRequest> Requests => _sessions.SelectMany(static session => session.InFlight.Values);
+
+    private PendingCall[] Calls => [.. _queue.Calls, .. Requests.SelectMany(static request => request.Calls).Where(static call => !call.Task.IsCompleted)];
+
+    /// <summary>Has operations ordered. The time-out counts from <paramref name="submitted"/>, because a read may have used some of it.</summary>
+    public Task<BundleOutcome> SubmitAsync(ReadOnlyMemory<byte>[] operations, Instant submitted, TimeSpan timeout, Activity? parent, CancellationToken cancellationToken)
+    {
+        if (cancellationToken.IsCancellationRequested) return Task.FromCanceled<BundleOutcome>(cancellationToken);
+        var now = _context.Now;
+        var call = new PendingCall(this, operations, submitted, timeout, CallSpans.Start(SpanNames.Client, operations.Length, parent));
+        OpenRequest? sealHere;
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, typeof(PbftClient));
+            _queue.Add(call);
+            if (_context.Transport.State == TransportState.Closed) return Fail(call, _errors.Closed(wasSent: false));
+            if (call.Deadline <= now) return TimeOut(call);
+            if (!_isGathering) StartRequests(now, sealedByCaller: call);
+            sealHere = call.Request;
+            if (sealHere is null && _context.Options.WaitingMax is var most && _queue.Count > most)
+            {
+                return Fail(call, new PbftBusyException($"This client already has {most} requests waiting.", _context.Options.RetransmitAfter, mayHaveExecuted: false));
+            }
+
+            _timer.FireBy(call.Deadline, now);
+            call.Cancellation = cancellationToken.UnsafeRegister(static (call, token) => ((PendingCall)call!).Dispatcher.Cancel((PendingCall)call, token), call);
+        }
+
+        if (sealHere is not null) SealAndSend(sealHere);
+        return call.Task;
+    }
+
+    /// <summary>Signs a request that has a number, and sends it.</summary>
+    public void SealAndSend(OpenRequest request)
+    {
+        lock (_gate)
+        {
+            if (request.Waiting == 0) return; // it was given up meanwhile
+            request.Close();
+        }
+
+        try
+        {
+            request.Signed = _context.Sealer.SealRequest(request.Session.Machine.Id, request.Number, request.Operations);
+        }
+        catch (CryptographicException failure)
+        {
+            FailAll(_ => failure); // the caller's key cannot sign
+            return;
+        }
+
+        Send(request, to: null);
+    }
+
+    public bool Wants(MessageKind kind, RequestId request)
+    {
+        lock (_gate) return kind == MessageKind.Reply && (_context.Options.Observer is not null || Find(request) is not null);
+    }
+
+    public void OnReply(in Input reply)
+    {
+        if (reply.Kind != InputKind.Reply || reply.Reply.Request.Client != _context.Sealer.Client) return;
+        _context.Options.Observer?.OnReply(reply.Reply);
+        var now = _context.Now;
+        lock (_gate)
+        {
+            if (Find(reply.Reply.Request) is { } request) OnReply(request, reply.Reply, now);
+        }
+    }
+
+    public void OnRejected(RequestId request, RejectReason reason) => _context.Options.Observer?.OnRejected(request, reason);
+
+    /// <remarks>A request that was sent before may be executed already. Then f + 1 replicas must repeat their replies, so
+    /// it goes to all replicas of this connection. One that was not sent goes to its first destination.</remarks>
+    public void OnConnected(ReplicaSet replicas)
+    {
+        OpenRequest[] requests;
+        lock (_gate)
+        {
+            // A request that waited for the connection until its session expired would be refused, perhaps with an unknown outcome.
+            var wallTime = _context.WallTime;
+            foreach (var stale in Requests.Where(one => !one.WasSent && _sessionIds.IsAboutToExpire(one.Session.Machine.Id, wallTime)).Reverse().ToArray()) Abandon(stale);
+            requests = [.. Requests];
+            StartRequests(_context.Now);
+        }
+
+        foreach (var request in requests) Send(request, request.WasSent ? replicas : new(replicas.Bits & request.To.Bits));
+    }
+
+    public void OnLost() => StepSessions((machine, now) => machine.OnLost(now, _context.Mailbox.Lost, _effects));
+
+    public void OnFailed(Exception failure)
+    {
+        lock (_gate) _errors.LastFailure = (failure, _context.Now);
+    }
+
+    public void OnNotListed() => FailAll(call => new PbftNotListedException(_context.Sealer.Client, call.WasSent));
+
+    public void OnClosed() => FailAll(call => _errors.Closed(call.WasSent));
+
+    public ValueTask DisposeAsync()
+    {
+        lock (_gate) _isDisposed = true;
+        FailAll(static call => new PbftConnectionException("The client was closed before the answer came.", call.WasSent));
+        _context.Mailbox.Remove(this);
+        return _timer.DisposeAsync();
+    }
+
+    /// <summary>Makes requests of the waiting calls, as far as there is room.</summary>
+    private void StartRequests(Instant now, PendingCall? sealedByCaller = null)
+    {
+        while (_queue.Count > 0 && CurrentSession(now) is { HasRoom: true } session)
+        {
+            var calls = _queue.Take(out var isShared);
+            var request = new OpenRequest(session, session.Machine.Begin(now, _effects), calls);
+            session.Add(request, isShared);
+            TakeEffects(session, now, resend: null);
+            if (sealedByCaller?.Request != request) ThreadPool.UnsafeQueueUserWorkItem(request, preferLocal: false);
+        }
+    }
+
+    /// <summary>Returns the session for new requests. Begins another one if the last is refused, used up or about to expire.</summary>
+    private SessionInUse CurrentSession(Instant now)
+    {
+        var (last, wallTime) = (_sessions.LastOrDefault(), _context.WallTime);
+        if (last is { Machine: { IsLost: false, IsUsedUp: false } } && !_sessionIds.IsAboutToExpire(last.Machine.Id, wallTime)) return last;
+        var id = _sessionIds.Next(wallTime, RandomNumberGenerator.GetInt32(int.MaxValue));
+        var session = new SessionInUse(new(_context.Sealer.Client, _sessionOptions, id, last?.Machine));
+        session.Machine.OnLost(now, _context.Mailbox.Lost, _effects);
+        _context.Mailbox.Open(id, this);
+        _sessions.Add(session);
+        if (last is not null) DropIfDrained(last);
+        return session;
+    }
+
+    private void DropIfDrained(SessionInUse session)
+    {
+        if (session.InFlight.Count > 0 || session == _sessions[^1]) return;
+        _sessions.Remove(session);
+        _context.Mailbox.Close(session.Machine.Id);
+    }
+
+    /// <summary>Sends a request. It counts as sent just before it leaves, so no caller is told wrongly that nothing was executed.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="to">The replicas that get it; null for those that its session chose last.</param>
+    private void Send(OpenRequest request, ReplicaSet? to)
+    {
+        ReplicaSet replicas;
+        lock (_gate)
+        {
+            replicas = to ?? request.To;
+
+            // If it is not signed yet, another thread is signing it now and will send it.
+            if (replicas == ReplicaSet.Empty || request.Waiting == 0 || request.Signed is null) return;
+            if (request.WasSent) CallSpans.OnRetransmitted(request, replicas);
+            request.TimesSent++;
+        }
+
+        var signed = request.Signed = _context.Sealer.Renew(request.Signed);
+        _context.Options.Observer?.OnSent(signed.Id, replicas); // before sending, because replies may come at once
+        if (_context.Transport.Send(replicas, signed.Envelope, request.TraceParent)) return;
+        lock (_gate) request.TimesSent--;
+    }
+
+    /// <summary>Gives up the calls whose time is over, and sends overdue requests again.</summary>
+    private void OnTimer()
+    {
+        lock (_gate)
+        {
+            if (_isDisposed) return;
+            _timer.Reset();
+            var now = _context.Now;
+            foreach (var call in Calls)
+            {
+                if (call.Deadline <= now) TimeOut(call);
+                else _timer.FireBy(call.Deadline, now);
+            }
+
+            if (!_isGathering) StartRequests(now);
+        }
+
+        StepSessions((machine, now) => machine.Tick(now, _effects));
+    }
+
+    /// <summary>Tells all sessions something, and sends again what they say.</summary>
+    private void StepSessions(Action<ClientSession, Instant> step)
+    {
+        List<(OpenRequest Request, ReplicaSet To)> resend = [];
+        lock (_gate)
+        {
+            if (_isDisposed) return;
+            var now = _context.Now;
+            foreach (var session in _sessions)
+            {
+                step(session.Machine, now);
+                TakeEffects(session, now, resend);
+            }
+        }
+
+        foreach (var (request, to) in resend) Send(request, to);
+    }
+
+    /// <summary>Handles the effects of a session's last step. Returns the reply that it has accepted, if any.</summary>
+    private AcceptedReply? TakeEffects(SessionInUse session, Instant now, List<(OpenRequest, ReplicaSet)>? resend)
+    {
+        AcceptedReply? accepted = null;
+        foreach (var effect in _effects)
+        {
+            accepted ??= effect.Accepted;
+            if (effect.Kind == ClientEffectKind.WakeAt) _timer.FireBy(effect.At, now);
+            if (effect.Kind != ClientEffectKind.Send || !session.InFlight.TryGetValue(effect.Number, out var request)) continue;
+            request.To = effect.To;
+            resend?.Add((request, effect.To));
+        }
+
+        _effects.Clear();
+        return accepted;
+    }
+
+    private void OnReply(OpenRequest request, Reply reply, Instant now)
+    {
+        var (session, machine) = (request.Session, request.Session.Machine);
+        machine.OnReply(now, reply, _effects);
+        if (TakeEffects(session, now, resend: null) is { } accepted)
+        {
+            session.Remove(request);
+            Complete(request, accepted, now);
+            DropIfDrained(session);
+        }
+        else if (reply.Status == ReplyStatus.Busy && machine.IsRefusedBusy(request.Number))
+        {
+            request.RetryAfter = RetryHint.Decode(reply.Results.Span, otherwise: _context.Options.RetransmitAfter);
+        }
+        else if (machine.FindDisagreement(request.Number, out var isFinal) is { } operation && isFinal)
+        {
+            foreach (var call in request.Calls) Fail(call, _errors.Disagreement(operation));
+        }
+
+        if (!_isGathering) StartRequests(now);
+    }
+
+    /// <summary>Ends the calls of a request with the reply on which f + 1 replicas agree.</summary>
+    private void Complete(OpenRequest request, AcceptedReply accepted, Instant now)
+    {
+        var (reply, calls) = (accepted.Reply, request.Calls);
+        var isOfAnotherRequest = Reply.IsExecution(reply.Status) && reply.RequestDigest != request.Signed?.ComputeDigest();
+        if (isOfAnotherRequest) request.Session.Machine.Lose();
+        if (!isOfAnotherRequest && reply.Status == ReplyStatus.Executed
+            && OperationResults.TryRead(reply.Results, out var results) && results.Length == request.Operations.Length)
+        {
+            Accept(calls, new(results, request.Session.Machine.View, reply.Sequence, accepted.Agreed), now);
+            return;
+        }
+
+        _sessionIds.Learn(reply, _context.WallTime);
+        if (reply.Status == ReplyStatus.SessionExpired) _queue.Requeue(calls);
+        else foreach (var call in calls) Fail(call, _errors.Refused(accepted, isOfAnotherRequest));
+    }
+
+    /// <summary>Gives each call of a request its own results.</summary>
+    private void Accept(PendingCall[] calls, BundleOutcome outcome, Instant now)
+    {
+        if (calls is [var only])
+        {
+            only.Accept(outcome, now);
+            return;
+        }
+
+        for (var i = 0; i < calls.Length; i++)
+        {
+            if (outcome.Results[i].Status != OperationStatus.ResultTooLarge) calls[i].Accept(outcome with { Results = [outcome.Results[i]] }, now);
+        }
+
+        _queue.RequeueMisfits(calls, outcome);
+        if (_isGathering) return;
+        _isGathering = true;
+        GatherLater(GatherTurns);
+    }
+
+    /// <summary>Starts the next request after the callers that were just answered have had their turn. Otherwise the first
+    /// of them would get a request of its own.</summary>
+    private void GatherLater(int turns) => ThreadPool.UnsafeQueueUserWorkItem(Gather, turns, preferLocal: false);
+
+    private void Gather(int turns)
+    {
+        if (turns > 0 && ThreadPool.PendingWorkItemCount > 0)
+        {
+            GatherLater(turns - 1);
+            return;
+        }
+
+        lock (_gate)
+        {
+            _isGathering = false;
+            StartRequests(_context.Now);
+        }
+    }
+
+    private void Cancel(PendingCall call, CancellationToken token)
+    {
+        lock (_gate)
+        {
+            if (call.Task.IsCompleted) return;
+            CallSpans.OnCancelled(call);
+            call.TrySetCanceled(token);
+            Withdraw(call);
+            StartRequests(_context.Now);
+        }
+    }
+
+    private Task<BundleOutcome> TimeOut(PendingCall call) => Fail(call, _errors.TimedOut(call, (call.Request ?? Requests.FirstOrDefault())?.RetryAfter ?? default));
+
+    private void FailAll(Func<PendingCall, Exception> causeOf)
+    {
+        lock (_gate)
+        {
+            foreach (var call in Calls) Fail(call, causeOf(call));
+        }
+    }
+
+    private Task<BundleOutcome> Fail(PendingCall call, Exception cause)
+    {
+        if (call.Task.IsCompleted) return call.Task;
+        call.Cancellation.Unregister(); // Dispose would wait for a callback, which may wait for the lock
+        _spans.OnFailed(call, cause, _context.Now);
+        call.TrySetException(cause);
+        Withdraw(call);
+        return call.Task;
+    }
+
+    /// <summary>Removes an ended call from the queue or from its request. The number of a request that is given up is never used again.</summary>
+    /// <remarks>If the request was not sent yet, this caller is told that nothing was executed. So if it is signed already,
+    /// it must never be sent, and its other calls wait for the next one.</remarks>
+    private void Withdraw(PendingCall call)
+    {
+        _queue.Remove(call);
+        if (call.Request is not { } request || (--request.Waiting > 0 && request is not { WasSent: false, Operations.Length: > 0 })) return;
+        Abandon(request);
+    }
+
+    /// <summary>Gives up a request. Its calls that have not ended wait for another one, so it must not have been sent if there are any.</summary>
+    private void Abandon(OpenRequest request)
+    {
+        request.Session.Remove(request);
+        request.Session.Machine.Abandon(request.Number);
+        _queue.Requeue(request.Calls);
+        DropIfDrained(request.Session);
+    }
+
+    private OpenRequest? Find(RequestId id)
+    {
+        foreach (var session in _sessions)
+        {
+            if (session.Machine.Id == id.Session) return session.InFlight.GetValueOrDefault(id.Number);
+        }
+
+        return null;
+    }
+}

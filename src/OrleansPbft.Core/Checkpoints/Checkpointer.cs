@@ -1,0 +1,181 @@
+namespace OrleansPbft.Core;
+
+/// <summary>Signs checkpoints, collects their certificates, and owns the low watermark (OSDI 1999, section 4.3; ADR 0041).</summary>
+/// <remarks>Only a certificate moves the window. If this replica's own state is then older than the window, or differs
+/// from the certified one, <see cref="StateTransfer"/> fetches it.</remarks>
+internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(context)
+{
+    private readonly CheckpointLog _log = new(context.Options);
+    private readonly List<StateSnapshot> _snapshots = []; // in ascending order
+    private CheckpointCertificate _latest = CheckpointCertificate.Genesis; // may be ahead of Stable
+    private StateSnapshot? _wrongState; // our own, where it differed from the certified one
+    private SequenceNumber? _lastFetched;
+    private SequenceNumber _lastSplit;
+
+    /// <inheritdoc cref="IReplicaState.Stable"/>
+    public CheckpointCertificate Stable { get; private set; } = CheckpointCertificate.Genesis;
+
+    /// <inheritdoc cref="IReplicaState.IsDiverged"/>
+    public bool IsDiverged => _wrongState is not null;
+
+    /// <inheritdoc cref="IReplicaState.NeedsState"/>
+    public bool NeedsState => IsDiverged || Replica.LastExecuted < Stable.Sequence;
+
+    /// <inheritdoc cref="IReplicaState.IsStateDurable"/>
+    public bool IsStateDurable { get; private set; } = true;
+
+    public override bool HasOpenWork =>
+        NeedsState || _latest.Sequence > Stable.Sequence || Replica.LastExecuted >= Stable.Sequence.Plus(Options.CheckpointInterval);
+
+    /// <summary>How many stable states are kept for peers. A download may outlast several checkpoints.</summary>
+    private int SnapshotsKept => Math.Clamp(Options.LogWindow / Options.CheckpointInterval, 4, 256);
+
+    public StateSnapshot? FindSnapshot(SequenceNumber sequence) => _snapshots.Find(one => one.Sequence == sequence);
+
+    public void Recover(CheckpointCertificate stable, IEnumerable<StateSnapshot> snapshots)
+    {
+        Stable = _latest = stable;
+        _snapshots.AddRange(snapshots);
+    }
+
+    /// <summary>Keeps the state after a multiple of K for peers that fall behind, and signs its digest.</summary>
+    public void OnCheckpointReached(StateSnapshot snapshot)
+    {
+        _snapshots.Add(snapshot);
+        if (IsStateDurable) Sign(snapshot);
+        if ((_latest.Sequence == snapshot.Sequence ? _latest : _log.FindCertificate(snapshot.Sequence)) is { } certificate) OnCertificate(certificate);
+    }
+
+    public void OnCheckpoint(Checkpoint checkpoint)
+    {
+        var known = _log.Find(checkpoint.Sequence, checkpoint.Sender);
+        var reason =
+            checkpoint.Sequence.Value % Options.CheckpointInterval != 0 ? IgnoreReason.NotACheckpoint :
+            checkpoint.Sequence <= Stable.Sequence ? IgnoreReason.BelowWindow :
+            known?.Digest == checkpoint.Digest ? IgnoreReason.Duplicate : IgnoreReason.None;
+        if (reason != IgnoreReason.None)
+        {
+            Ignore(reason, checkpoint.Sender);
+            return;
+        }
+
+        if (known is not null)
+        {
+            Accuse(new(
+                EvidenceKind.EquivocatingCheckpoint, known.Sender, Replica.View, known.Sequence, known.Digest, checkpoint.Digest, known.Envelope, checkpoint.Envelope));
+        }
+
+        Count(checkpoint);
+    }
+
+    /// <summary>Handles a certificate. The window stays as long as the log may still lead to that checkpoint.</summary>
+    public void OnCertificate(CheckpointCertificate certificate)
+    {
+        if (certificate.Sequence > _latest.Sequence) _latest = certificate;
+        var isBeyondLog = certificate.Sequence > Stable.Sequence.Plus(2L * Options.LogWindow);
+        if (!NeedsState && (certificate.Sequence <= Replica.LastExecuted || isBeyondLog)) MakeStable(certificate);
+    }
+
+    /// <summary>Moves the window to a certified checkpoint, unless it is there already.</summary>
+    public void MakeStable(CheckpointCertificate certificate)
+    {
+        var (sequence, digest) = certificate.Id;
+        if (sequence <= Stable.Sequence) return;
+        var own = IsDiverged ? null : FindSnapshot(sequence);
+        if (own is not null && own.Digest != digest)
+        {
+            _wrongState = own;
+            Emit(Effect.Persist(JournalRecordKind.StateDiverged, Replica.View, sequence, own.Digest));
+            Report(ProtocolEventKind.StateDiverged, sequence, own.Digest);
+            Raise(new ReplicaEvent.StateDiverged());
+        }
+
+        Stable = certificate;
+        if (sequence > _latest.Sequence) _latest = certificate;
+        Emit(Effect.Persist(JournalRecordKind.Certificate, Replica.View, sequence, digest, new StableCheckpoint(certificate, Self)));
+        if (own?.Digest == digest)
+        {
+            Emit(Effect.Persist(JournalRecordKind.StableState, Replica.View, sequence, digest, own));
+            Report(ProtocolEventKind.CheckpointStable, sequence, digest);
+        }
+
+        while (_snapshots.Count > SnapshotsKept && _snapshots[SnapshotsKept].Sequence <= sequence) _snapshots.RemoveAt(0);
+        Raise(new ReplicaEvent.CheckpointStable());
+    }
+
+    /// <summary>Moves the window to the latest certificate, because the way there through the log is closed.</summary>
+    public void SkipToLatest() => MakeStable(_latest);
+
+    /// <summary>Takes over a fetched state. The journal does not lead there, so nothing relies on it until it is saved.</summary>
+    public void OnStateRestored(StateSnapshot snapshot)
+    {
+        if (_wrongState is { } wrong)
+        {
+            Emit(Effect.Report(ProtocolEventKind.DifferenceFound, Replica.View, wrong.Sequence, wrong.NameDifferences(snapshot.Trees)));
+            _wrongState = null;
+            _log.Remove(Self);
+            _snapshots.Clear();
+        }
+
+        _snapshots.Add(snapshot);
+        (_lastFetched, IsStateDurable) = (snapshot.Sequence, false);
+        Emit(Effect.Persist(JournalRecordKind.StateFetched, Replica.View, snapshot.Sequence, snapshot.Digest, snapshot));
+    }
+
+    /// <summary>Handles that the journal has saved a state: signs the checkpoints that were reached meanwhile.</summary>
+    public void OnStateSaved(SequenceNumber saved)
+    {
+        if (IsStateDurable || saved < _lastFetched) return;
+        IsStateDurable = true;
+        foreach (var snapshot in _snapshots.ToArray()) Sign(snapshot);
+        Raise(new ReplicaEvent.StateSaved());
+    }
+
+    /// <summary>Skips ahead if a fetched state leads nowhere: what followed it came too early to be kept.</summary>
+    public override void Poll()
+    {
+        if (_lastFetched == Replica.LastExecuted && !NeedsState) SkipToLatest();
+    }
+
+    /// <summary>Skips ahead if the others have dropped the log that this replica waits for, and repeats our CHECKPOINTs.</summary>
+    public void OnStalled()
+    {
+        if (!NeedsState) SkipToLatest();
+        foreach (var own in OwnCheckpoints()) Emit(Effect.Broadcast(own));
+    }
+
+    /// <summary>Sends a peer the certificate and the CHECKPOINTs that it may lack.</summary>
+    public void Retransmit(Status peer)
+    {
+        if (peer.StableCheckpoint < Stable.Sequence && !IsSilent) Emit(Effect.Send(peer.Sender, new StableCheckpoint(Stable, Self)));
+        foreach (var own in OwnCheckpoints())
+        {
+            if (own.Sequence > peer.StableCheckpoint) Emit(Effect.Send(peer.Sender, own));
+        }
+    }
+
+    private IEnumerable<Checkpoint> OwnCheckpoints() =>
+        IsSilent ? [] : _snapshots.Where(one => one.Sequence > Stable.Sequence).Select(one => _log.Find(one.Sequence, Self)).OfType<Checkpoint>();
+
+    private void Sign(StateSnapshot snapshot)
+    {
+        if (IsDiverged || snapshot.Sequence <= Stable.Sequence) return;
+        var own = new Checkpoint(snapshot.Sequence, snapshot.Digest, Self);
+        if (!IsSilent) Emit(Effect.Broadcast(own));
+        Count(own);
+    }
+
+    private void Count(Checkpoint checkpoint)
+    {
+        _log.Add(checkpoint);
+        if (_log.FindCertificate(checkpoint.Sequence) is { } certificate)
+        {
+            OnCertificate(certificate);
+        }
+        else if (checkpoint.Sequence > _lastSplit && _log.IsSplit(checkpoint.Sequence))
+        {
+            _lastSplit = checkpoint.Sequence;
+            Report(ProtocolEventKind.StatesDiffer, checkpoint.Sequence);
+        }
+    }
+}

@@ -1,0 +1,82 @@
+namespace OrleansPbft.Core;
+
+/// <summary>Answers reads without ordering them (ADR 0009). <see cref="QuorumRead"/> is the client's side.</summary>
+/// <remarks>The view does not matter, so reads go on during a view change. A replica that is behind says how far it is.</remarks>
+internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
+{
+    private readonly ReadAdmission _admission = new(context.Options);
+    private readonly Queue<(Read Read, SequenceNumber Prepared)> _waiting = [];
+    private long _waitingBytes;
+
+    /// <summary>Handles a READ. It waits until everything is executed that is prepared now.</summary>
+    /// <remarks>Under load something always is, and a client would not accept an answer from before that. If there is
+    /// no room to wait, the read is answered at once.</remarks>
+    public void OnRead(Read read)
+    {
+        if (!CanReply) return;
+        if (read.Number < 1 || read.Operations.IsEmpty || read.Operations.Length > Options.OperationsMax)
+        {
+            Ignore(IgnoreReason.OutOfLimits);
+            return;
+        }
+
+        var prepared = Replica.HighestPrepared;
+        if (!_admission.HasRoom(read.Client, Now))
+        {
+            Refuse(read, prepared);
+            return;
+        }
+
+        _admission.Charge(read.Client, ReadAdmission.CostOf(read));
+        var canWait = _waiting.Count < Options.PendingMax && _waitingBytes + read.Envelope.Length <= Options.PendingBytesMax;
+        if (prepared > state.LastExecuted && canWait && !HasGapBelow(prepared))
+        {
+            _waiting.Enqueue((read, prepared));
+            _waitingBytes += read.Envelope.Length;
+        }
+        else
+        {
+            Answer(read, prepared);
+        }
+    }
+
+    /// <summary>Answers the reads whose state is reached. Many may be due at once, so each must pass admission again.</summary>
+    public override void Poll()
+    {
+        while (_waiting.TryPeek(out var waiting) && (!CanReply || waiting.Prepared <= state.LastExecuted))
+        {
+            var (read, prepared) = _waiting.Dequeue();
+            _waitingBytes -= read.Envelope.Length;
+            if (!CanReply) continue;
+            if (_admission.HasRoom(read.Client, Now, charged: ReadAdmission.CostOf(read))) Answer(read, prepared);
+            else Refuse(read, prepared);
+        }
+    }
+
+    /// <summary>Returns true when a proposal is missing. A faulty primary can have one batch prepared far ahead.</summary>
+    private bool HasGapBelow(SequenceNumber prepared)
+    {
+        for (var n = state.LastExecuted.Next; n < prepared; n = n.Next)
+        {
+            if (Replica.FindSlot(n) is null or { Proposal: null, Committed: null }) return true;
+        }
+
+        return false;
+    }
+
+    private void Answer(Read read, SequenceNumber prepared)
+    {
+        var results = state.Query(read, out var work);
+        _admission.Charge(read.Client, work);
+        Send(read, prepared, ReadStatus.Answered, results);
+    }
+
+    private void Refuse(Read read, SequenceNumber prepared)
+    {
+        Report(ProtocolEventKind.RefusedBusy, default, amount: _waiting.Count);
+        Send(read, prepared, ReadStatus.Busy, RetryHint.Encode(Options.BusyRetryAfter));
+    }
+
+    private void Send(Read read, SequenceNumber prepared, ReadStatus status, ReadOnlyMemory<byte> results) =>
+        Emit(Effect.AnswerRead(new(LastActiveView, read.Client, read.Number, state.LastExecuted, prepared, status, results, Self) { KeyEpoch = read.KeyEpoch }));
+}

@@ -1,0 +1,83 @@
+namespace OrleansPbft.Core;
+
+/// <summary>Everything that the components of a replica may read of each other. Each fact has one owner.</summary>
+internal interface IReplicaState
+{
+    // Agreement
+
+    /// <summary>v: the current view, or the one being changed to.</summary>
+    View View { get; }
+
+    /// <summary>True once this replica has the NEW-VIEW of the current view. View 0 needs none.</summary>
+    bool IsActive { get; }
+
+    /// <summary>The NEW-VIEW of the last view that was active here. Null in view 0.</summary>
+    NewView? LastNewView { get; }
+
+    /// <summary>The highest sequence number of this view with a proposal or with f + 1 votes, and at least h.</summary>
+    SequenceNumber HighestOpen { get; }
+
+    /// <summary>The highest sequence number that was ever prepared, executed or stable here. It never goes down.</summary>
+    SequenceNumber HighestPrepared { get; }
+
+    /// <summary>The re-proposed batches that a view needs and this replica lacks, by sequence number.</summary>
+    IReadOnlyCollection<MissingBatch> MissingBatches { get; }
+
+    /// <summary>The log's slot at <paramref name="sequence"/>, or null if nothing is known there.</summary>
+    Slot? FindSlot(SequenceNumber sequence);
+
+    // Pacemaker
+
+    /// <summary>The first view that this replica has not given up.</summary>
+    View WantedView { get; }
+
+    /// <summary>True when f + 1 others want a later view. This one is about to end, or this replica missed its end.</summary>
+    bool IsViewOver { get; }
+
+    // Checkpointer
+
+    /// <summary>The certificate of h, the last stable checkpoint.</summary>
+    CheckpointCertificate Stable { get; }
+
+    /// <summary>True while this replica's state differs from the certified one.</summary>
+    bool IsDiverged { get; }
+
+    /// <summary>True while the state at h has to be fetched, because this replica's own is older or wrong.</summary>
+    bool NeedsState { get; }
+
+    /// <summary>False while the journal has yet to save a fetched state. A crash would lose that state.</summary>
+    bool IsStateDurable { get; }
+
+    /// <summary>This replica's state at a recent checkpoint, or null if it does not have it.</summary>
+    StateSnapshot? FindSnapshot(SequenceNumber sequence);
+
+    // Executor
+
+    SequenceNumber LastExecuted { get; }
+
+    /// <summary>The final reply to a request that was executed or never will be. Null if it may still be executed.</summary>
+    Reply? FindReply(Request request);
+
+    /// <summary>True if the replicated access list admits the client.</summary>
+    bool IsAllowed(ClientId client);
+
+    // RequestPool
+
+    bool HasPendingRequests { get; }
+
+    // IncarnationTracker
+
+    /// <summary>True while this replica does not vote, because it has lost the journal of its earlier votes.</summary>
+    bool IsRecovering { get; }
+
+    /// <summary>True for a recovering replica whose state is beyond everything that it could have voted on.</summary>
+    bool IsPastOldVotes { get; }
+
+    // All components together
+
+    /// <summary>True while something is under way that this replica or its peers may have missed.</summary>
+    bool HasOpenWork { get; }
+
+    /// <summary>Where this replica stands, as it tells its peers.</summary>
+    Status Status { get; }
+}

@@ -1,0 +1,25 @@
+namespace OrleansPbft.Core;
+
+/// <summary>Counts how many sessions have asked lately. Most of them ask again once they are answered, so a leader can expect that many requests.</summary>
+/// <param name="period">How long a session counts: at least this long after its last request, and less than twice as long.</param>
+/// <param name="sizeMax">How many sessions are counted, at most.</param>
+internal sealed class SessionCounter(TimeSpan period, int sizeMax)
+{
+    private readonly HashSet<SessionId> _asked = [];
+    private int _askedBefore;
+    private Instant _periodEnds;
+
+    public int Size => Math.Max(_asked.Count, _askedBefore);
+
+    public void Count(SessionId session, Instant now)
+    {
+        if (now >= _periodEnds)
+        {
+            _askedBefore = now < _periodEnds.Plus(period) ? _asked.Count : 0;
+            _asked.Clear();
+            _periodEnds = now.Plus(period);
+        }
+
+        if (_asked.Count < sizeMax) _asked.Add(session);
+    }
+}

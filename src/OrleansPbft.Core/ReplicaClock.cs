@@ -1,0 +1,43 @@
+namespace OrleansPbft.Core;
+
+/// <summary>The time as a replica sees it. The host supplies it with each step.</summary>
+/// <remarks>Time-outs count only while the replica runs, so one that was paused blames nobody for the pause.</remarks>
+internal sealed class ReplicaClock(ProtocolOptions options)
+{
+    private Instant _hostTime;
+    private Instant _wakeAt = Instant.Never; // by the host's clock
+    private long _wallOffset; // how many microseconds the wall clock is ahead of the host's clock
+
+    /// <summary>The clock for time-outs: the host's steady clock, without the time in which the replica did not run.</summary>
+    public Instant Now { get; private set; }
+
+    /// <summary>The time that replicas and clients share.</summary>
+    public Instant WallTime => new(_hostTime.Microseconds + _wallOffset);
+
+    public void Start(Instant hostTime) => _hostTime = Now = hostTime;
+
+    /// <summary>Moves the clock forward.</summary>
+    /// <returns>How much later this is than the replica asked to be woken; zero if it is in time.</returns>
+    public TimeSpan Advance(Instant hostTime)
+    {
+        if (hostTime <= _hostTime) return TimeSpan.Zero;
+        var expected = Instant.Max(_wakeAt, _hostTime);
+        Now = Now.Plus(Instant.Min(hostTime, expected.Plus(options.StatusInterval)).Since(_hostTime));
+        _hostTime = hostTime;
+        return hostTime > expected ? hostTime.Since(expected) : TimeSpan.Zero;
+    }
+
+    public void SetWallTime(Instant wallTime) => _wallOffset = wallTime.Microseconds - _hostTime.Microseconds;
+
+    public void OnWoken() => _wakeAt = Instant.Never;
+
+    /// <summary>Asks the host for a tick at <paramref name="due"/>, unless an earlier one is coming.</summary>
+    public void WakeBy(Instant due, Outbox outbox)
+    {
+        if (due == Instant.Never) return;
+        var at = _hostTime.Plus(Instant.Max(due, Now).Since(Now));
+        if (at >= _wakeAt) return;
+        _wakeAt = at;
+        outbox.Add(Effect.WakeAt(at));
+    }
+}

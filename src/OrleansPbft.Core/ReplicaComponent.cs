@@ -1,0 +1,86 @@
+namespace OrleansPbft.Core;
+
+/// <summary>What the components of one replica share: its identity, its clock, and where their output goes.</summary>
+internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IReplicaState state)
+{
+    public ReplicaId Self => self;
+
+    public ProtocolOptions Options => options;
+
+    public IReplicaState State => state;
+
+    public ReplicaClock Clock { get; } = new(options);
+
+    /// <summary>The events that were raised in this step, and are not routed yet.</summary>
+    public Queue<ReplicaEvent> Events { get; } = [];
+
+    /// <summary>The host's outbox for this step.</summary>
+    public Outbox Outbox { get; set; } = new();
+
+    /// <summary>How much evidence against peers was reported since the start.</summary>
+    public int Accusations { get; private set; }
+
+    public void Ignore(IgnoreReason reason, ReplicaId sender) =>
+        Outbox.Add(Effect.Report(ProtocolEventKind.Ignored, default, default, about: sender, amount: (long)reason));
+
+    public void Accuse(Evidence evidence)
+    {
+        Accusations++;
+        Outbox.Add(Effect.Accuse(evidence));
+    }
+}
+
+/// <summary>A part of a replica that owns its state. It reads other parts through <see cref="IReplicaState"/>, and
+/// tells them of changes with a <see cref="ReplicaEvent"/>.</summary>
+internal abstract class ReplicaComponent(ReplicaContext context)
+{
+    /// <summary>When <see cref="Poll"/> next has something to do, if no input comes before.</summary>
+    public virtual Instant NextDue => Instant.Never;
+
+    /// <summary>True while it waits for something that may have been lost.</summary>
+    public virtual bool HasOpenWork => false;
+
+    protected ReplicaContext Context => context;
+
+    protected IReplicaState Replica { get; } = context.State;
+
+    protected ReplicaId Self { get; } = context.Self;
+
+    protected ProtocolOptions Options { get; } = context.Options;
+
+    protected ClusterSize Cluster { get; } = context.Options.Cluster;
+
+    protected Instant Now => context.Clock.Now;
+
+    protected ReplicaId Primary => Cluster.PrimaryOf(Replica.View);
+
+    protected bool IsPrimary => Primary == Self;
+
+    /// <summary>h: the last stable checkpoint.</summary>
+    protected SequenceNumber LowWatermark => Replica.Stable.Sequence;
+
+    /// <summary>The last view that was active here. Replies name it, so that clients find the primary.</summary>
+    protected View LastActiveView => Replica.LastNewView?.View ?? View.Initial;
+
+    /// <summary>True while this replica must say nothing that others count on.</summary>
+    protected bool IsSilent => Replica.IsDiverged || Replica.IsRecovering;
+
+    /// <summary>True when this replica may reply to clients: its state is right, and no crash can take it back.</summary>
+    protected bool CanReply => !IsSilent && Replica.IsStateDurable;
+
+    /// <summary>Does what is due in the current state. It is called after each input, and again after each event.</summary>
+    public virtual void Poll() { }
+
+    protected void Emit(in Effect effect) => context.Outbox.Add(effect);
+
+    protected void Raise(ReplicaEvent raised) => context.Events.Enqueue(raised);
+
+    protected void Ignore(IgnoreReason reason, ReplicaId sender = default) => context.Ignore(reason, sender);
+
+    protected void Accuse(Evidence evidence) => context.Accuse(evidence);
+
+    /// <summary>Reports something that happened in the current view.</summary>
+    protected void Report(
+        ProtocolEventKind kind, SequenceNumber sequence, Digest digest = default, ReplicaId about = default, long amount = 0, Batch? batch = null) =>
+        Emit(Effect.Report(kind, Replica.View, sequence, digest, about, amount, batch));
+}

@@ -1,0 +1,59 @@
+namespace OrleansPbft.Core;
+
+/// <summary>What one component of a replica tells the others. <see cref="Replica"/> routes it within the same step.</summary>
+internal abstract record ReplicaEvent
+{
+    /// <summary>The primary of the current view has signed something that no correct primary signs.</summary>
+    public sealed record PrimaryEquivocated : ReplicaEvent;
+
+    /// <summary>q replicas have given up all views before <paramref name="Next"/>.</summary>
+    public sealed record ViewEnded(View Next) : ReplicaEvent;
+
+    /// <summary>This replica has left its view, and waits for a NEW-VIEW.</summary>
+    public sealed record ViewChangeStarted : ReplicaEvent;
+
+    /// <summary>q replicas have sent a VIEW-CHANGE, so the new primary can be expected to begin its view.</summary>
+    public sealed record ViewChangeQuorumReached : ReplicaEvent;
+
+    /// <summary>A view begins at a checkpoint above h. The window must move there first.</summary>
+    public sealed record StartingCheckpointChosen(CheckpointCertificate Certificate) : ReplicaEvent;
+
+    /// <summary>The view is active now.</summary>
+    public sealed record ViewEntered : ReplicaEvent;
+
+    /// <summary>A batch was executed, except for its <paramref name="Deferred"/> requests, which must be ordered again.</summary>
+    public sealed record BatchExecuted(SequenceNumber Sequence, Batch Batch, IReadOnlySet<RequestId> Deferred) : ReplicaEvent;
+
+    /// <summary>The batch at a multiple of K was executed.</summary>
+    public sealed record CheckpointReached(StateSnapshot Snapshot) : ReplicaEvent;
+
+    /// <summary>h has advanced.</summary>
+    public sealed record CheckpointStable : ReplicaEvent;
+
+    /// <summary>This replica's state differs from the certified one.</summary>
+    public sealed record StateDiverged : ReplicaEvent;
+
+    /// <summary>Too few peers still have the state that is being fetched.</summary>
+    public sealed record StateUnavailable : ReplicaEvent;
+
+    /// <summary>The state at h was fetched, and has replaced this replica's own.</summary>
+    public sealed record StateRestored(StateSnapshot Snapshot) : ReplicaEvent;
+
+    /// <summary>The journal has saved the fetched state.</summary>
+    public sealed record StateSaved : ReplicaEvent;
+
+    /// <summary>A request left the pool although no batch executed it.</summary>
+    public sealed record RequestEvicted(RequestId Id) : ReplicaEvent;
+
+    /// <summary>A peer has said where it stands, and is to be sent what it lacks.</summary>
+    public sealed record RetransmissionRequested(Status Status) : ReplicaEvent;
+
+    /// <summary>There is open work, and nothing was executed for a status interval.</summary>
+    public sealed record Stalled : ReplicaEvent;
+
+    /// <summary>A lost incarnation of this replica may have given up the current view, so this one must give it up too.</summary>
+    public sealed record ViewForfeited : ReplicaEvent;
+
+    /// <summary>This replica was recovering, and votes from now on.</summary>
+    public sealed record RecoveryCompleted : ReplicaEvent;
+}

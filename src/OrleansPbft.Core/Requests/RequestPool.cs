@@ -1,0 +1,184 @@
+namespace OrleansPbft.Core;
+
+/// <summary>Admits requests, and keeps them until they are executed (OSDI 1999, section 4.1).</summary>
+/// <remarks>The primary hands them to its <see cref="Leader"/>. A backup tells the client who the primary is, and also
+/// forwards them at a limited rate, for clients that cannot reach the primary.</remarks>
+internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(context)
+{
+    /// <summary>How many small requests a backup forwards in a <see cref="ForwardPeriod"/>. The primary must verify each.</summary>
+    public const int ForwardBurst = 64;
+
+    public static readonly TimeSpan ForwardPeriod = TimeSpan.FromMilliseconds(250);
+
+    private readonly PendingRequests _pending = new(context.Options);
+    private readonly ForwardQueue _queue = new(repeatAfter: context.Options.RequestTimeout / 2);
+    private readonly ReadAdmission _cachedReplies = new(context.Options);
+    private Instant _nextForwardAt = new(long.MinValue / 2);
+
+    public int Count => _pending.Count;
+
+    public override Instant NextDue => !MayForward ? Instant.Never : IsPrimary ? _queue.NextDue : Instant.Max(_queue.NextDue, _nextForwardAt);
+
+    public override bool HasOpenWork => Count > 0;
+
+    private bool MayForward => Count > 0 && Replica.IsActive && !Replica.IsDiverged;
+
+    /// <summary>Handles a request from its client, or from the replica <paramref name="forwardedBy"/>.</summary>
+    /// <remarks>Only the client itself gets a cached reply or a hint. A Byzantine replica can repeat whatever clients
+    /// once sent, and must not be able to fill their connections.</remarks>
+    public void OnRequest(Request request, ReplicaId? forwardedBy)
+    {
+        if (Replica.IsDiverged) return;
+        if (request.Id.Number < 1 || request.Operations.Length > Options.OperationsMax || request.Operations.IsEmpty)
+        {
+            Ignore(IgnoreReason.OutOfLimits);
+        }
+        else if (Replica.FindReply(request) is { } reply)
+        {
+            if (forwardedBy is { } peer) Ignore(IgnoreReason.Duplicate, peer);
+            else ResendCachedReply(reply);
+        }
+        else if (_pending.Contains(request.Id))
+        {
+            Ignore(IgnoreReason.AlreadyPending);
+        }
+        else if (TryMakeRoom(request))
+        {
+            _queue.Enqueue(_pending.Add(request, Now));
+            if (forwardedBy is null) Redirect(request);
+        }
+        else if (forwardedBy is null)
+        {
+            RefuseBusy(request);
+        }
+    }
+
+    public void OnExecuted(ReplicaEvent.BatchExecuted executed)
+    {
+        for (var i = 0; i < executed.Batch.Requests.Length && Count > 0; i++)
+        {
+            var id = executed.Batch.Requests[i].Id;
+            if (!executed.Deferred.Contains(id)) Remove(id);
+        }
+    }
+
+    /// <summary>Sends all requests to the new primary, except those that its view has proposed already.</summary>
+    public void OnPrimaryChanged()
+    {
+        if (Count == 0) return;
+        HashSet<RequestId> proposed = [];
+        for (var n = SequenceNumber.Max(Replica.LastExecuted, LowWatermark).Next; n <= Replica.HighestOpen; n = n.Next)
+        {
+            if (Replica.FindSlot(n)?.Proposal is { } proposal) proposed.UnionWith(proposal.Batch.Requests.Select(static request => request.Id));
+        }
+
+        foreach (var pending in _pending.ToArray())
+        {
+            if (proposed.Contains(pending.Request.Id))
+            {
+                _queue.MarkForwarded(pending, Now);
+            }
+            else
+            {
+                _queue.Enqueue(pending);
+                Redirect(pending.Request);
+            }
+        }
+    }
+
+    /// <summary>Answers the requests that were executed in a fetched state.</summary>
+    public void RemoveSettled()
+    {
+        foreach (var pending in _pending.ToArray()) RemoveIfSettled(pending.Request);
+    }
+
+    public override void Poll()
+    {
+        while (NextDue <= Now && _queue.Next(Now) is { Request: var request } pending)
+        {
+            if (Replica.IsStateDurable && RemoveIfSettled(request)) continue;
+            _queue.MarkForwarded(pending, Now);
+            if (IsPrimary)
+            {
+                Emit(Effect.Order(request));
+                continue;
+            }
+
+            // A token bucket. A large request counts as several small ones.
+            var cost = Math.Min(ForwardBurst, ((RequestQueue.BytesOf(request) - 1) / RequestQueue.TurnBytes) + 1);
+            _nextForwardAt = Instant.Max(_nextForwardAt, Now.Plus(-ForwardPeriod)).Plus(ForwardPeriod * cost / ForwardBurst);
+            Emit(Effect.Relay(Primary, request));
+        }
+    }
+
+    /// <summary>Removes a request that no future batch will execute, and answers it. The primary is not to blame for it.</summary>
+    /// <remarks>Its session may have expired, or its client may have been removed from the access list.</remarks>
+    private bool RemoveIfSettled(Request request)
+    {
+        var reply = Replica.FindReply(request);
+        if (reply is null && Replica.IsAllowed(request.Id.Client)) return false;
+        Evict(request.Id);
+        if (reply is not null) Send(reply);
+        return true;
+    }
+
+    private bool TryMakeRoom(Request request)
+    {
+        while (!_pending.HasRoom(request.Id, request.Envelope.Length))
+        {
+            if (_pending.FindEvictionCandidate(request.Id, request.Envelope.Length) is not { } victim) return false;
+            RefuseBusy(victim);
+            Evict(victim.Id);
+        }
+
+        return true;
+    }
+
+    private void Evict(RequestId id)
+    {
+        Remove(id);
+        Raise(new ReplicaEvent.RequestEvicted(id));
+    }
+
+    private void Remove(RequestId id)
+    {
+        if (_pending.Remove(id) is { } pending) _queue.Remove(pending);
+    }
+
+    /// <summary>Answers from the cache. A short request can fetch a large result, so large results are limited as reads are.</summary>
+    /// <remarks>A client's first one in a period is always sent, because it has no other way to that result.</remarks>
+    private void ResendCachedReply(Reply reply)
+    {
+        if (reply.Results.Length > ReadAdmission.OperationCost)
+        {
+            if (!_cachedReplies.HasRoom(reply.Request.Client, Now) && _cachedReplies.HasCharged(reply.Request.Client))
+            {
+                Ignore(IgnoreReason.TooSoon);
+                return;
+            }
+
+            _cachedReplies.Charge(reply.Request.Client, reply.Results.Length);
+        }
+
+        Send(reply);
+    }
+
+    private void Redirect(Request request)
+    {
+        if (Replica.IsActive && !IsPrimary) SendHint(request, ReplyStatus.NotPrimary, default);
+    }
+
+    private void RefuseBusy(Request request)
+    {
+        Report(ProtocolEventKind.RefusedBusy, default, amount: Count);
+        SendHint(request, ReplyStatus.Busy, RetryHint.Encode(Options.BusyRetryAfter));
+    }
+
+    private void SendHint(Request request, ReplyStatus status, ReadOnlyMemory<byte> hint) =>
+        Send(Reply.Refuse(request, LastActiveView, status, hint, Self));
+
+    private void Send(Reply reply)
+    {
+        if (CanReply) Emit(Effect.Answer(reply));
+    }
+}

@@ -1,0 +1,126 @@
+namespace OrleansPbft.Core.Tests;
+
+/// <summary>Correct primaries take turns while a cluster is busy, and that costs little (ADR 0042).</summary>
+public sealed class RotationTests
+{
+    private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);
+
+    /// <param name="replicas">n.</param>
+    /// <param name="interval">K. With 8, each term ends at a checkpoint. With 128, most end without one.</param>
+    [Theory]
+    [InlineData(4, 8)]
+    [InlineData(4, 128)]
+    [InlineData(7, 128)]
+    public void Rotation_costs_less_than_5_percent_and_no_request_is_retransmitted(int replicas, int interval)
+    {
+        var cluster = Cluster(replicas, interval);
+        var clients = new ClosedLoopClients(cluster, count: 16);
+        clients.Run(seconds: 0.4);
+        var steady = clients.Run(seconds: 3);
+
+        var fraction = clients.Run(seconds: 13.5) / steady;
+
+        Assert.InRange(fraction, 0.95, 1.02);
+        Assert.Equal((new View(3), 0), (cluster[3].Replica.View, clients.Broadcasts));
+        Assert.Equal([SuspicionCause.TermEnded], Causes(clients));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(6)]
+    [InlineData(20)]
+    public void A_cluster_that_is_idle_or_hardly_used_keeps_its_primary(int secondsBetweenRequests)
+    {
+        var cluster = new ClusterUnderTest();
+        for (var second = 0; second < 60; second++)
+        {
+            if (second == 0 || (secondsBetweenRequests > 0 && second % secondsBetweenRequests == 0)) cluster.Submit(Make.Request(1 + second));
+            cluster.Pass(1000 * Ms, step: 100 * Ms);
+        }
+
+        Assert.All(Enumerable.Range(0, 4), i => Assert.Empty(cluster.Events(i, ProtocolEventKind.Suspected)));
+        Assert.Equal(View.Initial, cluster[1].Replica.View);
+    }
+
+    /// <summary>Otherwise a primary could stay by serving clients just before they retransmit, which takes up to 4 s.</summary>
+    [Fact]
+    public void Pauses_that_are_shorter_than_a_term_do_not_prolong_it()
+    {
+        var cluster = new ClusterUnderTest();
+        for (var number = 1; number <= 3; number++)
+        {
+            Assert.Equal(View.Initial, cluster[1].Replica.View);
+            cluster.Submit(Make.Request(number), to: 0);
+            cluster.Settle();
+            cluster.Pass(4000 * Ms);
+        }
+
+        Assert.Equal(new View(1), cluster[1].Replica.View);
+    }
+
+    [Fact]
+    public void A_cluster_that_falls_idle_stops_rotating()
+    {
+        var cluster = Cluster(replicas: 4, interval: 128);
+        new ClosedLoopClients(cluster, count: 1).Run(seconds: 6);
+
+        cluster.Pass(TimeSpan.FromSeconds(30));
+
+        Assert.Equal(new View(1), cluster[1].Replica.View);
+    }
+
+    /// <summary>The backups have not heard of it for long, so they wait only for the grace period of 125 ms.</summary>
+    [Theory]
+    [InlineData(4, 1)]
+    [InlineData(7, 2)]
+    public void Dead_successors_are_skipped_quickly(int replicas, int dead)
+    {
+        var cluster = Cluster(replicas, interval: 128);
+        cluster.Latency = 5 * Ms;
+        cluster.Cut.UnionWith(Enumerable.Range(1, dead));
+        var clients = new ClosedLoopClients(cluster, count: 2);
+
+        clients.Run(seconds: 6);
+
+        Assert.Equal((new View(1 + dead), true), (cluster[0].Replica.View, cluster[0].Replica.IsActive));
+        Assert.InRange(clients.LongestWait, dead * 125 * Ms, (dead * 150 * Ms) + (75 * Ms));
+    }
+
+    [Fact]
+    public void A_primary_resigns_at_the_first_checkpoint_in_the_last_fifth_of_its_term()
+    {
+        var cluster = new ClusterUnderTest(); // K = 4
+        for (var n = 1; n <= 12; n++)
+        {
+            Assert.Equal(View.Initial, cluster[1].Replica.View);
+            cluster.Pass(400 * Ms);
+            cluster.Submit(Make.Request(n));
+        }
+
+        var entered = Assert.Single(cluster.Events(2, ProtocolEventKind.ViewEntered));
+        Assert.Equal((new View(1), new SequenceNumber(12), 0L), (entered.View, entered.Sequence, entered.Amount)); // nothing is proposed again
+        Assert.All(Enumerable.Range(0, 4), i => Assert.Equal((long)SuspicionCause.TermEnded, Assert.Single(cluster.Events(i, ProtocolEventKind.ViewGivenUp)).Amount));
+    }
+
+    /// <summary>A backlog that outlasts several primaries does not earn the next one more time.</summary>
+    [Fact]
+    public void Every_term_has_the_same_length_even_if_a_request_waits_through_all_of_them()
+    {
+        var cluster = Cluster(replicas: 4, interval: 128);
+        cluster.Loses = static (from, _, input) => from >= 0 && input.Kind == InputKind.Request;
+        var clients = new ClosedLoopClients(cluster, count: 1);
+        foreach (var to in (int[])[2, 3]) cluster.Submit(Make.Request(1, session: 2), to);
+
+        clients.Run(seconds: 9.9);
+        Assert.Equal((new View(1), 0), (cluster[3].Replica.View, cluster[3].Service.Applied.Count));
+        clients.Run(seconds: 1);
+
+        Assert.Equal((new View(2), 1), (cluster[3].Replica.View, cluster[3].Service.Applied.Count));
+    }
+
+    private static IEnumerable<SuspicionCause> Causes(ClosedLoopClients clients) =>
+        clients.ViewEvents.Where(static one => one.Event.Kind == ProtocolEventKind.Suspected).Select(static one => (SuspicionCause)one.Event.Amount).Distinct();
+
+    private static ClusterUnderTest Cluster(int replicas, int interval) =>
+        new(replicas, o => o with { CheckpointInterval = interval, LogWindow = 256 }) { Latency = 20 * Ms };
+}
