@@ -1,4 +1,5 @@
-// Starts four silos that are one Orleans cluster, with a replica on each, and the Aspire dashboard. Ctrl-C stops all of them.
+// Starts four silos that are one Orleans cluster, with a replica on each, and the Aspire dashboard. Ctrl-C stops all of
+// them.
 const int Replicas = 4;
 const int FirstPort = 5080; // where the console looks for a silo
 
@@ -7,16 +8,36 @@ builder.Configuration["AppHost:OtlpApiKey"] = "local"; // so that a console in a
 builder.Configuration["DcpPublisher:WaitForResourceCleanup"] = "true"; // Ctrl-C returns when all silos have stopped
 var temporary = Directory.CreateTempSubdirectory("orleanspbft-"); // each start makes a new cluster
 var folder = Path.Combine(temporary.FullName, "cluster");
-var keys = builder.AddProject<Projects.OrleansPbft_ClientConsole>("keys")
-    .WithArgs("keys", "init", "--access", "Open", "--out", folder, "--replicas", $"{Replicas}", "--http-port", $"{FirstPort}");
+var keys = builder
+    .AddProject<Projects.OrleansPbft_ClientConsole>("keys")
+    .WithArgs(
+        "keys",
+        "init",
+        "--access",
+        "Open",
+        "--out",
+        folder,
+        "--replicas",
+        $"{Replicas}",
+        "--http-port",
+        $"{FirstPort}"
+    );
 
-var put = builder.AddProject<Projects.OrleansPbft_ClientConsole>("put")
-    .WithArgs("put", "greeting", "hello", "--endpoint", $"http://127.0.0.1:{FirstPort}") // its trace is there to look at from the start
+var put = builder
+    .AddProject<Projects.OrleansPbft_ClientConsole>("put")
+    // Its trace is there to look at from the start.
+    .WithArgs("put", "greeting", "hello", "--endpoint", $"http://127.0.0.1:{FirstPort}")
     .WithEnvironment("Pbft__Telemetry__SampleRatio", "1");
 for (var i = 0; i < Replicas; i++)
 {
-    var silo = builder.AddProject<Projects.OrleansPbft_SiloProgram>($"silo-{i}", launchProfileName: null)
-        .WithArgs("--config", Path.Combine(folder, $"replica-{i}"), "--Pbft:Silos:File=../silos.json", "--Pbft:Telemetry:SampleRatio=1")
+    var silo = builder
+        .AddProject<Projects.OrleansPbft_SiloProgram>($"silo-{i}", launchProfileName: null)
+        .WithArgs(
+            "--config",
+            Path.Combine(folder, $"replica-{i}"),
+            "--Pbft:Silos:File=../silos.json",
+            "--Pbft:Telemetry:SampleRatio=1"
+        )
         .WithEnvironment("DOTNET_ENVIRONMENT", "Development") // faults on purpose are allowed
         .WithHttpEndpoint(FirstPort + i, isProxied: false)
         .WithHttpHealthCheck("/health/ready") // a put before that could be answered without this replica

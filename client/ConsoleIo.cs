@@ -3,29 +3,37 @@ using OrleansPbft.Telemetry;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>The input and output of the console. Everything that is written is escaped, because much of it comes from silos, replicas and other clients.</summary>
+/// <summary>
+/// The input and output of the console. Everything that is written is escaped, because much of it comes from silos,
+/// replicas and other clients.
+/// </summary>
 internal sealed record ConsoleIo
 {
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(10);
 
     private long _lastProgress; // a timestamp
 
-    public ConsoleIo(TextReader input, TextWriter output, TextWriter errors) => (Input, Output, Errors) = (input, new(output), new(errors));
+    public ConsoleIo(TextReader input, TextWriter output, TextWriter errors) =>
+        (Input, Output, Errors) = (input, new(output), new(errors));
 
     /// <summary>The input and output of this process.</summary>
-    public static ConsoleIo System => new(Console.In, Console.Out, Console.Error)
-    {
-        ReadsTerminal = !Console.IsInputRedirected && !Console.IsOutputRedirected,
-        WritesTerminal = !Console.IsOutputRedirected,
-        ReportsToTerminal = !Console.IsErrorRedirected,
-        WantsColour = IsColourWanted(Environment.GetEnvironmentVariable("NO_COLOR"), Environment.GetEnvironmentVariable("TERM")),
-        CanRedraw = !Console.IsOutputRedirected && !IsDumb(Environment.GetEnvironmentVariable("TERM")),
-        Width = static () => Math.Max(40, Console.WindowWidth),
-        HistoryPath = HistoryFile.DefaultPath(Environment.GetEnvironmentVariable),
-        InputBytes = Console.OpenStandardInput,
-        OutputBytes = Console.OpenStandardOutput,
-        EnterAsync = WaitForEnterAsync,
-    };
+    public static ConsoleIo System =>
+        new(Console.In, Console.Out, Console.Error)
+        {
+            ReadsTerminal = !Console.IsInputRedirected && !Console.IsOutputRedirected,
+            WritesTerminal = !Console.IsOutputRedirected,
+            ReportsToTerminal = !Console.IsErrorRedirected,
+            WantsColour = IsColourWanted(
+                Environment.GetEnvironmentVariable("NO_COLOR"),
+                Environment.GetEnvironmentVariable("TERM")
+            ),
+            CanRedraw = !Console.IsOutputRedirected && !IsDumb(Environment.GetEnvironmentVariable("TERM")),
+            Width = static () => Math.Max(40, Console.WindowWidth),
+            HistoryPath = HistoryFile.DefaultPath(Environment.GetEnvironmentVariable),
+            InputBytes = Console.OpenStandardInput,
+            OutputBytes = Console.OpenStandardOutput,
+            EnterAsync = WaitForEnterAsync,
+        };
 
     /// <summary>Standard input.</summary>
     public TextReader Input { get; }
@@ -57,7 +65,10 @@ internal sealed record ConsoleIo
     /// <summary>Gets the current number of columns of the terminal.</summary>
     public Func<int> Width { get; init; } = static () => 80;
 
-    /// <summary>How long a line of an answer may be. There is no limit without a terminal, because a program may read the answer.</summary>
+    /// <summary>
+    /// How long a line of an answer may be. There is no limit without a terminal, because a program may read the
+    /// answer.
+    /// </summary>
     public int Columns => WritesTerminal ? Width() : int.MaxValue;
 
     /// <summary>How long a line of an error may be.</summary>
@@ -81,34 +92,47 @@ internal sealed record ConsoleIo
     /// <summary>Waits until the user presses Enter. Returns at once by default.</summary>
     public Func<CancellationToken, Task> EnterAsync { get; init; } = static _ => Task.CompletedTask;
 
-    /// <summary>Shows progress. On a terminal each line replaces the last one, and an empty line removes it. Elsewhere one is written every ten seconds.</summary>
+    /// <summary>
+    /// Shows progress. On a terminal each line replaces the last one, and an empty line removes it. Elsewhere one is
+    /// written every ten seconds.
+    /// </summary>
     public void ShowProgress(string line)
     {
         if (ReportsToTerminal)
         {
             var text = TerminalWriter.EscapeLine(line);
-            Errors.Unescaped.Write($"\r{text[..Math.Min(text.Length, Width() - 1)]}\e[K"); // a longer line could not be replaced
+            // A longer line could not be replaced.
+            Errors.Unescaped.Write($"\r{text[..Math.Min(text.Length, Width() - 1)]}\e[K");
             return;
         }
 
         var now = Time.GetTimestamp();
-        var last = Interlocked.CompareExchange(ref _lastProgress, now, 0); // 0 the first time, when there is nothing to tell yet
-        if (last == 0 || line.Length == 0 || Time.GetElapsedTime(last, now) < ProgressInterval) return;
-        if (Interlocked.CompareExchange(ref _lastProgress, now, last) == last) Errors.WriteLine(line);
+        // 0 the first time, when there is nothing to tell yet.
+        var last = Interlocked.CompareExchange(ref _lastProgress, now, 0);
+        if (last == 0 || line.Length == 0 || Time.GetElapsedTime(last, now) < ProgressInterval)
+            return;
+        if (Interlocked.CompareExchange(ref _lastProgress, now, last) == last)
+            Errors.WriteLine(line);
     }
 
-    /// <summary>True if colours are wanted (https://no-color.org). They are not if NO_COLOR is set, or if the terminal has none.</summary>
-    internal static bool IsColourWanted(string? noColour, string? terminal) => string.IsNullOrEmpty(noColour) && !IsDumb(terminal);
+    /// <summary>
+    /// True if colours are wanted (https://no-color.org). They are not if NO_COLOR is set, or if the terminal has none.
+    /// </summary>
+    internal static bool IsColourWanted(string? noColour, string? terminal) =>
+        string.IsNullOrEmpty(noColour) && !IsDumb(terminal);
 
     private static bool IsDumb(string? terminal) => terminal == "dumb";
 
     private static async Task WaitForEnterAsync(CancellationToken cancellationToken)
     {
-        // This does not read a line, because a read cannot be cancelled and would take the next line that the user types.
+        // This does not read a line, because a read cannot be cancelled and would take the next line that the user
+        // types.
         while (true)
         {
-            while (!Console.KeyAvailable) await Task.Delay(50, cancellationToken);
-            if (Console.ReadKey(intercept: true).Key == ConsoleKey.Enter) return;
+            while (!Console.KeyAvailable)
+                await Task.Delay(50, cancellationToken);
+            if (Console.ReadKey(intercept: true).Key == ConsoleKey.Enter)
+                return;
         }
     }
 }

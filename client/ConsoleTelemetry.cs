@@ -5,14 +5,19 @@ using OrleansPbft.Telemetry;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>Exports the traces and metrics of the console's clients, if the environment says so. The trace of a request begins with the client's span.</summary>
+/// <summary>
+/// Exports the traces and metrics of the console's clients, if the environment says so. The trace of a request begins
+/// with the client's span.
+/// </summary>
 internal static class ConsoleTelemetry
 {
     private const string SampleRatioKey = "Pbft:Telemetry:SampleRatio";
     private const double DefaultSampleRatio = 0.01; // the same as the silo's
 
     /// <summary>Starts the export, which ends when the result is disposed; null if nothing is exported.</summary>
-    /// <param name="notices">Receives a notice if a setting is wrong. The console still works then, but without an export.</param>
+    /// <param name="notices">
+    /// Receives a notice if a setting is wrong. The console still works then, but without an export.
+    /// </param>
     public static TelemetryExport? Start(TextWriter notices)
     {
         var configuration = new ConfigurationBuilder()
@@ -21,11 +26,19 @@ internal static class ConsoleTelemetry
             .AddEnvironmentVariables()
             .Build();
         var settings = new OtlpSettings(configuration);
-        if (!settings.Any) return null;
-        foreach (var problem in settings.Problems) notices.WriteLine($"Nothing is exported: {problem}");
-        if (settings.Problems.Count > 0) return null;
-        var isRatio = double.TryParse(configuration[SampleRatioKey], CultureInfo.InvariantCulture, out var ratio) && ratio is >= 0 and <= 1;
-        if (settings.Traces) TraceSampling.Ratio = isRatio ? ratio : DefaultSampleRatio;
-        return TelemetryExport.Start(configuration, process => process.ExportProcess(settings, new(TelemetryResource.Console)));
+        if (!settings.Any)
+            return null;
+        foreach (var problem in settings.Problems)
+            notices.WriteLine($"Nothing is exported: {problem}");
+        if (settings.Problems.Count > 0)
+            return null;
+        var isRatio =
+            double.TryParse(configuration[SampleRatioKey], CultureInfo.InvariantCulture, out var ratio)
+            && ratio is >= 0 and <= 1;
+        if (settings.Traces)
+            TraceSampling.Ratio = isRatio ? ratio : DefaultSampleRatio;
+        return TelemetryExport.Start(configuration, process =>
+            process.ExportProcess(settings, new(TelemetryResource.Console))
+        );
     }
 }

@@ -6,7 +6,10 @@ internal static class ExitCode
     /// <summary>Everything worked.</summary>
     public const int Done = 0;
 
-    /// <summary>A failure without a code of its own. For example, no silo answers, the service refused the operation, or a benchmark had errors.</summary>
+    /// <summary>
+    /// A failure without a code of its own. For example, no silo answers, the service refused the operation, or a
+    /// benchmark had errors.
+    /// </summary>
     public const int Failure = 1;
 
     /// <summary>The command line is wrong. Nothing was sent.</summary>

@@ -7,28 +7,35 @@ namespace OrleansPbft.ClientConsole;
 internal static class Failures
 {
     /// <summary>Makes the result for an exception that users can cause; null for a defect of the program.</summary>
-    public static VerbResult? Describe(Exception exception) => exception switch
-    {
-        PbftTimeoutException timeout => Of(ExitCode.NoQuorum, timeout),
-        PbftBusyException busy => Of(ExitCode.Busy, busy),
-        PbftRefusedException { Status: 404 } missing => Of(ExitCode.NotFound, missing),
-        PbftRefusedException { Status: 400 } refused => Of(ExitCode.Usage, refused),
-        PbftException other => Of(ExitCode.Failure, other),
-        UsageException usage => VerbResult.Error(ExitCode.Usage, "usage", usage.Message),
-        ArgumentException refused => VerbResult.Error(ExitCode.Usage, "usage", WithoutParameter(refused)),
-        FileNotFoundException missing => VerbResult.Error(ExitCode.Failure, "file", missing.Message),
-        IOException file => VerbResult.Error(ExitCode.Failure, "file", file.Message),
-        InvalidDataException content => VerbResult.Error(ExitCode.Failure, "file", content.Message),
-        CryptographicException key => VerbResult.Error(ExitCode.Failure, "key", key.Message),
-        UnauthorizedAccessException file => VerbResult.Error(ExitCode.Failure, "file", file.Message),
-        OperationCanceledException => VerbResult.Error(
-            ExitCode.Failure, "stopped", "Stopped. Requests that were sent may still be executed.", ("mayHaveExecuted", true)),
-        _ => null,
-    };
+    public static VerbResult? Describe(Exception exception) =>
+        exception switch
+        {
+            PbftTimeoutException timeout => Of(ExitCode.NoQuorum, timeout),
+            PbftBusyException busy => Of(ExitCode.Busy, busy),
+            PbftRefusedException { Status: 404 } missing => Of(ExitCode.NotFound, missing),
+            PbftRefusedException { Status: 400 } refused => Of(ExitCode.Usage, refused),
+            PbftException other => Of(ExitCode.Failure, other),
+            UsageException usage => VerbResult.Error(ExitCode.Usage, "usage", usage.Message),
+            ArgumentException refused => VerbResult.Error(ExitCode.Usage, "usage", WithoutParameter(refused)),
+            FileNotFoundException missing => VerbResult.Error(ExitCode.Failure, "file", missing.Message),
+            IOException file => VerbResult.Error(ExitCode.Failure, "file", file.Message),
+            InvalidDataException content => VerbResult.Error(ExitCode.Failure, "file", content.Message),
+            CryptographicException key => VerbResult.Error(ExitCode.Failure, "key", key.Message),
+            UnauthorizedAccessException file => VerbResult.Error(ExitCode.Failure, "file", file.Message),
+            OperationCanceledException => VerbResult.Error(
+                ExitCode.Failure,
+                "stopped",
+                "Stopped. Requests that were sent may still be executed.",
+                ("mayHaveExecuted", true)
+            ),
+            _ => null,
+        };
 
     private static VerbResult Of(int exitCode, PbftException failure) =>
         VerbResult.Error(exitCode, failure.Code, failure.Message, ("mayHaveExecuted", failure.MayHaveExecuted));
 
     private static string WithoutParameter(ArgumentException refused) =>
-        refused.ParamName is null ? refused.Message : refused.Message.Replace($" (Parameter '{refused.ParamName}')", "", StringComparison.Ordinal);
+        refused.ParamName is null
+            ? refused.Message
+            : refused.Message.Replace($" (Parameter '{refused.ParamName}')", "", StringComparison.Ordinal);
 }

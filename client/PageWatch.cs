@@ -4,7 +4,10 @@ using Spectre.Console.Rendering;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>Polls a silo and shows its answers. On a terminal the page is redrawn in place. Otherwise each changed answer is written.</summary>
+/// <summary>
+/// Polls a silo and shows its answers. On a terminal the page is redrawn in place. Otherwise each changed answer is
+/// written.
+/// </summary>
 /// <typeparam name="T">The silo's answer.</typeparam>
 /// <param name="fetch">Gets an answer.</param>
 /// <param name="describe">Makes the result of an answer.</param>
@@ -13,35 +16,50 @@ namespace OrleansPbft.ClientConsole;
 /// <param name="isJson">Whether to write each answer as a line of JSON.</param>
 /// <param name="interval">How long to wait between two requests.</param>
 internal sealed class PageWatch<T>(
-    Func<CancellationToken, Task<T>> fetch, Func<T, VerbResult> describe, Func<T, IEnumerable<IRenderable>> draw, ConsoleIo io, bool isJson, TimeSpan interval)
+    Func<CancellationToken, Task<T>> fetch,
+    Func<T, VerbResult> describe,
+    Func<T, IEnumerable<IRenderable>> draw,
+    ConsoleIo io,
+    bool isJson,
+    TimeSpan interval
+)
     where T : class
 {
     private T? _last;
     private VerbResult? _problem; // why there is no newer answer; null if there is one
 
-    /// <summary>Watches until it is stopped. Only the first request must succeed. Later failures are shown, and the next request tries again.</summary>
+    /// <summary>
+    /// Watches until it is stopped. Only the first request must succeed. Later failures are shown, and the next request
+    /// tries again.
+    /// </summary>
     /// <returns>The exit code of the last answer, or a failure if the last request had none.</returns>
     /// <exception cref="PbftException">The first request failed.</exception>
     public async Task<VerbResult> RunAsync(CancellationToken cancelled)
     {
         _last = await fetch(cancelled);
-        if (io.CanRedraw && !isJson) await RedrawAsync(cancelled);
-        else await WriteChangesAsync(cancelled);
+        if (io.CanRedraw && !isJson)
+            await RedrawAsync(cancelled);
+        else
+            await WriteChangesAsync(cancelled);
         return VerbResult.Written((_problem ?? describe(_last)).ExitCode);
     }
 
     private async Task RedrawAsync(CancellationToken cancelled)
     {
         var console = Screen.On(io, io.Output.Unescaped, AnsiSupport.Yes);
-        await console.Live(Page()).Overflow(VerticalOverflow.Crop).StartAsync(async live =>
-        {
-            live.Refresh();
-            while (await WaitAsync(cancelled))
+        await console
+            .Live(Page())
+            .Overflow(VerticalOverflow.Crop)
+            .StartAsync(async live =>
             {
-                if (!await AskAsync(cancelled)) break;
-                live.UpdateTarget(Page());
-            }
-        });
+                live.Refresh();
+                while (await WaitAsync(cancelled))
+                {
+                    if (!await AskAsync(cancelled))
+                        break;
+                    live.UpdateTarget(Page());
+                }
+            });
     }
 
     private async Task WriteChangesAsync(CancellationToken cancelled)
@@ -51,26 +69,35 @@ internal sealed class PageWatch<T>(
         {
             var result = _problem ?? describe(_last!);
             var text = isJson ? result.Json.ToJsonString(VerbResult.OneLine) : result.Text;
-            if (text == written) continue;
-            if (!isJson && written.Length > 0) await io.Output.WriteLineAsync();
-            if (!isJson) await io.Output.WriteLineAsync($"at {Now}");
+            if (text == written)
+                continue;
+            if (!isJson && written.Length > 0)
+                await io.Output.WriteLineAsync();
+            if (!isJson)
+                await io.Output.WriteLineAsync($"at {Now}");
             await io.Output.WriteLineAsync(text);
             await io.Output.FlushAsync(CancellationToken.None);
             written = text;
-        }
-        while (await WaitAsync(cancelled) && await AskAsync(cancelled));
+        } while (await WaitAsync(cancelled) && await AskAsync(cancelled));
     }
 
     private Rows Page()
     {
         var parts = new List<IRenderable>(draw(_last!));
-        if (_problem is not null) parts.Add(Screen.Cell(_problem.Text, Screen.Bad));
+        if (_problem is not null)
+            parts.Add(Screen.Cell(_problem.Text, Screen.Bad));
         var state = _problem is null ? $"at {Now}, updated" : "the above is out of date, trying again";
-        parts.Add(Screen.Cell($"{state} every {interval.TotalSeconds:0.##} s; Ctrl-C stops", _problem is null ? null : Screen.Bad));
+        parts.Add(
+            Screen.Cell(
+                $"{state} every {interval.TotalSeconds:0.##} s; Ctrl-C stops",
+                _problem is null ? null : Screen.Bad
+            )
+        );
         return new(parts);
     }
 
-    private string Now => io.Time.GetUtcNow().ToString("yyyy-MM-dd HH:mm:ss'Z'", System.Globalization.CultureInfo.InvariantCulture);
+    private string Now =>
+        io.Time.GetUtcNow().ToString("yyyy-MM-dd HH:mm:ss'Z'", System.Globalization.CultureInfo.InvariantCulture);
 
     /// <summary>Waits until the next request is due. Returns false if it is stopped.</summary>
     private async Task<bool> WaitAsync(CancellationToken cancelled)

@@ -5,11 +5,13 @@ using Spectre.Console.Rendering;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>Draws tables and text. On a terminal tables have lines and colours. Otherwise they are plain columns.</summary>
+/// <summary>
+/// Draws tables and text. On a terminal tables have lines and colours. Otherwise they are plain columns.
+/// </summary>
 internal static class Screen
 {
     // So wide that no line is wrapped if a program reads the output.
-    private const int WidthMax = 400;
+    private const int MaxWidth = 400;
 
     // How the commands begin that answers and errors recommend.
     private const string Command = "dotnet run";
@@ -31,8 +33,10 @@ internal static class Screen
         {
             var column = new TableColumn(new Text(heading));
             // Two spaces separate the columns. On a wide terminal there are three.
-            if (!io.WritesTerminal) column.Padding = new(0, 0, 2, 0);
-            else if (io.IsNarrow) column.Padding = new(0, 0, 1, 0);
+            if (!io.WritesTerminal)
+                column.Padding = new(0, 0, 2, 0);
+            else if (io.IsNarrow)
+                column.Padding = new(0, 0, 1, 0);
             table.AddColumn(column);
         }
 
@@ -43,17 +47,25 @@ internal static class Screen
     public static Table Numbers(ConsoleIo io, params ReadOnlySpan<string> columns)
     {
         var table = Table(io, columns);
-        foreach (var column in table.Columns) column.Alignment = Justify.Right;
+        foreach (var column in table.Columns)
+            column.Alignment = Justify.Right;
         return table;
     }
 
     /// <summary>Makes a cell or a line. The text is escaped here, because its width matters.</summary>
     public static Text Cell(object value, Color? colour = null) =>
-        new(TerminalWriter.EscapeLine(Convert.ToString(value, CultureInfo.InvariantCulture)!), colour is { } one ? new Style(one) : Style.Plain);
+        new(
+            TerminalWriter.EscapeLine(Convert.ToString(value, CultureInfo.InvariantCulture)!),
+            colour is { } one ? new Style(one) : Style.Plain
+        );
 
     /// <summary>Breaks long lines at spaces, because a terminal would break them within words.</summary>
-    /// <remarks>The rest of a line is indented, so that text from others cannot pose as a new line. A command stays in one piece, so that it can be copied.</remarks>
-    public static string Wrap(string text, int columns) => string.Join('\n', text.Split('\n').SelectMany(line => WrapLine(line, columns)));
+    /// <remarks>
+    /// The rest of a line is indented, so that text from others cannot pose as a new line. A command stays in one
+    /// piece, so that it can be copied.
+    /// </remarks>
+    public static string Wrap(string text, int columns) =>
+        string.Join('\n', text.Split('\n').SelectMany(line => WrapLine(line, columns)));
 
     private static IEnumerable<string> WrapLine(string line, int columns)
     {
@@ -62,7 +74,8 @@ internal static class Screen
         {
             var command = line.IndexOf(Command, StringComparison.Ordinal);
             var end = line.AsSpan(0, command < 0 ? columns + 1 : Math.Min(columns + 1, command)).LastIndexOf(' ');
-            if (end < indent) break; // the first word is too long
+            if (end < indent)
+                break; // the first word is too long
             yield return line[..end].TrimEnd();
             line = new string(' ', indent) + line[(end + 1)..].TrimStart();
         }
@@ -78,7 +91,8 @@ internal static class Screen
         foreach (var part in parts)
         {
             console.Write(part);
-            if (part is Text) writer.WriteLine();
+            if (part is Text)
+                writer.WriteLine();
         }
 
         return string.Join('\n', writer.ToString().Split('\n').Select(static line => line.TrimEnd())).TrimEnd();
@@ -87,22 +101,28 @@ internal static class Screen
     /// <summary>Makes a console to draw on.</summary>
     public static IAnsiConsole On(ConsoleIo io, TextWriter writer, AnsiSupport ansi)
     {
-        var console = AnsiConsole.Create(new()
-        {
-            Ansi = ansi,
-            ColorSystem = io.HasColour ? ColorSystemSupport.Standard : ColorSystemSupport.NoColors,
-            Interactive = ansi == AnsiSupport.Yes ? InteractionSupport.Yes : InteractionSupport.No,
-            Out = new AnsiConsoleOutput(writer),
-        });
-        console.Profile.Width = Math.Min(io.Columns, WidthMax);
+        var console = AnsiConsole.Create(
+            new()
+            {
+                Ansi = ansi,
+                ColorSystem = io.HasColour ? ColorSystemSupport.Standard : ColorSystemSupport.NoColors,
+                Interactive = ansi == AnsiSupport.Yes ? InteractionSupport.Yes : InteractionSupport.No,
+                Out = new AnsiConsoleOutput(writer),
+            }
+        );
+        console.Profile.Width = Math.Min(io.Columns, MaxWidth);
         console.Pipeline.Attach(new Escaping());
         return console;
     }
 
-    /// <summary>Escapes all text that is drawn. The writer cannot do that, because it must not escape colours and cursor movements.</summary>
+    /// <summary>
+    /// Escapes all text that is drawn. The writer cannot do that, because it must not escape colours and cursor
+    /// movements.
+    /// </summary>
     private sealed class Escaping : IRenderHook
     {
-        public IEnumerable<IRenderable> Process(RenderOptions options, IEnumerable<IRenderable> renderables) => renderables.Select(static one => new Escaped(one));
+        public IEnumerable<IRenderable> Process(RenderOptions options, IEnumerable<IRenderable> renderables) =>
+            renderables.Select(static one => new Escaped(one));
     }
 
     private sealed class Escaped(IRenderable drawn) : IRenderable
@@ -110,6 +130,8 @@ internal static class Screen
         public Measurement Measure(RenderOptions options, int maxWidth) => drawn.Measure(options, maxWidth);
 
         public IEnumerable<Segment> Render(RenderOptions options, int maxWidth) =>
-            drawn.Render(options, maxWidth).Select(static part => part.IsControlCode ? part : new(TerminalWriter.Escape(part.Text), part.Style));
+            drawn
+                .Render(options, maxWidth)
+                .Select(static part => part.IsControlCode ? part : new(TerminalWriter.Escape(part.Text), part.Style));
     }
 }

@@ -2,11 +2,14 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>Remembers keys and replicas that this session has seen, to complete words and to suggest corrections. Its size is limited.</summary>
+/// <summary>
+/// Remembers keys and replicas that this session has seen, to complete words and to suggest corrections. Its size is
+/// limited.
+/// </summary>
 internal sealed class SeenNames
 {
     /// <summary>The most keys that are kept. One more replaces the oldest.</summary>
-    public const int KeysMax = 1000;
+    public const int MaxKeys = 1000;
 
     private readonly HashSet<string> _known = new(StringComparer.Ordinal);
     private readonly Queue<string> _keys = [];
@@ -21,13 +24,18 @@ internal sealed class SeenNames
     public int Replicas { get; set; }
 
     /// <summary>The ids of the replicas as text; none if n is not known.</summary>
-    public IEnumerable<string> ReplicaIds => Enumerable.Range(0, Replicas).Select(static id => id.ToString(System.Globalization.CultureInfo.InvariantCulture));
+    public IEnumerable<string> ReplicaIds =>
+        Enumerable
+            .Range(0, Replicas)
+            .Select(static id => id.ToString(System.Globalization.CultureInfo.InvariantCulture));
 
     /// <summary>Remembers the key of an existing entry.</summary>
     public void SeeKey(string key)
     {
-        if (!_known.Add(key)) return;
+        if (!_known.Add(key))
+            return;
         _keys.Enqueue(key);
-        if (_keys.Count > KeysMax) _known.Remove(_keys.Dequeue());
+        if (_keys.Count > MaxKeys)
+            _known.Remove(_keys.Dequeue());
     }
 }

@@ -14,7 +14,8 @@ internal static class WaitNotice
     /// <param name="answered">Ends it.</param>
     public static async Task ShowAsync(ClusterTarget target, ConsoleIo io, CancellationToken answered)
     {
-        if (!io.ReportsToTerminal) return;
+        if (!io.ReportsToTerminal)
+            return;
         var isShown = false;
         try
         {
@@ -27,7 +28,8 @@ internal static class WaitNotice
         }
         catch (OperationCanceledException)
         {
-            if (isShown) io.ShowProgress("");
+            if (isShown)
+                io.ShowProgress("");
         }
     }
 
@@ -36,11 +38,18 @@ internal static class WaitNotice
     /// <param name="suspecting">How many replicas suspect the primary.</param>
     internal static string Explain(StatusDocument status, int suspecting)
     {
-        var faulty = status.Replicas.Where(static replica => replica.Fault is not null || replica.State is not ("Normal" or "ViewChanging" or "Behind")).ToArray();
-        if (faulty.Length > status.F) return $"{faulty.Length} of {status.N} replicas are faulty, and only {status.F} may be";
-        if (status.Replicas.Any(static replica => replica.State == "ViewChanging")) return $"the replicas change to view {status.View}, led by replica {status.Primary}";
+        var faulty = status
+            .Replicas.Where(static replica =>
+                replica.Fault is not null || replica.State is not ("Normal" or "ViewChanging" or "Behind")
+            )
+            .ToArray();
+        if (faulty.Length > status.F)
+            return $"{faulty.Length} of {status.N} replicas are faulty, and only {status.F} may be";
+        if (status.Replicas.Any(static replica => replica.State == "ViewChanging"))
+            return $"the replicas change to view {status.View}, led by replica {status.Primary}";
         var primary = Array.Find(faulty, replica => replica.Id == status.Primary);
-        if (primary is null && suspecting == 0) return "the replicas report no problem";
+        if (primary is null && suspecting == 0)
+            return "the replicas report no problem";
         var what = primary is null ? "late" : $"faulty ({primary.Fault ?? primary.State})";
         return $"primary {status.Primary} is {what}{(suspecting > 0 ? $"; {suspecting} of {status.N} suspect it" : "")}";
     }
@@ -51,13 +60,18 @@ internal static class WaitNotice
         try
         {
             status = await target.FetchStatusAsync(over);
-            var events = target.Endpoint is { } silo ? (await EventListDocument.FetchAsync(silo, cancellationToken: over)).Items : [];
-            var suspicions = events.Where(what => what.Kind == nameof(ProtocolEventKind.Suspected) && what.View == status.View);
+            var events = target.Endpoint is { } silo
+                ? (await EventListDocument.FetchAsync(silo, cancellationToken: over)).Items
+                : [];
+            var suspicions = events.Where(what =>
+                what.Kind == nameof(ProtocolEventKind.Suspected) && what.View == status.View
+            );
             return Explain(status, suspicions.DistinctBy(static what => what.Replica).Count());
         }
         catch (PbftException)
         {
-            return status is null ? "the replicas do not report their status" : Explain(status, suspecting: 0); // a silo need not record events
+            // A silo need not record events.
+            return status is null ? "the replicas do not report their status" : Explain(status, suspecting: 0);
         }
     }
 }

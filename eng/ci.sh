@@ -20,6 +20,8 @@ check() {
 # The README's test command. Here it also writes down what it counted.
 run_tests() { dotnet test --logger trx --results-directory "$results" "$@"; }
 
+check_format() { dotnet tool restore && dotnet csharpier check .; }
+
 install_programs() {
   local missing=() as_root=()
   [ -n "${PBFT_CHROMIUM:-}" ] || [ -x /usr/bin/chromium ] || missing+=(chromium)

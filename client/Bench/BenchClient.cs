@@ -8,7 +8,7 @@ namespace OrleansPbft.ClientConsole.Bench;
 internal sealed class BenchClient(IPbftClient client, OperationSource source, TimeProvider time)
 {
     /// <summary>The loop ends after this many failures in a row, because the cluster is probably gone.</summary>
-    public const int FailuresInARowMax = 20;
+    public const int MaxFailuresInARow = 20;
 
     /// <summary>Connects and finds the primary, by sending one request that is not measured.</summary>
     public Task OpenAsync(CancellationToken cancellationToken) => AskAsync(source.Next(), cancellationToken);
@@ -17,14 +17,15 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
     public async Task RunAsync(BenchGate gate, BenchTally tally, CancellationToken cancellationToken)
     {
         var failures = 0;
-        while (failures < FailuresInARowMax && !cancellationToken.IsCancellationRequested && gate.TryEnter())
+        while (failures < MaxFailuresInARow && !cancellationToken.IsCancellationRequested && gate.TryEnter())
         {
             var bundle = source.Next();
             var began = time.GetTimestamp();
             try
             {
                 var outcome = await SubmitAsync(bundle, gate, tally, cancellationToken);
-                if (source.IsQuery) tally.OnQuery(outcome.Path);
+                if (source.IsQuery)
+                    tally.OnQuery(outcome.Path);
                 tally.OnAnswer(source.ReadsInBundle, bundle.Count - source.ReadsInBundle, time.GetElapsedTime(began));
                 Check(outcome, bundle.Count, tally);
                 failures = 0;
@@ -32,7 +33,8 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
             catch (PbftException failure)
             {
                 tally.OnError(failure.GetType().Name);
-                if (++failures == FailuresInARowMax) tally.OnGaveUp(failure.Message);
+                if (++failures == MaxFailuresInARow)
+                    tally.OnGaveUp(failure.Message);
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
@@ -41,7 +43,12 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
         }
     }
 
-    private async Task<BundleOutcome> SubmitAsync(IReadOnlyList<ReadOnlyMemory<byte>> bundle, BenchGate gate, BenchTally tally, CancellationToken cancellationToken)
+    private async Task<BundleOutcome> SubmitAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> bundle,
+        BenchGate gate,
+        BenchTally tally,
+        CancellationToken cancellationToken
+    )
     {
         for (var refusals = 1; ; refusals++)
         {
@@ -49,26 +56,32 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
             {
                 return await AskAsync(bundle, cancellationToken);
             }
-            catch (PbftBusyException busy) when (refusals < FailuresInARowMax && !gate.IsOver)
+            catch (PbftBusyException busy) when (refusals < MaxFailuresInARow && !gate.IsOver)
             {
-                // The wait counts as part of the request's time, because a busy cluster is slow for its clients. If the cluster stays busy, that is an error.
+                // The wait counts as part of the request's time, because a busy cluster is slow for its clients. If the
+                // cluster stays busy, that is an error.
                 tally.OnBusy();
                 await Task.Delay(busy.RetryAfter, time, cancellationToken);
             }
         }
     }
 
-    private Task<BundleOutcome> AskAsync(IReadOnlyList<ReadOnlyMemory<byte>> bundle, CancellationToken cancellationToken) =>
-        source.IsQuery ? client.QueryAsync(bundle, cancellationToken) : client.SubmitAsync(bundle, cancellationToken);
+    private Task<BundleOutcome> AskAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> bundle,
+        CancellationToken cancellationToken
+    ) => source.IsQuery ? client.QueryAsync(bundle, cancellationToken) : client.SubmitAsync(bundle, cancellationToken);
 
     private void Check(BundleOutcome outcome, int operations, BenchTally tally)
     {
-        if (outcome.Results.Length != operations) tally.OnError("WrongNumberOfResults");
+        if (outcome.Results.Length != operations)
+            tally.OnError("WrongNumberOfResults");
         for (var i = 0; i < Math.Min(outcome.Results.Length, operations); i++)
         {
             var result = outcome.Results[i];
-            if (result.Status != OperationStatus.Done) tally.OnError(result.Status.ToString());
-            else if (!source.Allows(i, KeyValueResult.OutcomeOf(result.Data.Span))) tally.OnError("WrongResult");
+            if (result.Status != OperationStatus.Done)
+                tally.OnError(result.Status.ToString());
+            else if (!source.Allows(i, KeyValueResult.OutcomeOf(result.Data.Span)))
+                tally.OnError("WrongResult");
         }
     }
 }

@@ -7,10 +7,15 @@ namespace OrleansPbft.ClientConsole.Bench;
 /// <summary>The options of a benchmark.</summary>
 internal sealed record BenchOptions
 {
-    /// <summary>How many clients there are, each with a key and a session of its own and one request under way.</summary>
+    /// <summary>
+    /// How many clients there are, each with a key and a session of its own and one request under way.
+    /// </summary>
     public int Clients { get; init; } = 64;
 
-    /// <summary>How many callers each client has, each with one call under way. Their calls share requests if each has one operation.</summary>
+    /// <summary>
+    /// How many callers each client has, each with one call under way. Their calls share requests if each has one
+    /// operation.
+    /// </summary>
     public int Concurrency { get; init; } = 1;
 
     /// <summary>How many operations one request has.</summary>
@@ -22,7 +27,10 @@ internal sealed record BenchOptions
     /// <summary>The percentage of operations that are reads.</summary>
     public int Reads { get; init; }
 
-    /// <summary>Whether reads are ordered like writes and bundled with them. Otherwise each bundle has only reads or only writes.</summary>
+    /// <summary>
+    /// Whether reads are ordered like writes and bundled with them. Otherwise each bundle has only reads or only
+    /// writes.
+    /// </summary>
     public bool Ordered { get; init; }
 
     /// <summary>How many keys there are. All are used equally often.</summary>
@@ -40,8 +48,10 @@ internal sealed record BenchOptions
     /// <summary>How many connections the clients share.</summary>
     public int Connections { get; init; } = 4;
 
-    /// <summary>How many requests begin in a second, even if earlier ones are unanswered. Null for closed loops, in which each client has one request
-    /// under way.</summary>
+    /// <summary>
+    /// How many requests begin in a second, even if earlier ones are unanswered. Null for closed loops, in which each
+    /// client has one request under way.
+    /// </summary>
     public OpenLoopRate? OpenLoop { get; init; }
 
     /// <summary>The seed of the clients' random choices.</summary>
@@ -56,37 +66,62 @@ internal sealed record BenchOptions
     {
         var problems = new List<string>();
         Require(Clients is >= 1 and <= 10_000, "--clients must be 1 to 10000.");
-        Require(Concurrency >= 1 && (long)Concurrency * Clients <= 16_384, "--concurrency must be 1 or more, and all clients together can have 16384 callers.");
-        Require(OpenLoop is null || Concurrency == 1, "An open loop has no callers that wait. Leave out --concurrency.");
+        Require(
+            Concurrency >= 1 && (long)Concurrency * Clients <= 16_384,
+            "--concurrency must be 1 or more, and all clients together can have 16384 callers."
+        );
+        Require(
+            OpenLoop is null || Concurrency == 1,
+            "An open loop has no callers that wait. Leave out --concurrency."
+        );
         Require(Bundle is >= 1 and <= 65_535, "--bundle must be 1 to 65535.");
-        Require(Payload is >= 0 and <= KeyValueStore.ValueBytesMax, $"--payload must be 0 to {KeyValueStore.ValueBytesMax}.");
+        Require(
+            Payload is >= 0 and <= KeyValueStore.MaxValueBytes,
+            $"--payload must be 0 to {KeyValueStore.MaxValueBytes}."
+        );
         Require(Reads is >= 0 and <= 100, "--reads must be 0 to 100.");
         Require(Keys >= 1, "--keys must be 1 or more.");
-        Require(Duration > TimeSpan.Zero && Duration <= TimeSpan.FromDays(1), "--duration must be above 0 and at most 86400 seconds.");
+        Require(
+            Duration > TimeSpan.Zero && Duration <= TimeSpan.FromDays(1),
+            "--duration must be above 0 and at most 86400 seconds."
+        );
         Require(Operations is null or >= 1, "--operations must be 1 or more.");
         Require(Warmup >= TimeSpan.Zero && Warmup <= TimeSpan.FromHours(1), "--warmup must be 0 to 3600 seconds.");
         Require(Connections is >= 1 and <= 256, "--connections must be 1 to 256.");
         Require(OpenLoop is null || Reads == 0, "An open loop only writes. Leave out --reads.");
-        Require(OpenLoop is null || Operations is null, "An open loop ends after a time. Use --duration, not --operations.");
-        if (problems.Count > 0 || cluster is null) return problems;
+        Require(
+            OpenLoop is null || Operations is null,
+            "An open loop ends after a time. Use --duration, not --operations."
+        );
+        if (problems.Count > 0 || cluster is null)
+            return problems;
 
         var limits = cluster.Options;
-        Require(Bundle <= limits.OperationsMax, $"--bundle is {Bundle}, but this cluster allows {limits.OperationsMax} operations in a request (OperationsMax).");
-        var bytes = MessageEncoding.RequestEnvelopeBytes(Bundle, (long)Bundle * OperationSource.OperationBytesMax(Payload));
         Require(
-            bytes <= limits.RequestBytesMax,
-            $"A request would have up to {bytes} bytes, but this cluster allows {limits.RequestBytesMax} (RequestBytesMax). "
-            + "Lower --bundle or --payload.");
+            Bundle <= limits.MaxOperationsPerRequest,
+            $"--bundle is {Bundle}, but this cluster allows {limits.MaxOperationsPerRequest} operations in a request (MaxOperationsPerRequest)."
+        );
+        var bytes = MessageEncoding.RequestEnvelopeBytes(
+            Bundle,
+            (long)Bundle * OperationSource.MaxOperationBytes(Payload)
+        );
+        Require(
+            bytes <= limits.MaxRequestBytes,
+            $"A request would have up to {bytes} bytes, but this cluster allows {limits.MaxRequestBytes} (MaxRequestBytes). "
+                + "Lower --bundle or --payload."
+        );
         var results = (long)Bundle * (OperationSource.ResultOverheadBytes + Payload);
         Require(
-            Reads == 0 || results <= limits.ResultBytesMax,
-            $"Results would have up to {results} bytes, but this cluster allows {limits.ResultBytesMax} (ResultBytesMax). "
-            + "Lower --bundle or --payload.");
+            Reads == 0 || results <= limits.MaxResultBytes,
+            $"Results would have up to {results} bytes, but this cluster allows {limits.MaxResultBytes} (MaxResultBytes). "
+                + "Lower --bundle or --payload."
+        );
         return problems;
 
         void Require(bool holds, string problem)
         {
-            if (!holds) problems.Add(problem);
+            if (!holds)
+                problems.Add(problem);
         }
     }
 }

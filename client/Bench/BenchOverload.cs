@@ -18,7 +18,10 @@ internal sealed record BenchOverload
     /// <summary>The requests per second that closed loops reached from 10 s to 20 s after the load.</summary>
     public required double AfterPerSecond { get; init; }
 
-    /// <summary>After how many seconds closed loops reached 90 % of <see cref="CapacityPerSecond"/> again; null if they did not within 20 s.</summary>
+    /// <summary>
+    /// After how many seconds closed loops reached 90 % of <see cref="CapacityPerSecond"/> again; null if they did not
+    /// within 20 s.
+    /// </summary>
     public required int? RecoveredAfterSeconds { get; init; }
 
     /// <summary>The lines of the report.</summary>
@@ -27,7 +30,9 @@ internal sealed record BenchOverload
         yield return $"  offered     {Offered:N0} requests = {OfferedPerSecond:N0} requests/s, {OfferedPerSecond / Math.Max(CapacityPerSecond, 1e-9):F1} times "
             + $"the {CapacityPerSecond:N0} requests/s of closed loops before";
         yield return $"  shares      min {Shares.Min:N0}, median {Shares.Median:N0}, max {Shares.Max:N0} requests answered per client";
-        var when = RecoveredAfterSeconds is { } seconds ? $"90 % of the rate before was reached after {seconds} s" : "90 % OF THE RATE BEFORE WAS NOT REACHED in 20 s";
+        var when = RecoveredAfterSeconds is { } seconds
+            ? $"90 % of the rate before was reached after {seconds} s"
+            : "90 % OF THE RATE BEFORE WAS NOT REACHED in 20 s";
         yield return $"  after       {AfterPerSecond:N0} requests/s from 10 s after the load; {when}";
     }
 }

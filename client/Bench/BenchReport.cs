@@ -69,14 +69,19 @@ internal sealed record BenchReport
     /// <summary>The status of the replicas afterwards.</summary>
     public required IReadOnlyList<BenchReplica> Replicas { get; init; }
 
-    /// <summary>True if all n replicas executed the same requests and have the same state. A silent replica has no digest, so it makes this false.</summary>
+    /// <summary>
+    /// True if all n replicas executed the same requests and have the same state. A silent replica has no digest, so it
+    /// makes this false.
+    /// </summary>
     public bool DigestsAgree =>
         Replicas.Count > 0
         && Replicas.Count == N
         && Replicas.All(static replica => replica.StateDigest.Length > 0)
         && Replicas.Select(static replica => (replica.LastExecuted, replica.StateDigest)).Distinct().Count() == 1;
 
-    /// <summary>True if the benchmark ran to its end, got answers without errors, and left all replicas with the same state.</summary>
+    /// <summary>
+    /// True if the benchmark ran to its end, got answers without errors, and left all replicas with the same state.
+    /// </summary>
     public bool Succeeded => Operations > 0 && Errors.Count == 0 && EndedEarly is null && DigestsAgree;
 
     public VerbResult ToResult()
@@ -87,12 +92,17 @@ internal sealed record BenchReport
 
     private IEnumerable<string> Lines()
     {
-        var who = Concurrency == 1 ? $"{Clients} clients" : Clients == 1 ? $"{Concurrency} callers of one client" : $"{Clients} clients with {Concurrency} callers each";
+        var who =
+            Concurrency == 1 ? $"{Clients} clients"
+            : Clients == 1 ? $"{Concurrency} callers of one client"
+            : $"{Clients} clients with {Concurrency} callers each";
         var unit = Concurrency == 1 ? "request" : "call";
         yield return $"{who}, bundles of {Bundle}, values of {Payload} bytes, {ReadPercent} % reads{(Ordered ? ", ordered" : "")}, {Connections} connections";
         yield return $"  operations  {Operations:N0} in {Seconds:F1} s = {OperationsPerSecond:N0} op/s ({Reads:N0} reads, {Writes:N0} writes)";
-        if (Concurrency == 1) yield return $"  requests    {Requests:N0} = {RequestsPerSecond:N0} requests/s";
-        foreach (var line in Overload?.Lines() ?? []) yield return line;
+        if (Concurrency == 1)
+            yield return $"  requests    {Requests:N0} = {RequestsPerSecond:N0} requests/s";
+        foreach (var line in Overload?.Lines() ?? [])
+            yield return line;
         if (ReadRequests is { Quorum: > 0 } or { Ordered: > 0 })
         {
             yield return $"  reads       {ReadRequests.Quorum:N0} requests by quorum read, {ReadRequests.Ordered:N0} ordered";
@@ -100,9 +110,11 @@ internal sealed record BenchReport
 
         yield return $"  latency     p50 {LatencyMs.P50:F2} ms, p90 {LatencyMs.P90:F2} ms, p99 {LatencyMs.P99:F2} ms, "
             + $"p99.9 {LatencyMs.P999:F2} ms, max {LatencyMs.Max:F2} ms per {unit}";
-        var errors = Errors.Count == 0 ? "none" : string.Join(", ", Errors.Select(static error => $"{error.Value} {error.Key}"));
+        var errors =
+            Errors.Count == 0 ? "none" : string.Join(", ", Errors.Select(static error => $"{error.Value} {error.Key}"));
         yield return $"  errors      {errors}; busy {Busy:N0} times{(Overload is null ? "" : ", each a final answer to a request")}";
-        if (EndedEarly is not null) yield return $"  ended early {EndedEarly}";
+        if (EndedEarly is not null)
+            yield return $"  ended early {EndedEarly}";
         if (DigestsAgree)
         {
             yield return $"  replicas    all {Replicas.Count} executed {Replicas[0].LastExecuted} in view {View}, and have the state {Replicas[0].StateDigest}";
@@ -132,18 +144,21 @@ internal sealed record BenchReadRequests(long Quorum, long Ordered);
 /// <summary>Percentiles of latency, in milliseconds.</summary>
 internal sealed record BenchLatency(double P50, double P90, double P99, double P999, double Max)
 {
-    public static BenchLatency Of(LatencyHistogram histogram) => new(
-        histogram.Percentile(50).TotalMilliseconds,
-        histogram.Percentile(90).TotalMilliseconds,
-        histogram.Percentile(99).TotalMilliseconds,
-        histogram.Percentile(99.9).TotalMilliseconds,
-        histogram.Max.TotalMilliseconds);
+    public static BenchLatency Of(LatencyHistogram histogram) =>
+        new(
+            histogram.Percentile(50).TotalMilliseconds,
+            histogram.Percentile(90).TotalMilliseconds,
+            histogram.Percentile(99).TotalMilliseconds,
+            histogram.Percentile(99.9).TotalMilliseconds,
+            histogram.Max.TotalMilliseconds
+        );
 }
 
 /// <summary>The status of one replica after a benchmark.</summary>
 internal sealed record BenchReplica(int Id, string State, long LastExecuted, string StateDigest)
 {
-    public static BenchReplica Of(ReplicaStatusDocument status) => new(status.Id, status.State, status.LastExecuted, status.StateDigest);
+    public static BenchReplica Of(ReplicaStatusDocument status) =>
+        new(status.Id, status.State, status.LastExecuted, status.StateDigest);
 }
 
 /// <summary>Writes the JSON of a report.</summary>

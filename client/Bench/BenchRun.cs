@@ -30,9 +30,19 @@ internal sealed partial class BenchRun : IAsyncDisposable
     }
 
     /// <summary>Runs a benchmark. If it is cancelled, it ends early and reports what was measured until then.</summary>
-    /// <exception cref="UsageException">The options contradict themselves, or exceed the limits of the cluster.</exception>
-    /// <exception cref="PbftException">The cluster cannot be reached, or does not answer the first requests.</exception>
-    public static async Task<BenchReport> RunAsync(ClusterTarget target, BenchOptions options, TimeSpan timeout, ConsoleIo io, CancellationToken cancellationToken)
+    /// <exception cref="UsageException">
+    /// The options contradict themselves, or exceed the limits of the cluster.
+    /// </exception>
+    /// <exception cref="PbftException">
+    /// The cluster cannot be reached, or does not answer the first requests.
+    /// </exception>
+    public static async Task<BenchReport> RunAsync(
+        ClusterTarget target,
+        BenchOptions options,
+        TimeSpan timeout,
+        ConsoleIo io,
+        CancellationToken cancellationToken
+    )
     {
         Require(options.Problems());
         var cluster = await target.DescribeAsync(cancellationToken);
@@ -44,25 +54,34 @@ internal sealed partial class BenchRun : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var client in _clients) await client.DisposeAsync();
-        foreach (var connection in _connections) await connection.DisposeAsync();
-        foreach (var keys in _keys) keys.Dispose();
+        foreach (var client in _clients)
+            await client.DisposeAsync();
+        foreach (var connection in _connections)
+            await connection.DisposeAsync();
+        foreach (var keys in _keys)
+            keys.Dispose();
     }
 
     private static void Require(IReadOnlyList<string> problems)
     {
-        if (problems.Count > 0) throw new UsageException(string.Join(' ', problems));
+        if (problems.Count > 0)
+            throw new UsageException(string.Join(' ', problems));
     }
 
     private void Connect(ClusterInfo cluster, TimeSpan timeout)
     {
-        var verifier = new SignatureVerifier(new SignatureCache()); // shared, because replicas sign a batch of replies only once
+        // Shared, because replicas sign a batch of replies only once.
+        var verifier = new SignatureVerifier(new SignatureCache());
 
-        // A connection to a federation serves one key, and replicas send a key's replies over all of its connections. So each connection needs a key of its own. If
-        // only listed clients are served, there is just that of the folder.
-        var connections = cluster.Services.Contains(Core.IClientList.ServiceName) ? 1 : Math.Min(_options.Connections, _options.Clients);
+        // A connection to a federation serves one key, and replicas send a key's replies over all of its connections.
+        // So each connection needs a key of its own. If only listed clients are served, there is just that of the
+        // folder.
+        var connections = cluster.Services.Contains(Core.IClientList.ServiceName)
+            ? 1
+            : Math.Min(_options.Connections, _options.Clients);
         _keys.Add(_target.CreateKeys());
-        for (var i = 0; i < connections; i++) _connections.Add(_target.Connect(cluster, i == 0 ? _keys[0] : KeyOf(), verifier));
+        for (var i = 0; i < connections; i++)
+            _connections.Add(_target.Connect(cluster, i == 0 ? _keys[0] : KeyOf(), verifier));
         for (var i = 0; i < _options.Clients; i++)
         {
             var keys = _target.Folder is not null || i < connections ? _keys[i % connections] : KeyOf();
@@ -79,31 +98,61 @@ internal sealed partial class BenchRun : IAsyncDisposable
 
     private async Task<BenchReport> MeasureAsync(CancellationToken cancellationToken)
     {
-        var loops = _clients.SelectMany(client => Enumerable.Repeat(client, _options.Concurrency))
-            .Select((client, index) => new BenchClient(client, new(_options, index), _time)).ToArray();
+        var loops = _clients
+            .SelectMany(client => Enumerable.Repeat(client, _options.Concurrency))
+            .Select((client, index) => new BenchClient(client, new(_options, index), _time))
+            .ToArray();
         await Parallel.ForEachAsync(
             loops,
             new ParallelOptions { MaxDegreeOfParallelism = OpenedAtOnce, CancellationToken = cancellationToken },
-            static async (loop, cancelled) => await loop.OpenAsync(cancelled));
+            static async (loop, cancelled) => await loop.OpenAsync(cancelled)
+        );
 
-        var warmup = _options.Warmup > TimeSpan.Zero
-            ? await RunAllAsync(new("warming up", _options.Warmup, null), loops, BenchGate.For(_options.Warmup, _time), cancellationToken)
-            : [];
-        if (_options.OpenLoop is { } rate) return await MeasureOpenLoopAsync(rate, loops, warmup, cancellationToken);
+        var warmup =
+            _options.Warmup > TimeSpan.Zero
+                ? await RunAllAsync(
+                    new("warming up", _options.Warmup, null),
+                    loops,
+                    BenchGate.For(_options.Warmup, _time),
+                    cancellationToken
+                )
+                : [];
+        if (_options.OpenLoop is { } rate)
+            return await MeasureOpenLoopAsync(rate, loops, warmup, cancellationToken);
 
         var began = _time.GetTimestamp();
-        var gate = _options.Requests is { } requests ? BenchGate.For(requests, _time) : BenchGate.For(_options.Duration, _time);
-        var line = new ProgressLine("measuring", _options.Requests is null ? _options.Duration : null, _options.Requests * _options.Bundle);
+        var gate = _options.Requests is { } requests
+            ? BenchGate.For(requests, _time)
+            : BenchGate.For(_options.Duration, _time);
+        var line = new ProgressLine(
+            "measuring",
+            _options.Requests is null ? _options.Duration : null,
+            _options.Requests * _options.Bundle
+        );
         var tallies = await RunAllAsync(line, loops, gate, cancellationToken);
         var elapsed = _time.GetElapsedTime(began);
-        return await ReportAsync(tallies, warmup, elapsed, overload: null, EndedEarly(tallies, cancellationToken.IsCancellationRequested));
+        return await ReportAsync(
+            tallies,
+            warmup,
+            elapsed,
+            overload: null,
+            EndedEarly(tallies, cancellationToken.IsCancellationRequested)
+        );
     }
 
-    private async Task<BenchReport> ReportAsync(BenchTally[] tallies, BenchTally[] warmup, TimeSpan elapsed, BenchOverload? overload, string? endedEarly)
+    private async Task<BenchReport> ReportAsync(
+        BenchTally[] tallies,
+        BenchTally[] warmup,
+        TimeSpan elapsed,
+        BenchOverload? overload,
+        string? endedEarly
+    )
     {
         var tally = new BenchTally();
-        foreach (var measured in tallies) tally.Add(measured);
-        foreach (var warming in warmup) tally.AddErrors(warming); // the warm-up is not measured, but its errors count
+        foreach (var measured in tallies)
+            tally.Add(measured);
+        foreach (var warming in warmup)
+            tally.AddErrors(warming); // the warm-up is not measured, but its errors count
 
         var (status, problem) = await SettleAsync();
         return new()
@@ -132,14 +181,24 @@ internal sealed partial class BenchRun : IAsyncDisposable
         };
     }
 
-    private async Task<BenchTally[]> RunAllAsync(ProgressLine line, BenchClient[] loops, BenchGate gate, CancellationToken cancellationToken)
+    private async Task<BenchTally[]> RunAllAsync(
+        ProgressLine line,
+        BenchClient[] loops,
+        BenchGate gate,
+        CancellationToken cancellationToken
+    )
     {
         var tallies = loops.Select(static _ => new BenchTally()).ToArray();
         using var done = new CancellationTokenSource();
         var progress = new BenchProgress(_io, _time).ShowAsync(line, tallies, done.Token);
         try
         {
-            await Task.WhenAll(loops.Select((loop, index) => Task.Run(() => loop.RunAsync(gate, tallies[index], cancellationToken), CancellationToken.None)));
+            await Task.WhenAll(
+                loops.Select(
+                    (loop, index) =>
+                        Task.Run(() => loop.RunAsync(gate, tallies[index], cancellationToken), CancellationToken.None)
+                )
+            );
         }
         finally
         {
@@ -156,15 +215,21 @@ internal sealed partial class BenchRun : IAsyncDisposable
         var gaveUp = tallies.Where(static tally => tally.GaveUpBecause is not null).ToArray();
         if (gaveUp.Length > 0)
         {
-            return $"{gaveUp.Length} of {tallies.Count} clients stopped after {BenchClient.FailuresInARowMax} failures in a row, "
+            return $"{gaveUp.Length} of {tallies.Count} clients stopped after {BenchClient.MaxFailuresInARow} failures in a row, "
                 + $"one of them with: {gaveUp[0].GaveUpBecause}";
         }
 
         return wasCancelled ? "It was stopped before its end." : null;
     }
 
-    /// <summary>Waits until all replicas have executed all requests. The answers needed only f + 1 of them, so the others may be behind.</summary>
-    /// <returns>Their status, or why it is unknown. This does not throw, because the measurements are worth a report in any case.</returns>
+    /// <summary>
+    /// Waits until all replicas have executed all requests. The answers needed only f + 1 of them, so the others may be
+    /// behind.
+    /// </summary>
+    /// <returns>
+    /// Their status, or why it is unknown. This does not throw, because the measurements are worth a report in any
+    /// case.
+    /// </returns>
     private async Task<(StatusDocument? Status, string? Problem)> SettleAsync()
     {
         var began = _time.GetTimestamp();
@@ -180,9 +245,11 @@ internal sealed partial class BenchRun : IAsyncDisposable
                 return (null, unreachable.Message);
             }
 
-            var settled = status.Replicas.Select(static replica => replica.LastExecuted).Distinct().Count() == 1
+            var settled =
+                status.Replicas.Select(static replica => replica.LastExecuted).Distinct().Count() == 1
                 && status.Replicas.All(static replica => replica.StateDigest.Length > 0);
-            if (settled || _time.GetElapsedTime(began) > SettleTimeout) return (status, null);
+            if (settled || _time.GetElapsedTime(began) > SettleTimeout)
+                return (status, null);
             await Task.Delay(SettleInterval, _time);
         }
     }

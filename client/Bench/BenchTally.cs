@@ -2,7 +2,9 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Bench;
 
-/// <summary>The counts of one client. Only that client writes them. Others may read them at any time to show progress.</summary>
+/// <summary>
+/// The counts of one client. Only that client writes them. Others may read them at any time to show progress.
+/// </summary>
 internal sealed class BenchTally
 {
     private readonly Dictionary<string, long> _errors = new(StringComparer.Ordinal);
@@ -71,7 +73,8 @@ internal sealed class BenchTally
     /// <summary>Adds only the errors of another tally.</summary>
     public void AddErrors(BenchTally other)
     {
-        foreach (var (kind, count) in other._errors) OnError(kind, count);
+        foreach (var (kind, count) in other._errors)
+            OnError(kind, count);
     }
 
     /// <summary>Adds the counts of another tally.</summary>

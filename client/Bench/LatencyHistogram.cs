@@ -2,13 +2,15 @@ using HdrHistogram;
 
 namespace OrleansPbft.ClientConsole.Bench;
 
-/// <summary>Counts durations from 1 µs to over two hours, each to within 1/128 of its value. Only one thread may write.</summary>
+/// <summary>
+/// Counts durations from 1 µs to over two hours, each to within 1/128 of its value. Only one thread may write.
+/// </summary>
 internal sealed class LatencyHistogram
 {
     /// <summary>The longest duration: 2^33 µs, which is 2.4 hours. A longer one counts as this.</summary>
-    public const long MicrosecondsMax = (1L << 33) - 1;
+    public const long MaxMicroseconds = (1L << 33) - 1;
 
-    private readonly LongHistogram _microseconds = new(MicrosecondsMax, numberOfSignificantValueDigits: 2);
+    private readonly LongHistogram _microseconds = new(MaxMicroseconds, numberOfSignificantValueDigits: 2);
     private long _max;
 
     /// <summary>How many durations were recorded.</summary>
@@ -20,7 +22,7 @@ internal sealed class LatencyHistogram
     /// <summary>Records one duration. A negative one counts as zero.</summary>
     public void Record(TimeSpan duration)
     {
-        var microseconds = Math.Clamp((long)duration.TotalMicroseconds, 0, MicrosecondsMax);
+        var microseconds = Math.Clamp((long)duration.TotalMicroseconds, 0, MaxMicroseconds);
         _microseconds.RecordValue(microseconds);
         _max = Math.Max(_max, microseconds);
     }
@@ -39,6 +41,8 @@ internal sealed class LatencyHistogram
     {
         ArgumentOutOfRangeException.ThrowIfNegative(percent);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(percent, 100);
-        return Count == 0 ? TimeSpan.Zero : TimeSpan.FromMicroseconds(Math.Min(_microseconds.GetValueAtPercentile(percent), _max));
+        return Count == 0
+            ? TimeSpan.Zero
+            : TimeSpan.FromMicroseconds(Math.Min(_microseconds.GetValueAtPercentile(percent), _max));
     }
 }

@@ -3,9 +3,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Bench;
 
-/// <summary>One client of an open loop. Its requests begin on schedule, no matter how many are still unanswered.</summary>
-/// <remarks>The latency of a request counts from its scheduled time. So a cluster or a client that is late does not look faster than it is (no coordinated
-/// omission).</remarks>
+/// <summary>
+/// One client of an open loop. Its requests begin on schedule, no matter how many are still unanswered.
+/// </summary>
+/// <remarks>
+/// The latency of a request counts from its scheduled time. So a cluster or a client that is late does not look faster
+/// than it is (no coordinated omission).
+/// </remarks>
 internal sealed class OpenLoopClient(IPbftClient client, OperationSource source, BenchTally tally, TimeProvider time)
 {
     private readonly Lock _gate = new();
@@ -17,23 +21,38 @@ internal sealed class OpenLoopClient(IPbftClient client, OperationSource source,
     /// <summary>How many requests were answered before the end of the loop.</summary>
     public long Accepted { get; private set; } // guarded by _gate
 
-    /// <summary>Begins a request every <paramref name="interval"/>, the first after <paramref name="first"/>, for <paramref name="duration"/>. It does
-    /// not wait for the answers.</summary>
-    public async Task OfferAsync(TimeSpan first, TimeSpan interval, TimeSpan duration, CancellationToken cancellationToken)
+    /// <summary>
+    /// Begins a request every <paramref name="interval"/>, the first after <paramref name="first"/>, for
+    /// <paramref name="duration"/>. It does not wait for the answers.
+    /// </summary>
+    public async Task OfferAsync(
+        TimeSpan first,
+        TimeSpan interval,
+        TimeSpan duration,
+        CancellationToken cancellationToken
+    )
     {
         var began = time.GetTimestamp();
         for (var due = first; due < duration; due += interval)
         {
             var wait = due - time.GetElapsedTime(began);
-            if (wait > TimeSpan.Zero) await Task.Delay(wait < TimeSpan.FromMilliseconds(1) ? TimeSpan.FromMilliseconds(1) : wait, time, cancellationToken);
+            if (wait > TimeSpan.Zero)
+                await Task.Delay(
+                    wait < TimeSpan.FromMilliseconds(1) ? TimeSpan.FromMilliseconds(1) : wait,
+                    time,
+                    cancellationToken
+                );
             Offered++;
             _underWay.Add(AskAsync(began, due, cancellationToken));
-            if (_underWay.Count >= 256) _underWay.RemoveAll(static task => task.IsCompleted);
+            if (_underWay.Count >= 256)
+                _underWay.RemoveAll(static task => task.IsCompleted);
         }
 
         var rest = duration - time.GetElapsedTime(began);
-        if (rest > TimeSpan.Zero) await Task.Delay(rest, time, cancellationToken);
-        lock (_gate) Accepted = tally.Requests;
+        if (rest > TimeSpan.Zero)
+            await Task.Delay(rest, time, cancellationToken);
+        lock (_gate)
+            Accepted = tally.Requests;
     }
 
     /// <summary>Waits until everything that began is answered, refused or given up.</summary>
@@ -49,16 +68,22 @@ internal sealed class OpenLoopClient(IPbftClient client, OperationSource source,
             lock (_gate)
             {
                 tally.OnAnswer(0, operations, time.GetElapsedTime(began) - due);
-                if (outcome.Results.Length != operations || outcome.Results.Any(static result => result.Status != OperationStatus.Done)) tally.OnError("WrongResult");
+                if (
+                    outcome.Results.Length != operations
+                    || outcome.Results.Any(static result => result.Status != OperationStatus.Done)
+                )
+                    tally.OnError("WrongResult");
             }
         }
         catch (PbftBusyException)
         {
-            lock (_gate) tally.OnBusy();
+            lock (_gate)
+                tally.OnBusy();
         }
         catch (PbftException failure)
         {
-            lock (_gate) tally.OnError(failure.GetType().Name);
+            lock (_gate)
+                tally.OnError(failure.GetType().Name);
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {

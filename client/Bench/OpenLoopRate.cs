@@ -3,7 +3,10 @@ using System.Globalization;
 
 namespace OrleansPbft.ClientConsole.Bench;
 
-/// <summary>How many requests an open loop begins in a second. This is a number, or a multiple of the rate that closed loops have just reached.</summary>
+/// <summary>
+/// How many requests an open loop begins in a second. This is a number, or a multiple of the rate that closed loops
+/// have just reached.
+/// </summary>
 /// <param name="Value">The number or the multiple.</param>
 /// <param name="IsMultiple">Whether it is a multiple.</param>
 internal readonly record struct OpenLoopRate(double Value, bool IsMultiple)
@@ -15,9 +18,15 @@ internal readonly record struct OpenLoopRate(double Value, bool IsMultiple)
     public static bool TryParse(string text, [NotNullWhen(true)] out OpenLoopRate? rate)
     {
         var isMultiple = text.EndsWith('x');
-        rate = double.TryParse(isMultiple ? text[..^1] : text, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var value) && value is > 0 and <= Max
-            ? new(value, isMultiple)
-            : null;
+        rate =
+            double.TryParse(
+                isMultiple ? text[..^1] : text,
+                NumberStyles.AllowDecimalPoint,
+                CultureInfo.InvariantCulture,
+                out var value
+            ) && value is > 0 and <= Max
+                ? new(value, isMultiple)
+                : null;
         return rate is not null;
     }
 

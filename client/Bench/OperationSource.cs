@@ -25,7 +25,8 @@ internal sealed class OperationSource
         _bundle = new ReadOnlyMemory<byte>[options.Bundle];
         _isRead = new bool[options.Bundle];
         _state = options.Seed ^ ((ulong)(client + 1) * 0x9E3779B97F4A7C15);
-        for (var i = 0; i < _value.Length; i++) _value[i] = (byte)('a' + (i % 26));
+        for (var i = 0; i < _value.Length; i++)
+            _value[i] = (byte)('a' + (i % 26));
     }
 
     /// <summary>How many of the operations of the last bundle were reads.</summary>
@@ -35,7 +36,8 @@ internal sealed class OperationSource
     public bool IsQuery => !_options.Ordered && ReadsInBundle > 0;
 
     /// <summary>The length of the longest operation.</summary>
-    public static int OperationBytesMax(int payload) => KeyValueOperation.Put(Key(int.MaxValue), new byte[payload]).Length;
+    public static int MaxOperationBytes(int payload) =>
+        KeyValueOperation.Put(Key(int.MaxValue), new byte[payload]).Length;
 
     /// <summary>Makes the next bundle, which overwrites the last one.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>> Next()
@@ -65,7 +67,9 @@ internal sealed class OperationSource
 
     /// <summary>True if an operation of the last bundle can have this outcome.</summary>
     public bool Allows(int index, KeyValueOutcome outcome) =>
-        _isRead[index] ? outcome is KeyValueOutcome.Found or KeyValueOutcome.NotFound : outcome is KeyValueOutcome.Written;
+        _isRead[index]
+            ? outcome is KeyValueOutcome.Found or KeyValueOutcome.NotFound
+            : outcome is KeyValueOutcome.Written;
 
     private bool IsRead(uint draw) => draw % 100 < (uint)_options.Reads;
 

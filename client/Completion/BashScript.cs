@@ -20,7 +20,8 @@ internal static class BashScript
                     word="${COMP_WORDS[i]}"
                     [[ $word == "=" ]] && continue
 
-            """);
+            """
+        );
         BourneScript.AppendWalk(script, tables, "$cur", static words => $"words=\"{CompletionScript.Joined(words)}\"");
         script.Append(
             $$"""
@@ -34,7 +35,8 @@ internal static class BashScript
             }
             complete -F {{function}} {{command}}
 
-            """);
+            """
+        );
         return script.ToString();
     }
 }

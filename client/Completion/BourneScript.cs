@@ -2,15 +2,28 @@ using System.Text;
 
 namespace OrleansPbft.ClientConsole.Completion;
 
-/// <summary>Writes the common part of the scripts for bash and zsh. It goes through the words before the cursor, and selects what can follow.</summary>
+/// <summary>
+/// Writes the common part of the scripts for bash and zsh. It goes through the words before the cursor, and selects
+/// what can follow.
+/// </summary>
 internal static class BourneScript
 {
-    /// <summary>Appends the rest of the loop over the words, after <c>word</c> is set, and then the selection.</summary>
-    /// <param name="script">The script. Its function must have the variables <c>verb</c>, <c>awaiting</c>, <c>word</c>, <c>kind</c> and <c>arguments</c>.</param>
+    /// <summary>
+    /// Appends the rest of the loop over the words, after <c>word</c> is set, and then the selection.
+    /// </summary>
+    /// <param name="script">
+    /// The script. Its function must have the variables <c>verb</c>, <c>awaiting</c>, <c>word</c>, <c>kind</c> and
+    /// <c>arguments</c>.
+    /// </param>
     /// <param name="tables">The verbs and what can follow them.</param>
     /// <param name="current">The variable with the word at the cursor.</param>
     /// <param name="found">Writes the assignment of the words that can follow.</param>
-    public static void AppendWalk(StringBuilder script, CompletionTables tables, string current, Func<IEnumerable<CompletedWord>, string> found)
+    public static void AppendWalk(
+        StringBuilder script,
+        CompletionTables tables,
+        string current,
+        Func<IEnumerable<CompletedWord>, string> found
+    )
     {
         script.Append(
             $$"""
@@ -26,8 +39,10 @@ internal static class BourneScript
                     fi
                     case "$verb/$word" in
 
-            """);
-        foreach (var (from, word, to) in tables.Steps) script.Append($"            {from}/{word}) verb=\"{to}\"; arguments=0 ;;\n");
+            """
+        );
+        foreach (var (from, word, to) in tables.Steps)
+            script.Append($"            {from}/{word}) verb=\"{to}\"; arguments=0 ;;\n");
         script.Append(
             $$"""
                         *) arguments+=1 ;;
@@ -37,20 +52,25 @@ internal static class BourneScript
                 if [[ -z $awaiting && {{current}} == -* ]]; then
                     case "$verb" in
 
-            """);
-        foreach (var (verb, options) in tables.Options) script.Append($"            \"{verb}\") {found(options)} ;;\n");
+            """
+        );
+        foreach (var (verb, options) in tables.Options)
+            script.Append($"            \"{verb}\") {found(options)} ;;\n");
         script.Append(
             """
                     esac
                 else
                     case "$verb/${awaiting:-$arguments}" in
 
-            """);
+            """
+        );
         foreach (var place in tables.Places.Where(static place => place.Kind != CompletedKind.Anything))
         {
-            script.Append(place.Kind == CompletedKind.Word
-                ? $"            {place.Key}) {found(place.Words)} ;;\n"
-                : $"            {place.Key}) kind=\"{(place.Kind == CompletedKind.File ? "file" : "folder")}\" ;;\n");
+            script.Append(
+                place.Kind == CompletedKind.Word
+                    ? $"            {place.Key}) {found(place.Words)} ;;\n"
+                    : $"            {place.Key}) kind=\"{(place.Kind == CompletedKind.File ? "file" : "folder")}\" ;;\n"
+            );
         }
 
         script.Append(
@@ -59,6 +79,7 @@ internal static class BourneScript
                 fi
 
 
-            """);
+            """
+        );
     }
 }

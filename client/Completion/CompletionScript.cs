@@ -5,7 +5,9 @@ namespace OrleansPbft.ClientConsole.Completion;
 /// <summary>Writes the scripts with which shells complete the console's verbs.</summary>
 internal static class CompletionScript
 {
-    private static readonly Dictionary<string, Func<CompletionTables, string, string>> Writers = new(StringComparer.OrdinalIgnoreCase)
+    private static readonly Dictionary<string, Func<CompletionTables, string, string>> Writers = new(
+        StringComparer.OrdinalIgnoreCase
+    )
     {
         ["bash"] = BashScript.Write,
         ["zsh"] = ZshScript.Write,
@@ -25,17 +27,26 @@ internal static class CompletionScript
     {
         if (!Writers.TryGetValue(shell, out var write))
         {
-            throw new UsageException($"There is no script for '{shell}'.{Spelling.Question(shell, Shells)} The shells are {string.Join(", ", Shells)}.");
+            throw new UsageException(
+                $"There is no script for '{shell}'.{Spelling.Question(shell, Shells)} The shells are {string.Join(", ", Shells)}."
+            );
         }
 
-        return command.Length > 0 && command.All(static c => char.IsAsciiLetterOrDigit(c) || c is '.' or '_' or '-') && command[0] != '-'
+        return
+            command.Length > 0
+            && command.All(static c => char.IsAsciiLetterOrDigit(c) || c is '.' or '_' or '-')
+            && command[0] != '-'
             ? write(new(root), command)
-            : throw new UsageException($"'{command}' cannot be the name of a command. Use letters, digits, dots, dashes and underscores.");
+            : throw new UsageException(
+                $"'{command}' cannot be the name of a command. Use letters, digits, dots, dashes and underscores."
+            );
     }
 
     /// <summary>Makes the name of the script's function, which is different for each command.</summary>
-    internal static string FunctionOf(string command) => "_" + string.Concat(command.Select(static c => char.IsAsciiLetterOrDigit(c) ? c : '_'));
+    internal static string FunctionOf(string command) =>
+        "_" + string.Concat(command.Select(static c => char.IsAsciiLetterOrDigit(c) ? c : '_'));
 
     /// <summary>Joins words with spaces, for shells that split them there. None of the words has a space.</summary>
-    internal static string Joined(IEnumerable<CompletedWord> words) => string.Join(' ', words.Select(static word => word.Text));
+    internal static string Joined(IEnumerable<CompletedWord> words) =>
+        string.Join(' ', words.Select(static word => word.Text));
 }

@@ -4,9 +4,14 @@ using OrleansPbft.ClientConsole.Prompt;
 
 namespace OrleansPbft.ClientConsole.Completion;
 
-/// <summary>Tables of the verbs and of what can follow them. With these a shell can complete a line without starting the console.</summary>
-/// <remarks>All scripts work in the same way. They go through the words before the cursor from verb to verb, skip options and their values, and count
-/// arguments. Then they look up the place where they end.</remarks>
+/// <summary>
+/// Tables of the verbs and of what can follow them. With these a shell can complete a line without starting the
+/// console.
+/// </summary>
+/// <remarks>
+/// All scripts work in the same way. They go through the words before the cursor from verb to verb, skip options and
+/// their values, and count arguments. Then they look up the place where they end.
+/// </remarks>
 internal sealed class CompletionTables
 {
     private readonly List<(string From, string Word, string To)> _steps = [];
@@ -36,17 +41,34 @@ internal sealed class CompletionTables
     private void Add(Command verb, string path)
     {
         var options = LineCompleter.OptionsOf(_root, verb).ToArray();
-        _options.Add((path, [.. options.Select(static option => new CompletedWord(option.Name, Sentence(option.Description)))]));
-        foreach (var option in options.Where(LineCompleter.TakesValue)) _places.Add(PlaceOf(path, option.Name, option, option.ValueType, []));
+        _options.Add(
+            (path, [.. options.Select(static option => new CompletedWord(option.Name, Sentence(option.Description)))])
+        );
+        foreach (var option in options.Where(LineCompleter.TakesValue))
+            _places.Add(PlaceOf(path, option.Name, option, option.ValueType, []));
 
-        CompletedWord[] verbs = [.. verb.Subcommands.Where(static sub => !sub.Hidden).Select(static sub => new CompletedWord(sub.Name, Sentence(sub.Description)))];
+        CompletedWord[] verbs =
+        [
+            .. verb
+                .Subcommands.Where(static sub => !sub.Hidden)
+                .Select(static sub => new CompletedWord(sub.Name, Sentence(sub.Description))),
+        ];
         for (var i = 0; i < verb.Arguments.Count; i++)
         {
             var argument = verb.Arguments[i];
-            _places.Add(PlaceOf(path, i.ToString(CultureInfo.InvariantCulture), argument, argument.ValueType, i == 0 ? verbs : []));
+            _places.Add(
+                PlaceOf(
+                    path,
+                    i.ToString(CultureInfo.InvariantCulture),
+                    argument,
+                    argument.ValueType,
+                    i == 0 ? verbs : []
+                )
+            );
         }
 
-        if (verb.Arguments.Count == 0 && verbs.Length > 0) _places.Add(new(path, "0", CompletedKind.Word, verbs));
+        if (verb.Arguments.Count == 0 && verbs.Length > 0)
+            _places.Add(new(path, "0", CompletedKind.Word, verbs));
         foreach (var sub in verb.Subcommands.Where(static sub => !sub.Hidden))
         {
             var to = path.Length == 0 ? sub.Name : $"{path}.{sub.Name}";
@@ -55,10 +77,21 @@ internal sealed class CompletionTables
         }
     }
 
-    private static CompletedPlace PlaceOf(string verb, string name, Symbol symbol, Type type, IEnumerable<CompletedWord> first)
+    private static CompletedPlace PlaceOf(
+        string verb,
+        string name,
+        Symbol symbol,
+        Type type,
+        IEnumerable<CompletedWord> first
+    )
     {
-        CompletedWord[] words = [.. first, .. LineCompleter.ValuesOf(symbol).Select(static value => new CompletedWord(value, ""))];
-        var kind = words.Length > 0 ? CompletedKind.Word
+        CompletedWord[] words =
+        [
+            .. first,
+            .. LineCompleter.ValuesOf(symbol).Select(static value => new CompletedWord(value, "")),
+        ];
+        var kind =
+            words.Length > 0 ? CompletedKind.Word
             : type == typeof(FileInfo) ? CompletedKind.File
             : type == typeof(DirectoryInfo) ? CompletedKind.Folder
             : CompletedKind.Anything;

@@ -32,10 +32,13 @@ internal static class FishScript
                     end
                     switch "$verb/$word"
 
-            """);
+            """
+        );
         foreach (var (from, word, to) in tables.Steps)
         {
-            script.Append($"            case {Quoted($"{from}/{word}")}\n                set verb {Quoted(to)}\n                set arguments 0\n");
+            script.Append(
+                $"            case {Quoted($"{from}/{word}")}\n                set verb {Quoted(to)}\n                set arguments 0\n"
+            );
         }
 
         script.Append(
@@ -48,8 +51,12 @@ internal static class FishScript
                 if test -z "$awaiting"; and string match -q -- '-*' "$cur"
                     switch "$verb"
 
-            """);
-        foreach (var (verb, options) in tables.Options) script.Append($"            case {Quoted(verb)}\n                printf '%s\\t%s\\n' {Described(options)}\n");
+            """
+        );
+        foreach (var (verb, options) in tables.Options)
+            script.Append(
+                $"            case {Quoted(verb)}\n                printf '%s\\t%s\\n' {Described(options)}\n"
+            );
         script.Append(
             """
                     end
@@ -60,16 +67,19 @@ internal static class FishScript
                 test -n "$awaiting"; and set place $awaiting
                 switch "$verb/$place"
 
-            """);
+            """
+        );
         foreach (var place in tables.Places.Where(static place => place.Kind != CompletedKind.Anything))
         {
             script.Append($"        case {Quoted(place.Key)}\n");
-            script.Append(place.Kind switch
-            {
-                CompletedKind.Word => $"            printf '%s\\t%s\\n' {Described(place.Words)}\n",
-                CompletedKind.File => "            __fish_complete_path $cur\n",
-                _ => "            __fish_complete_directories $cur ''\n",
-            });
+            script.Append(
+                place.Kind switch
+                {
+                    CompletedKind.Word => $"            printf '%s\\t%s\\n' {Described(place.Words)}\n",
+                    CompletedKind.File => "            __fish_complete_path $cur\n",
+                    _ => "            __fish_complete_directories $cur ''\n",
+                }
+            );
         }
 
         script.Append(
@@ -78,7 +88,8 @@ internal static class FishScript
             end
             complete -c {{command}} -f -a '({{function}})'
 
-            """);
+            """
+        );
         return script.ToString();
     }
 

@@ -20,12 +20,16 @@ internal static class PowerShellScript
                 $values = @({{string.Join(", ", tables.Values.Select(static place => Quoted(place.Key)))}})
                 $steps = @{
 
-            """);
-        foreach (var (from, word, to) in tables.Steps) script.Append($"        {Quoted($"{from}/{word}")} = {Quoted(to)}\n");
+            """
+        );
+        foreach (var (from, word, to) in tables.Steps)
+            script.Append($"        {Quoted($"{from}/{word}")} = {Quoted(to)}\n");
         script.Append("    }\n    $options = @{\n");
-        foreach (var (verb, options) in tables.Options) script.Append($"        {Quoted(verb)} = @({Described(options)})\n");
+        foreach (var (verb, options) in tables.Options)
+            script.Append($"        {Quoted(verb)} = @({Described(options)})\n");
         script.Append("    }\n    $places = @{\n");
-        foreach (var place in tables.Places.Where(static place => place.Kind == CompletedKind.Word)) script.Append($"        {Quoted(place.Key)} = @({Described(place.Words)})\n");
+        foreach (var place in tables.Places.Where(static place => place.Kind == CompletedKind.Word))
+            script.Append($"        {Quoted(place.Key)} = @({Described(place.Words)})\n");
         script.Append(
             $$"""
                 }
@@ -47,14 +51,23 @@ internal static class PowerShellScript
                 }
             }
 
-            """);
+            """
+        );
         return script.ToString();
     }
 
-    /// <summary>Writes pairs of a word and its description, which PowerShell requires. The comma before a single pair keeps it a list of pairs.</summary>
+    /// <summary>
+    /// Writes pairs of a word and its description, which PowerShell requires. The comma before a single pair keeps it a
+    /// list of pairs.
+    /// </summary>
     private static string Described(IEnumerable<CompletedWord> words)
     {
-        string[] pairs = [.. words.Select(static word => $"@({Quoted(word.Text)}, {Quoted(word.Description.Length > 0 ? word.Description : word.Text)})")];
+        string[] pairs =
+        [
+            .. words.Select(static word =>
+                $"@({Quoted(word.Text)}, {Quoted(word.Description.Length > 0 ? word.Description : word.Text)})"
+            ),
+        ];
         return pairs.Length == 1 ? "," + pairs[0] : string.Join(", ", pairs);
     }
 

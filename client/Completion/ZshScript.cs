@@ -20,7 +20,8 @@ internal static class ZshScript
                 for ((i = 2; i < CURRENT; i++)); do
                     word="${words[i]}"
 
-            """);
+            """
+        );
         BourneScript.AppendWalk(script, tables, "$PREFIX", static words => $"found=({Described(words)})");
         script.Append(
             $$"""
@@ -32,13 +33,24 @@ internal static class ZshScript
             }
             if [[ "${funcstack[1]}" == "{{function}}" ]]; then {{function}} "$@"; else compdef {{function}} {{command}}; fi
 
-            """);
+            """
+        );
         return script.ToString();
     }
 
-    /// <summary>Writes words for _describe, as 'word:description'. A colon in the word itself gets a backslash.</summary>
-    private static string Described(IEnumerable<CompletedWord> words) => string.Join(' ', words.Select(static word =>
-        Quoted(word.Text.Replace(":", "\\:", StringComparison.Ordinal) + (word.Description.Length > 0 ? $":{word.Description}" : ""))));
+    /// <summary>
+    /// Writes words for _describe, as 'word:description'. A colon in the word itself gets a backslash.
+    /// </summary>
+    private static string Described(IEnumerable<CompletedWord> words) =>
+        string.Join(
+            ' ',
+            words.Select(static word =>
+                Quoted(
+                    word.Text.Replace(":", "\\:", StringComparison.Ordinal)
+                        + (word.Description.Length > 0 ? $":{word.Description}" : "")
+                )
+            )
+        );
 
     private static string Quoted(string text) => $"'{text.Replace("'", "'\\''", StringComparison.Ordinal)}'";
 }

@@ -8,7 +8,7 @@ namespace OrleansPbft.ClientConsole.Cost;
 internal sealed record CostOptions
 {
     /// <summary>The most batch sizes, because a plot cannot show more lines clearly.</summary>
-    public const int BatchesMax = 6;
+    public const int MaxBatches = 6;
 
     /// <summary>The distance from one 3f + 1 to the next.</summary>
     private const int Step = 3;
@@ -35,17 +35,28 @@ internal sealed record CostOptions
     /// <exception cref="UsageException">The options are not possible.</exception>
     public IReadOnlyList<CostPlan> Plans()
     {
-        if (From > To) throw new UsageException($"--from ({From}) must not be above --to ({To}).");
+        if (From > To)
+            throw new UsageException($"--from ({From}) must not be above --to ({To}).");
         var plans = new List<CostPlan>();
-        AuthenticationMode[] modes = Authentication is { } one ? [one] : [AuthenticationMode.Signatures, AuthenticationMode.Macs];
+        AuthenticationMode[] modes = Authentication is { } one
+            ? [one]
+            : [AuthenticationMode.Signatures, AuthenticationMode.Macs];
         foreach (var mode in modes)
         {
             foreach (var batch in Batches)
             {
                 for (var n = From; n <= To; n += Step)
                 {
-                    var plan = new CostPlan { Replicas = n, Batch = batch, Authentication = mode, Requests = Requests, Seed = Seed };
-                    if (plan.Problems() is [var problem, ..]) throw new UsageException(problem);
+                    var plan = new CostPlan
+                    {
+                        Replicas = n,
+                        Batch = batch,
+                        Authentication = mode,
+                        Requests = Requests,
+                        Seed = Seed,
+                    };
+                    if (plan.Problems() is [var problem, ..])
+                        throw new UsageException(problem);
                     plans.Add(plan);
                 }
             }
@@ -69,6 +80,8 @@ internal sealed record CostOptions
             sizes.Add(size);
         }
 
-        return sizes.Count <= BatchesMax ? [.. sizes] : throw new UsageException($"At most {BatchesMax} batch sizes can be compared.");
+        return sizes.Count <= MaxBatches
+            ? [.. sizes]
+            : throw new UsageException($"At most {MaxBatches} batch sizes can be compared.");
     }
 }

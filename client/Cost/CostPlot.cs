@@ -5,7 +5,10 @@ using OrleansPbft.Simulation.Costs;
 
 namespace OrleansPbft.ClientConsole.Cost;
 
-/// <summary>Draws the measurements as SVG, with panels for messages, bytes, signatures, MACs and latency. The same points always make the same file.</summary>
+/// <summary>
+/// Draws the measurements as SVG, with panels for messages, bytes, signatures, MACs and latency. The same points always
+/// make the same file.
+/// </summary>
 internal static class CostPlot
 {
     private const int Columns = 3;
@@ -18,19 +21,34 @@ internal static class CostPlot
     {
         List<PlotPanel> panels =
         [
-            new("Messages for each request", "messages", true, OfOneMode(points, static point => Shares(point, static cost => cost.Messages))),
+            new(
+                "Messages for each request",
+                "messages",
+                true,
+                OfOneMode(points, static point => Shares(point, static cost => cost.Messages))
+            ),
             new("Bytes for each request", "bytes", true, OfModes(points, static cost => cost.Bytes)),
-            new("Signatures made for each request", "signatures", true, OfModes(points, static cost => cost.Signatures)),
+            new(
+                "Signatures made for each request",
+                "signatures",
+                true,
+                OfModes(points, static cost => cost.Signatures)
+            ),
         ];
         var macs = points.Where(static point => point.Plan.Authentication == AuthenticationMode.Macs).ToArray();
-        if (macs.Length > 0) panels.Add(new("MACs made for each request", "MACs", true, OfModes(macs, static cost => cost.Macs)));
+        if (macs.Length > 0)
+            panels.Add(new("MACs made for each request", "MACs", true, OfModes(macs, static cost => cost.Macs)));
         panels.Add(new("From sending to the accepted answer", "message delays", false, OfOneMode(points, Delays)));
 
         var rows = (panels.Count + 1 + Columns - 1) / Columns; // one more place for the legend
-        var (width, height) = ((Columns * PlotPanel.Width) + (2 * Margin), HeadHeight + (rows * PlotPanel.Height) + Margin);
+        var (width, height) = (
+            (Columns * PlotPanel.Width) + (2 * Margin),
+            HeadHeight + (rows * PlotPanel.Height) + Margin
+        );
         var svg = new StringBuilder();
         Begin(svg, points, width, height);
-        for (var i = 0; i < panels.Count; i++) panels[i].Write(svg, XOf(i), YOf(i));
+        for (var i = 0; i < panels.Count; i++)
+            panels[i].Write(svg, XOf(i), YOf(i));
         WriteKey(svg, points, XOf(panels.Count), YOf(panels.Count));
         return svg.Append("</svg>\n").ToString();
 
@@ -43,12 +61,21 @@ internal static class CostPlot
     {
         svg.Append("<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" aria-labelledby=\"what\" ");
         Line(svg, $"viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\">");
-        Line(svg, $"<title id=\"what\">What one request costs in PBFT, by the number of replicas and of requests in a batch</title>");
+        Line(
+            svg,
+            $"<title id=\"what\">What one request costs in PBFT, by the number of replicas and of requests in a batch</title>"
+        );
         svg.Append(Styles);
         Line(svg, $"<rect class=\"paper\" width=\"{width}\" height=\"{height}\"/>");
         Line(svg, $"<text class=\"head\" x=\"{Margin + 8}\" y=\"34\">What one request costs</text>");
-        var (first, last) = (points.Min(static point => point.Plan.Replicas), points.Max(static point => point.Plan.Replicas));
-        Line(svg, $"<text class=\"label\" x=\"{Margin + 8}\" y=\"56\">n = {first} to {last}, simulated with real seals; {Conditions}</text>");
+        var (first, last) = (
+            points.Min(static point => point.Plan.Replicas),
+            points.Max(static point => point.Plan.Replicas)
+        );
+        Line(
+            svg,
+            $"<text class=\"label\" x=\"{Margin + 8}\" y=\"56\">n = {first} to {last}, simulated with real seals; {Conditions}</text>"
+        );
     }
 
     /// <summary>Explains the colours, lines and dots.</summary>
@@ -71,8 +98,10 @@ internal static class CostPlot
             var (isDashed, name) = (mode == AuthenticationMode.Macs, mode.ToString());
             var dash = isDashed ? " stroke-dasharray=\"6 4\"" : "";
             Line(svg, $"  <path class=\"line ink\" stroke-width=\"2\"{dash} d=\"M62 {row - 4}h34\"/>");
-            if (isDashed) Line(svg, $"  <rect class=\"dot fill\" x=\"75\" y=\"{row - 8}\" width=\"8\" height=\"8\"/>");
-            else Line(svg, $"  <circle class=\"dot fill\" cx=\"79\" cy=\"{row - 4}\" r=\"4\"/>");
+            if (isDashed)
+                Line(svg, $"  <rect class=\"dot fill\" x=\"75\" y=\"{row - 8}\" width=\"8\" height=\"8\"/>");
+            else
+                Line(svg, $"  <circle class=\"dot fill\" cx=\"79\" cy=\"{row - 4}\" r=\"4\"/>");
             Line(svg, $"  <text class=\"label\" x=\"106\" y=\"{row}\">mode {name}</text>");
             row += 24;
         }
@@ -90,37 +119,55 @@ internal static class CostPlot
     }
 
     private static List<PlotSeries> OfModes(IReadOnlyList<CostPoint> points, Func<KindCost, long> count) =>
-        [.. points.GroupBy(static point => point.Plan.Authentication).SelectMany(mode => SeriesOf(points, mode, point => Shares(point, count)))];
+        [
+            .. points
+                .GroupBy(static point => point.Plan.Authentication)
+                .SelectMany(mode => SeriesOf(points, mode, point => Shares(point, count))),
+        ];
 
-    private static List<PlotSeries> OfOneMode(IReadOnlyList<CostPoint> points, Func<CostPoint, (double Measured, double Formula)> values)
+    private static List<PlotSeries> OfOneMode(
+        IReadOnlyList<CostPoint> points,
+        Func<CostPoint, (double Measured, double Formula)> values
+    )
     {
         var mode = points[0].Plan.Authentication;
         return SeriesOf(points, points.Where(point => point.Plan.Authentication == mode), values);
     }
 
     private static List<PlotSeries> SeriesOf(
-        IReadOnlyList<CostPoint> all, IEnumerable<CostPoint> points, Func<CostPoint, (double Measured, double Formula)> values)
+        IReadOnlyList<CostPoint> all,
+        IEnumerable<CostPoint> points,
+        Func<CostPoint, (double Measured, double Formula)> values
+    )
     {
         int[] batches = [.. all.Select(static point => point.Plan.Batch).Distinct().Order()];
         return
         [
-            .. points.GroupBy(static point => point.Plan.Batch).Select(batch => new PlotSeries(
-                Array.IndexOf(batches, batch.Key),
-                batch.First().Plan.Authentication == AuthenticationMode.Macs,
-                [.. batch.OrderBy(static point => point.Plan.Replicas).Select(point => (point.Plan.Replicas, values(point).Measured, values(point).Formula))])),
+            .. points
+                .GroupBy(static point => point.Plan.Batch)
+                .Select(batch => new PlotSeries(
+                    Array.IndexOf(batches, batch.Key),
+                    batch.First().Plan.Authentication == AuthenticationMode.Macs,
+                    [
+                        .. batch
+                            .OrderBy(static point => point.Plan.Replicas)
+                            .Select(point => (point.Plan.Replicas, values(point).Measured, values(point).Formula)),
+                    ]
+                )),
         ];
     }
 
     private static (double Measured, double Formula) Shares(CostPoint point, Func<KindCost, long> count) =>
         ((double)count(point.NormalCase) / point.Requests, (double)count(point.NormalCaseFormula) / point.Requests);
 
-    private static (double Measured, double Formula) Delays(CostPoint point) => (point.LatencyDelays, CostFormula.LatencyDelays(point.Plan.Batch));
+    private static (double Measured, double Formula) Delays(CostPoint point) =>
+        (point.LatencyDelays, CostFormula.LatencyDelays(point.Plan.Batch));
 
-    private static void Line(StringBuilder svg, FormattableString line) => svg.Append(line.ToString(CultureInfo.InvariantCulture)).Append('\n');
+    private static void Line(StringBuilder svg, FormattableString line) =>
+        svg.Append(line.ToString(CultureInfo.InvariantCulture)).Append('\n');
 
     // These colours suit people with colour blindness (Okabe and Ito). They are lighter on a dark background.
-    private const string Styles =
-        """
+    private const string Styles = """
         <style>
           text { font-family: system-ui, -apple-system, "Segoe UI", Roboto, "DejaVu Sans", sans-serif; fill: #1f2328; }
           .head { font-size: 22px; font-weight: 600; }

@@ -22,12 +22,13 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
         {
             new Text(
                 "The cost of one request, with equal delays and without faults or loss.\n"
-                + $"{options.Requests} requests or more in each cluster, each a put of {points[0].OperationBytes} bytes.\n"
-                + $"Its result has {points[0].ResultsBytes} bytes. Messages of a replica to itself do not count.\n"
-                + "formula for messages: the request, n replies, and 1/b of n - 1 PRE-PREPAREs,\n"
-                + "  (n - 1)² PREPAREs and n(n - 1) COMMITs.\n"
-                + $"checkpoint: the request's share of n(n - 1) CHECKPOINTs every {DefaultInterval} batches,\n"
-                + "  not included in the messages.\n"),
+                    + $"{options.Requests} requests or more in each cluster, each a put of {points[0].OperationBytes} bytes.\n"
+                    + $"Its result has {points[0].ResultsBytes} bytes. Messages of a replica to itself do not count.\n"
+                    + "formula for messages: the request, n replies, and 1/b of n - 1 PRE-PREPAREs,\n"
+                    + "  (n - 1)² PREPAREs and n(n - 1) COMMITs.\n"
+                    + $"checkpoint: the request's share of n(n - 1) CHECKPOINTs every {DefaultInterval} batches,\n"
+                    + "  not included in the messages.\n"
+            ),
         };
         foreach (var mode in points.GroupBy(static point => point.Plan.Authentication))
         {
@@ -36,21 +37,30 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
             parts.Add(new Text(""));
         }
 
-        if (options.From == points.Max(static point => point.Plan.Replicas)) AddKinds(io, parts);
-        foreach (var point in points.Where(static point => point.Differences.Count > 0)) parts.Add(Screen.Cell(Difference(point), Screen.Bad));
-        parts.Add(Screen.Cell(
-            IsEqual
-                ? $"the measurements match the formula, by kind and to the byte, in all {points.Count} clusters"
-                : "the measurements do not match the formula, see above",
-            IsEqual ? Screen.Good : Screen.Bad));
-        if (svg is not null) parts.Add(new Text($"plot: {svg}"));
+        if (options.From == points.Max(static point => point.Plan.Replicas))
+            AddKinds(io, parts);
+        foreach (var point in points.Where(static point => point.Differences.Count > 0))
+            parts.Add(Screen.Cell(Difference(point), Screen.Bad));
+        parts.Add(
+            Screen.Cell(
+                IsEqual
+                    ? $"the measurements match the formula, by kind and to the byte, in all {points.Count} clusters"
+                    : "the measurements do not match the formula, see above",
+                IsEqual ? Screen.Good : Screen.Bad
+            )
+        );
+        if (svg is not null)
+            parts.Add(new Text($"plot: {svg}"));
         return VerbResult.Drawn(io, parts, ToJson(svg)) with { ExitCode = IsEqual ? ExitCode.Done : ExitCode.Failure };
     }
 
     private static Table TableOf(ConsoleIo io, IEnumerable<CostPoint> points)
     {
         string[] counts = ["messages", "bytes", "signatures", "MACs", "delays"];
-        var table = Screen.Numbers(io, ["n", "f", "batch", .. counts.SelectMany(name => Beside(io, name, "formula")), "checkpoint"]);
+        var table = Screen.Numbers(
+            io,
+            ["n", "f", "batch", .. counts.SelectMany(name => Beside(io, name, "formula")), "checkpoint"]
+        );
         foreach (var point in points)
         {
             var (measured, formula) = (point.NormalCase, point.NormalCaseFormula);
@@ -62,7 +72,11 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
                 .. Beside(io, Cell(measured.Bytes), Cell(formula.Bytes)),
                 .. Beside(io, Cell(measured.Signatures), Cell(formula.Signatures)),
                 .. Beside(io, Cell(measured.Macs), Cell(formula.Macs)),
-                .. Beside(io, Screen.Cell(Number(point.LatencyDelays)), Screen.Cell(CostFormula.LatencyDelays(point.Plan.Batch))),
+                .. Beside(
+                    io,
+                    Screen.Cell(Number(point.LatencyDelays)),
+                    Screen.Cell(CostFormula.LatencyDelays(point.Plan.Batch))
+                ),
                 Screen.Cell(Number(CheckpointPerRequest(point))),
             ]);
 
@@ -77,13 +91,27 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
     {
         parts.Add(new Text("for each request, by kind"));
         var table = Screen.Numbers(
-            io, ["mode", "batch", "kind", .. Beside(io, "messages", "formula"), .. Beside(io, "bytes", "formula"), "signatures", "MACs"]);
+            io,
+            [
+                "mode",
+                "batch",
+                "kind",
+                .. Beside(io, "messages", "formula"),
+                .. Beside(io, "bytes", "formula"),
+                "signatures",
+                "MACs",
+            ]
+        );
         foreach (var point in points)
         {
             foreach (var kind in point.Measured.Keys.Union(point.Formula.Keys).Order())
             {
-                var (measured, formula) = (point.Measured.GetValueOrDefault(kind), point.Formula.GetValueOrDefault(kind));
-                var share = kind == MessageKind.Checkpoint ? (double)DefaultInterval * point.Plan.Batch : point.Requests;
+                var (measured, formula) = (
+                    point.Measured.GetValueOrDefault(kind),
+                    point.Formula.GetValueOrDefault(kind)
+                );
+                var share =
+                    kind == MessageKind.Checkpoint ? (double)DefaultInterval * point.Plan.Batch : point.Requests;
                 table.AddRow([
                     Screen.Cell(point.Plan.Authentication),
                     Screen.Cell(point.Plan.Batch),
@@ -102,69 +130,86 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
         parts.Add(new Text(""));
     }
 
-    /// <summary>Puts the formula beside a measurement. A terminal has no room for it, but the report says if they differ.</summary>
-    private static T[] Beside<T>(ConsoleIo io, T measured, T formula) => io.WritesTerminal ? [measured] : [measured, formula];
+    /// <summary>
+    /// Puts the formula beside a measurement. A terminal has no room for it, but the report says if they differ.
+    /// </summary>
+    private static T[] Beside<T>(ConsoleIo io, T measured, T formula) =>
+        io.WritesTerminal ? [measured] : [measured, formula];
 
-    private JsonObject ToJson(string? svg) => new()
-    {
-        ["from"] = options.From,
-        ["to"] = options.To,
-        ["batches"] = new JsonArray([.. options.Batches.Select(static batch => (JsonNode)batch)]),
-        ["requests"] = options.Requests,
-        ["seed"] = options.Seed,
-        ["checkpointInterval"] = DefaultInterval,
-        ["equal"] = IsEqual,
-        ["svg"] = svg,
-        ["points"] = new JsonArray([.. points.Select(static point => (JsonNode)ToJson(point))]),
-    };
-
-    private static JsonObject ToJson(CostPoint point) => new()
-    {
-        ["n"] = point.Plan.Replicas,
-        ["f"] = new ClusterSize(point.Plan.Replicas).MaxFaulty,
-        ["batch"] = point.Plan.Batch,
-        ["authentication"] = point.Plan.Authentication.ToString(),
-        ["requests"] = point.Requests,
-        ["operationBytes"] = point.OperationBytes,
-        ["resultsBytes"] = point.ResultsBytes,
-        ["perRequest"] = Shares(point.NormalCase, point.Requests),
-        ["formula"] = Shares(point.NormalCaseFormula, point.Requests),
-        ["checkpointPerRequest"] = Shares(point.Checkpoint, (double)DefaultInterval * point.Plan.Batch),
-        ["latencyDelays"] = new JsonObject
+    private JsonObject ToJson(string? svg) =>
+        new()
         {
-            ["mean"] = Math.Round(point.LatencyDelays, 4),
-            ["max"] = Math.Round(point.LatencyDelaysMax, 4),
-            ["formula"] = CostFormula.LatencyDelays(point.Plan.Batch),
-        },
-        ["kinds"] = new JsonArray([.. point.Measured.Keys.Union(point.Formula.Keys).Order().Select(kind => (JsonNode)new JsonObject
+            ["from"] = options.From,
+            ["to"] = options.To,
+            ["batches"] = new JsonArray([.. options.Batches.Select(static batch => (JsonNode)batch)]),
+            ["requests"] = options.Requests,
+            ["seed"] = options.Seed,
+            ["checkpointInterval"] = DefaultInterval,
+            ["equal"] = IsEqual,
+            ["svg"] = svg,
+            ["points"] = new JsonArray([.. points.Select(static point => (JsonNode)ToJson(point))]),
+        };
+
+    private static JsonObject ToJson(CostPoint point) =>
+        new()
         {
-            ["kind"] = kind.ToString(),
-            ["measured"] = Counts(point.Measured.GetValueOrDefault(kind)),
-            ["formula"] = Counts(point.Formula.GetValueOrDefault(kind)),
-        })]),
-        ["differences"] = new JsonArray([.. point.Differences.Select(static difference => (JsonNode)difference)]),
-    };
+            ["n"] = point.Plan.Replicas,
+            ["f"] = new ClusterSize(point.Plan.Replicas).MaxFaulty,
+            ["batch"] = point.Plan.Batch,
+            ["authentication"] = point.Plan.Authentication.ToString(),
+            ["requests"] = point.Requests,
+            ["operationBytes"] = point.OperationBytes,
+            ["resultsBytes"] = point.ResultsBytes,
+            ["perRequest"] = Shares(point.NormalCase, point.Requests),
+            ["formula"] = Shares(point.NormalCaseFormula, point.Requests),
+            ["checkpointPerRequest"] = Shares(point.Checkpoint, (double)DefaultInterval * point.Plan.Batch),
+            ["latencyDelays"] = new JsonObject
+            {
+                ["mean"] = Math.Round(point.LatencyDelays, 4),
+                ["max"] = Math.Round(point.MaxLatencyDelays, 4),
+                ["formula"] = CostFormula.LatencyDelays(point.Plan.Batch),
+            },
+            ["kinds"] = new JsonArray([
+                .. point
+                    .Measured.Keys.Union(point.Formula.Keys)
+                    .Order()
+                    .Select(kind =>
+                        (JsonNode)
+                            new JsonObject
+                            {
+                                ["kind"] = kind.ToString(),
+                                ["measured"] = Counts(point.Measured.GetValueOrDefault(kind)),
+                                ["formula"] = Counts(point.Formula.GetValueOrDefault(kind)),
+                            }
+                    ),
+            ]),
+            ["differences"] = new JsonArray([.. point.Differences.Select(static difference => (JsonNode)difference)]),
+        };
 
-    private static JsonObject Counts(KindCost cost) => new()
-    {
-        ["messages"] = cost.Messages,
-        ["bytes"] = cost.Bytes,
-        ["signatures"] = cost.Signatures,
-        ["macs"] = cost.Macs,
-    };
+    private static JsonObject Counts(KindCost cost) =>
+        new()
+        {
+            ["messages"] = cost.Messages,
+            ["bytes"] = cost.Bytes,
+            ["signatures"] = cost.Signatures,
+            ["macs"] = cost.Macs,
+        };
 
-    private static JsonObject Shares(KindCost cost, double requests) => new()
-    {
-        ["messages"] = Math.Round(cost.Messages / requests, 4),
-        ["bytes"] = Math.Round(cost.Bytes / requests, 4),
-        ["signatures"] = Math.Round(cost.Signatures / requests, 4),
-        ["macs"] = Math.Round(cost.Macs / requests, 4),
-    };
+    private static JsonObject Shares(KindCost cost, double requests) =>
+        new()
+        {
+            ["messages"] = Math.Round(cost.Messages / requests, 4),
+            ["bytes"] = Math.Round(cost.Bytes / requests, 4),
+            ["signatures"] = Math.Round(cost.Signatures / requests, 4),
+            ["macs"] = Math.Round(cost.Macs / requests, 4),
+        };
 
-    private static double CheckpointPerRequest(CostPoint point) => point.Checkpoint.Messages / ((double)DefaultInterval * point.Plan.Batch);
+    private static double CheckpointPerRequest(CostPoint point) =>
+        point.Checkpoint.Messages / ((double)DefaultInterval * point.Plan.Batch);
 
     private static string Difference(CostPoint point) =>
         $"n = {point.Plan.Replicas}, batches of {point.Plan.Batch}, {point.Plan.Authentication}: {string.Join("; ", point.Differences)}";
 
-    private static string Number(double value) => value.ToString(value >= 100_000 ? "N0" : "#,0.###", CultureInfo.InvariantCulture);
+    private static string Number(double value) =>
+        value.ToString(value >= 100_000 ? "N0" : "#,0.###", CultureInfo.InvariantCulture);
 }

@@ -3,7 +3,9 @@ using OrleansPbft.Simulation.Costs;
 
 namespace OrleansPbft.ClientConsole.Cost;
 
-/// <summary>Measures many clusters, several at the same time, and shows the progress. The results have the order of the plans.</summary>
+/// <summary>
+/// Measures many clusters, several at the same time, and shows the progress. The results have the order of the plans.
+/// </summary>
 internal static class CostSweep
 {
     /// <summary>Measures all plans.</summary>
@@ -14,14 +16,28 @@ internal static class CostSweep
         var done = 0;
 
         // The largest clusters come first, so that no processor is still busy with one at the end.
-        int[] order = [.. Enumerable.Range(0, plans.Count).OrderByDescending(i => (long)plans[i].Replicas * plans[i].Replicas * plans[i].Batches)];
-        var options = new ParallelOptions { MaxDegreeOfParallelism = Environment.ProcessorCount, CancellationToken = cancelled };
+        int[] order =
+        [
+            .. Enumerable
+                .Range(0, plans.Count)
+                .OrderByDescending(i => (long)plans[i].Replicas * plans[i].Replicas * plans[i].Batches),
+        ];
+        var options = new ParallelOptions
+        {
+            MaxDegreeOfParallelism = Environment.ProcessorCount,
+            CancellationToken = cancelled,
+        };
         try
         {
             Parallel.For(0, order.Length, options, i =>
             {
                 points[order[i]] = CostRun.Measure(plans[order[i]]);
-                io.ShowProgress(string.Create(CultureInfo.InvariantCulture, $"{Interlocked.Increment(ref done)} of {points.Length} clusters"));
+                io.ShowProgress(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{Interlocked.Increment(ref done)} of {points.Length} clusters"
+                    )
+                );
             });
         }
         finally

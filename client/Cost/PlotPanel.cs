@@ -24,14 +24,25 @@ internal sealed record PlotPanel(string Title, string Unit, bool IsLogarithmic, 
     /// <summary>Writes the panel. x and y are its upper left corner.</summary>
     public void Write(StringBuilder svg, int x, int y)
     {
-        var ns = Series.SelectMany(static one => one.Points).Select(static point => point.N).Distinct().Order().ToArray();
+        var ns = Series
+            .SelectMany(static one => one.Points)
+            .Select(static point => point.N)
+            .Distinct()
+            .Order()
+            .ToArray();
         var margin = Math.Max(1, (ns.Last() - ns.First()) / 20.0);
         var across = new PlotScale(ns.First() - margin, ns.Last() + margin, false);
-        var upright = PlotScale.For(Series.SelectMany(static one => one.Points).SelectMany(static point => (double[])[point.Measured, point.Formula]), IsLogarithmic);
+        var upright = PlotScale.For(
+            Series
+                .SelectMany(static one => one.Points)
+                .SelectMany(static point => (double[])[point.Measured, point.Formula]),
+            IsLogarithmic
+        );
         Line(svg, $"<g transform=\"translate({x} {y})\">");
         Line(svg, $"  <text class=\"title\" x=\"{Left:0.#}\" y=\"22\">{Title}</text>");
         WriteAxes(svg, ns, across, upright);
-        foreach (var one in Series) WriteSeries(svg, one, across, upright);
+        foreach (var one in Series)
+            WriteSeries(svg, one, across, upright);
         Line(svg, $"</g>");
     }
 
@@ -41,7 +52,10 @@ internal sealed record PlotPanel(string Title, string Unit, bool IsLogarithmic, 
         {
             var height = UprightOf(upright, tick);
             Line(svg, $"  <path class=\"grid\" d=\"M{Left:0.#} {height:0.#}H{Right:0.#}\"/>");
-            Line(svg, $"  <text class=\"tick\" x=\"{Left - 7:0.#}\" y=\"{height + 4:0.#}\" text-anchor=\"end\">{PlotScale.Label(tick)}</text>");
+            Line(
+                svg,
+                $"  <text class=\"tick\" x=\"{Left - 7:0.#}\" y=\"{height + 4:0.#}\" text-anchor=\"end\">{PlotScale.Label(tick)}</text>"
+            );
         }
 
         var every = (ns.Length + 11) / 12; // more than 12 labels would overlap
@@ -49,13 +63,22 @@ internal sealed record PlotPanel(string Title, string Unit, bool IsLogarithmic, 
         {
             var place = AcrossOf(across, ns[i]);
             Line(svg, $"  <path class=\"axis\" d=\"M{place:0.#} {Bottom:0.#}v5\"/>");
-            Line(svg, $"  <text class=\"tick\" x=\"{place:0.#}\" y=\"{Bottom + 19:0.#}\" text-anchor=\"middle\">{ns[i]}</text>");
+            Line(
+                svg,
+                $"  <text class=\"tick\" x=\"{place:0.#}\" y=\"{Bottom + 19:0.#}\" text-anchor=\"middle\">{ns[i]}</text>"
+            );
         }
 
         Line(svg, $"  <path class=\"axis\" d=\"M{Left:0.#} {Top:0.#}V{Bottom:0.#}H{Right:0.#}\"/>");
-        Line(svg, $"  <text class=\"label\" x=\"{(Left + Right) / 2:0.#}\" y=\"{Bottom + 39:0.#}\" text-anchor=\"middle\">n, replicas</text>");
+        Line(
+            svg,
+            $"  <text class=\"label\" x=\"{(Left + Right) / 2:0.#}\" y=\"{Bottom + 39:0.#}\" text-anchor=\"middle\">n, replicas</text>"
+        );
         var middle = (Top + Bottom) / 2;
-        Line(svg, $"  <text class=\"label\" transform=\"translate(16 {middle:0.#}) rotate(-90)\" text-anchor=\"middle\">{Unit}</text>");
+        Line(
+            svg,
+            $"  <text class=\"label\" transform=\"translate(16 {middle:0.#}) rotate(-90)\" text-anchor=\"middle\">{Unit}</text>"
+        );
     }
 
     private static void WriteSeries(StringBuilder svg, PlotSeries series, PlotScale across, PlotScale upright)
@@ -63,7 +86,10 @@ internal sealed record PlotPanel(string Title, string Unit, bool IsLogarithmic, 
         var path = new StringBuilder();
         foreach (var (n, _, formula) in series.Points)
         {
-            path.Append(CultureInfo.InvariantCulture, $"{(path.Length == 0 ? "M" : "L")}{AcrossOf(across, n):0.#} {UprightOf(upright, formula):0.#}");
+            path.Append(
+                CultureInfo.InvariantCulture,
+                $"{(path.Length == 0 ? "M" : "L")}{AcrossOf(across, n):0.#} {UprightOf(upright, formula):0.#}"
+            );
         }
 
         var width = Math.Max(1.2, 3.2 - (series.Colour * 0.7));
@@ -74,8 +100,13 @@ internal sealed record PlotPanel(string Title, string Unit, bool IsLogarithmic, 
         {
             var (x, y) = (AcrossOf(across, n), UprightOf(upright, measured));
             var side = 2 * size;
-            if (series.IsDashed) Line(svg, $"  <rect class=\"dot d{series.Colour}\" x=\"{x - size:0.#}\" y=\"{y - size:0.#}\" width=\"{side:0.#}\" height=\"{side:0.#}\"/>");
-            else Line(svg, $"  <circle class=\"dot d{series.Colour}\" cx=\"{x:0.#}\" cy=\"{y:0.#}\" r=\"{size:0.#}\"/>");
+            if (series.IsDashed)
+                Line(
+                    svg,
+                    $"  <rect class=\"dot d{series.Colour}\" x=\"{x - size:0.#}\" y=\"{y - size:0.#}\" width=\"{side:0.#}\" height=\"{side:0.#}\"/>"
+                );
+            else
+                Line(svg, $"  <circle class=\"dot d{series.Colour}\" cx=\"{x:0.#}\" cy=\"{y:0.#}\" r=\"{size:0.#}\"/>");
         }
     }
 
@@ -83,5 +114,6 @@ internal sealed record PlotPanel(string Title, string Unit, bool IsLogarithmic, 
 
     private static double UprightOf(PlotScale scale, double value) => Bottom - (scale.PlaceOf(value) * (Bottom - Top));
 
-    private static void Line(StringBuilder svg, FormattableString line) => svg.Append(line.ToString(CultureInfo.InvariantCulture)).Append('\n');
+    private static void Line(StringBuilder svg, FormattableString line) =>
+        svg.Append(line.ToString(CultureInfo.InvariantCulture)).Append('\n');
 }

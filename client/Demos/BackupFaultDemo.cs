@@ -8,7 +8,8 @@ internal abstract class BackupFaultDemo : LiveDemo
 {
     private const int Additions = 3;
 
-    public override string Summary => $"a backup {Does}, but clients still get correct answers from f + 1 equal replies";
+    public override string Summary =>
+        $"a backup {Does}, but clients still get correct answers from f + 1 equal replies";
 
     /// <summary>The fault's mode.</summary>
     protected abstract string Mode { get; }
@@ -33,11 +34,18 @@ internal abstract class BackupFaultDemo : LiveDemo
 
         await narrator.StepAsync("The client goes on as if nothing had happened.", cancellationToken);
         var asked = new List<ObservedRequest>();
-        for (var i = 0; i < Additions; i++) asked.Add(await AddAsync(stage, client, cancellationToken));
+        for (var i = 0; i < Additions; i++)
+            asked.Add(await AddAsync(stage, client, cancellationToken));
         await narrator.CheckAsync(
-            asked.Select(static one => one.Number).SequenceEqual(Enumerable.Range(2, Additions).Select(static number => (long?)number)), "every answer is correct: 2, 3, 4");
+            asked
+                .Select(static one => one.Number)
+                .SequenceEqual(Enumerable.Range(2, Additions).Select(static number => (long?)number)),
+            "every answer is correct: 2, 3, 4"
+        );
         await narrator.CheckAsync(
-            asked.All(one => one.Outcome?.Replicas.Count >= stage.Cluster.WeakQuorum), $"each was final at f + 1 = {stage.Cluster.WeakQuorum} equal replies");
+            asked.All(one => one.Outcome?.Replicas.Count >= stage.Cluster.WeakQuorum),
+            $"each was final at f + 1 = {stage.Cluster.WeakQuorum} equal replies"
+        );
         await JudgeAsync(stage, victim, asked);
         await GoOnAsync(stage, victim, client, other, cancellationToken);
         await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
@@ -46,7 +54,10 @@ internal abstract class BackupFaultDemo : LiveDemo
         var acts = await stage.HealAsync(cancellationToken);
         await narrator.CheckAsync(acts[victim] > 0, "it did something wrong, so the fault was real");
         var last = await AddAsync(stage, client, cancellationToken);
-        await narrator.CheckAsync(last.Number == Additions + 2, $"the answer is {Additions + 2}, so nothing was lost or executed twice");
+        await narrator.CheckAsync(
+            last.Number == Additions + 2,
+            $"the answer is {Additions + 2}, so nothing was lost or executed twice"
+        );
         var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas have the same state");
         await stage.TidyAsync(client, cancellationToken);
@@ -56,10 +67,19 @@ internal abstract class BackupFaultDemo : LiveDemo
     protected abstract Task JudgeAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked);
 
     /// <summary>Shows more while the replica is faulty. Does nothing by default.</summary>
-    protected virtual Task GoOnAsync(DemoStage stage, int victim, DemoClient client, DemoClient other, CancellationToken cancellationToken) => Task.CompletedTask;
+    protected virtual Task GoOnAsync(
+        DemoStage stage,
+        int victim,
+        DemoClient client,
+        DemoClient other,
+        CancellationToken cancellationToken
+    ) => Task.CompletedTask;
 
-    private static Task<ObservedRequest> AddAsync(DemoStage stage, DemoClient client, CancellationToken cancellationToken) =>
-        stage.AskAsync(client, $"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
+    private static Task<ObservedRequest> AddAsync(
+        DemoStage stage,
+        DemoClient client,
+        CancellationToken cancellationToken
+    ) => stage.AskAsync(client, $"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
 }
 
 /// <summary>Shows a silent backup.</summary>
@@ -67,14 +87,18 @@ internal sealed class SilentDemo : BackupFaultDemo
 {
     public override string Name => "silent";
 
-    public override string Point => "Nobody waits for all replicas. f of them may never answer, so n - f must be enough for everything.";
+    public override string Point =>
+        "Nobody waits for all replicas. f of them may never answer, so n - f must be enough for everything.";
 
     protected override string Mode => "silent";
 
     protected override string Does => "sends nothing";
 
     protected override Task JudgeAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked) =>
-        stage.Narrator.CheckAsync(asked.All(one => one.VerdictOn(victim) == Verdict.None), $"replica {victim} answered none of the requests");
+        stage.Narrator.CheckAsync(
+            asked.All(one => one.VerdictOn(victim) == Verdict.None),
+            $"replica {victim} answered none of the requests"
+        );
 }
 
 /// <summary>Shows a backup that gives invalid and incorrect answers.</summary>
@@ -82,15 +106,19 @@ internal sealed class WrongDemo : BackupFaultDemo
 {
     public override string Name => "wrong";
 
-    public override string Point => "f faulty replicas cannot outvote the others. Among f + 1 equal replies, at least one comes from a correct replica.";
+    public override string Point =>
+        "f faulty replicas cannot outvote the others. Among f + 1 equal replies, at least one comes from a correct replica.";
 
     protected override string Mode => "wrong";
 
     protected override string Does => "gives invalid and incorrect answers";
 
-    protected override Task JudgeAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked) => stage.Narrator.CheckAsync(
-        asked.All(one => one.VerdictOn(victim) != Verdict.Equal) && asked.Any(one => one.VerdictOn(victim) == Verdict.Different),
-        $"all answers of replica {victim} were different, and no client accepted them");
+    protected override Task JudgeAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked) =>
+        stage.Narrator.CheckAsync(
+            asked.All(one => one.VerdictOn(victim) != Verdict.Equal)
+                && asked.Any(one => one.VerdictOn(victim) == Verdict.Different),
+            $"all answers of replica {victim} were different, and no client accepted them"
+        );
 }
 
 /// <summary>Shows a backup that repeats its first answer.</summary>
@@ -98,7 +126,8 @@ internal sealed class StuckDemo : BackupFaultDemo
 {
     public override string Name => "stuck";
 
-    public override string Point => "An answer that was correct once can be wrong later. A client accepts it only if f other replicas give the same answer to the same request.";
+    public override string Point =>
+        "An answer that was correct once can be wrong later. A client accepts it only if f other replicas give the same answer to the same request.";
 
     protected override string Mode => "stuck";
 
@@ -106,11 +135,19 @@ internal sealed class StuckDemo : BackupFaultDemo
 
     protected override async Task JudgeAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked)
     {
-        var said = asked.Select(one => one.Exchange.TryGetReplyOf(victim, out var reply, out _) ? reply : null).OfType<Reply>().ToArray();
+        var said = asked
+            .Select(one => one.Exchange.TryGetReplyOf(victim, out var reply, out _) ? reply : null)
+            .OfType<Reply>()
+            .ToArray();
         await stage.Narrator.CheckAsync(
-            said.Length > 1 && said.DistinctBy(static reply => (reply.Sequence, Convert.ToHexString(reply.Results.Span))).Count() == 1,
-            $"replica {victim} gave the same answer to different requests");
+            said.Length > 1
+                && said.DistinctBy(static reply => (reply.Sequence, Convert.ToHexString(reply.Results.Span))).Count()
+                    == 1,
+            $"replica {victim} gave the same answer to different requests"
+        );
         await stage.Narrator.CheckAsync(
-            asked.Skip(1).All(one => one.VerdictOn(victim) != Verdict.Equal), "after the first time its answer was different, and no client accepted it");
+            asked.Skip(1).All(one => one.VerdictOn(victim) != Verdict.Equal),
+            "after the first time its answer was different, and no client accepted it"
+        );
     }
 }

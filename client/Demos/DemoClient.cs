@@ -4,7 +4,9 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>A client with its own key that records everything it sends and every single reply. It sends one request at a time.</summary>
+/// <summary>
+/// A client with its own key that records everything it sends and every single reply. It sends one request at a time.
+/// </summary>
 internal sealed class DemoClient : IClientObserver, IAsyncDisposable
 {
     /// <summary>How long to wait for the remaining replies after the answer is accepted.</summary>
@@ -24,7 +26,15 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     {
         _time = time;
         Patience = patience;
-        _client = connection.CreateClient(_keys, new() { RequestTimeout = patience, RetransmitAfterMax = TimeSpan.FromSeconds(2), Observer = this });
+        _client = connection.CreateClient(
+            _keys,
+            new()
+            {
+                RequestTimeout = patience,
+                MaxRetransmitAfter = TimeSpan.FromSeconds(2),
+                Observer = this,
+            }
+        );
     }
 
     public ClientId Id => _client.Id;
@@ -37,13 +47,16 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     {
         get
         {
-            lock (_gate) return _current;
+            lock (_gate)
+                return _current;
         }
     }
 
     private int Replicas => _client.Cluster.Cluster.Replicas;
 
-    /// <summary>Has an operation of the key-value store ordered, and then waits a little for the replies that were not needed.</summary>
+    /// <summary>
+    /// Has an operation of the key-value store ordered, and then waits a little for the replies that were not needed.
+    /// </summary>
     /// <exception cref="PbftException">The request failed. A time-out is a result here, not an exception.</exception>
     public async Task<ObservedRequest> AskAsync(string what, byte[] operation, CancellationToken cancellationToken)
     {
@@ -68,7 +81,9 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
 
     void IClientObserver.OnReply(Reply reply)
     {
-        if (reply.Status != ReplyStatus.NotPrimary) Find(reply.Request).OnReply(reply); // a redirection is no answer, and the real one follows
+        // A redirection is no answer, and the real one follows.
+        if (reply.Status != ReplyStatus.NotPrimary)
+            Find(reply.Request).OnReply(reply);
     }
 
     void IClientObserver.OnRejected(RequestId request, RejectReason reason) => Find(request).OnRejected();
@@ -83,7 +98,8 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     {
         lock (_gate)
         {
-            if (_exchanges.TryGetValue(request, out var exchange)) return exchange;
+            if (_exchanges.TryGetValue(request, out var exchange))
+                return exchange;
             exchange = new(request, Replicas, _time);
             _exchanges.Add(request, exchange);
             return _current = exchange;

@@ -5,8 +5,10 @@ namespace OrleansPbft.ClientConsole.Demos;
 /// <summary>Plays one scenario. However it ends, this heals all replicas that it made faulty.</summary>
 internal static class DemoRun
 {
-    /// <summary>The shortest time-out for answers that must come. It is long enough for one or two view changes.</summary>
-    private static readonly TimeSpan PatienceMin = TimeSpan.FromSeconds(30);
+    /// <summary>
+    /// The shortest time-out for answers that must come. It is long enough for one or two view changes.
+    /// </summary>
+    private static readonly TimeSpan MinPatience = TimeSpan.FromSeconds(30);
 
     /// <summary>Plays a scenario on the cluster at an endpoint.</summary>
     /// <param name="demo">The scenario.</param>
@@ -14,14 +16,33 @@ internal static class DemoRun
     /// <param name="timeout">The time-out that the user has chosen.</param>
     /// <param name="narrator">Tells the scenario.</param>
     /// <param name="cancellationToken">Ends it early. The replicas are healed in this case too.</param>
-    /// <exception cref="PbftException">No cluster answers there, or its silo does not allow faults on purpose.</exception>
+    /// <exception cref="PbftException">
+    /// No cluster answers there, or its silo does not allow faults on purpose.
+    /// </exception>
     public static async Task<VerbResult> PlayAsync(
-        LiveDemo demo, Uri endpoint, TimeSpan timeout, Narrator narrator, CancellationToken cancellationToken)
+        LiveDemo demo,
+        Uri endpoint,
+        TimeSpan timeout,
+        Narrator narrator,
+        CancellationToken cancellationToken
+    )
     {
-        await using var connection = await ClusterConnection.ConnectAsync(endpoint, cancellationToken: cancellationToken);
-        await using var stage = new DemoStage(endpoint, connection, narrator, timeout > PatienceMin ? timeout : PatienceMin, TimeProvider.System);
-        if (await stage.FindObstacleAsync(cancellationToken) is { } obstacle) return VerbResult.Error(ExitCode.Failure, "not-ready", obstacle);
-        if (demo.BreaksReplicas) await FaultsDocument.FetchAsync(endpoint, cancellationToken); // fails here if the silo does not allow faults, before anything is shown
+        await using var connection = await ClusterConnection.ConnectAsync(
+            endpoint,
+            cancellationToken: cancellationToken
+        );
+        await using var stage = new DemoStage(
+            endpoint,
+            connection,
+            narrator,
+            timeout > MinPatience ? timeout : MinPatience,
+            TimeProvider.System
+        );
+        if (await stage.FindObstacleAsync(cancellationToken) is { } obstacle)
+            return VerbResult.Error(ExitCode.Failure, "not-ready", obstacle);
+        // Fails here if the silo does not allow faults, before anything is shown.
+        if (demo.BreaksReplicas)
+            await FaultsDocument.FetchAsync(endpoint, cancellationToken);
         await narrator.OpenAsync(demo);
 
         VerbResult? failure = null;
@@ -39,12 +60,17 @@ internal static class DemoRun
             unhealed = await stage.HealAnywayAsync();
         }
 
-        if (unhealed is not null) failure = VerbResult.Error(ExitCode.Failure, "not-healed", unhealed);
+        if (unhealed is not null)
+            failure = VerbResult.Error(ExitCode.Failure, "not-healed", unhealed);
         return narrator.Conclude(demo, failure);
     }
 
     /// <summary>Plays the generals in a cluster that is simulated in this process.</summary>
-    public static async Task<VerbResult> PlayAsync(SimulatedGeneralsDemo demo, Narrator narrator, CancellationToken cancellationToken)
+    public static async Task<VerbResult> PlayAsync(
+        SimulatedGeneralsDemo demo,
+        Narrator narrator,
+        CancellationToken cancellationToken
+    )
     {
         await narrator.OpenAsync(demo);
         await demo.PlayAsync(narrator, cancellationToken);

@@ -6,7 +6,13 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Gives scenarios a running cluster and a narrator. It remembers which replicas they made faulty.</summary>
-internal sealed class DemoStage(Uri endpoint, ClusterConnection connection, Narrator narrator, TimeSpan patience, TimeProvider time) : IAsyncDisposable
+internal sealed class DemoStage(
+    Uri endpoint,
+    ClusterConnection connection,
+    Narrator narrator,
+    TimeSpan patience,
+    TimeProvider time
+) : IAsyncDisposable
 {
     private static readonly TimeSpan SettlePatience = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
@@ -33,12 +39,14 @@ internal sealed class DemoStage(Uri endpoint, ClusterConnection connection, Narr
     public DemoClient OpenClient(TimeSpan? waits = null)
     {
         var client = new DemoClient(connection, waits ?? patience, time);
-        if (_clients.Count == 0) Key = $"demo/{client.Id.ToString()[..8]}";
+        if (_clients.Count == 0)
+            Key = $"demo/{client.Id.ToString()[..8]}";
         _clients.Add(client);
         return client;
     }
 
-    public Task<StatusDocument> StatusAsync(CancellationToken cancellationToken) => StatusDocument.FetchAsync(endpoint, cancellationToken);
+    public Task<StatusDocument> StatusAsync(CancellationToken cancellationToken) =>
+        StatusDocument.FetchAsync(endpoint, cancellationToken);
 
     /// <summary>Says why no scenario can be played now, and what to do; null if one can.</summary>
     public async Task<string?> FindObstacleAsync(CancellationToken cancellationToken)
@@ -49,7 +57,8 @@ internal sealed class DemoStage(Uri endpoint, ClusterConnection connection, Narr
                 + $"Start a silo with Pbft:Service={nameof(KeyValueStore)}.";
         }
 
-        if (Cluster.MaxFaulty == 0) return "This cluster tolerates no fault. Start a silo with Pbft:Replicas=4 or more.";
+        if (Cluster.MaxFaulty == 0)
+            return "This cluster tolerates no fault. Start a silo with Pbft:Replicas=4 or more.";
         var status = await StatusAsync(cancellationToken);
         if (Array.Find(status.Replicas, static replica => replica.Fault is not null) is { } faulty)
         {
@@ -63,21 +72,28 @@ internal sealed class DemoStage(Uri endpoint, ClusterConnection connection, Narr
             : null;
     }
 
-    /// <summary>Waits until all replicas have the same view and state. Returns the last status, even if that did not happen in time.</summary>
+    /// <summary>
+    /// Waits until all replicas have the same view and state. Returns the last status, even if that did not happen in
+    /// time.
+    /// </summary>
     public async Task<StatusDocument> SettleAsync(CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
         while (true)
         {
             var status = await StatusAsync(cancellationToken);
-            if (IsSettled(status) || time.GetElapsedTime(began) > SettlePatience) return status;
+            if (IsSettled(status) || time.GetElapsedTime(began) > SettlePatience)
+                return status;
             await Task.Delay(PollInterval, time, cancellationToken);
         }
     }
 
     /// <summary>True if all replicas work normally, and have the same view and state.</summary>
-    public static bool IsSettled(StatusDocument status) => status.Replicas.All(static replica => replica.State == "Normal")
-        && status.Replicas.DistinctBy(static replica => (replica.View, replica.LastExecuted, replica.StateDigest)).Count() == 1;
+    public static bool IsSettled(StatusDocument status) =>
+        status.Replicas.All(static replica => replica.State == "Normal")
+        && status
+            .Replicas.DistinctBy(static replica => (replica.View, replica.LastExecuted, replica.StateDigest))
+            .Count() == 1;
 
     /// <summary>Shows the status of the replicas, and any new evidence.</summary>
     public async Task<StatusDocument> ShowStatusAsync(StatusDocument status)
@@ -85,18 +101,31 @@ internal sealed class DemoStage(Uri endpoint, ClusterConnection connection, Narr
         await narrator.ObserveAsync(Wording.Of(status), Wording.JsonOf(status));
         foreach (var (replica, sentence) in LearnEvidence(status))
         {
-            await ObserveAsync($"replica {replica} has evidence: {sentence}", "evidence", ("replica", replica), ("says", sentence));
+            await ObserveAsync(
+                $"replica {replica} has evidence: {sentence}",
+                "evidence",
+                ("replica", replica),
+                ("says", sentence)
+            );
         }
 
         return status;
     }
 
     private List<(int Replica, string Sentence)> LearnEvidence(StatusDocument status) =>
-        [.. status.Replicas.SelectMany(static replica => replica.Evidence.Select(sentence => (replica.Id, sentence))).Where(_knownEvidence.Add)];
+        [
+            .. status
+                .Replicas.SelectMany(static replica => replica.Evidence.Select(sentence => (replica.Id, sentence)))
+                .Where(_knownEvidence.Add),
+        ];
 
     /// <summary>Sends a request, and shows the answer and the reply of each replica.</summary>
-    public async Task<ObservedRequest> AskAsync(DemoClient client, string what, byte[] operation, CancellationToken cancellationToken) =>
-        await ShowAsync(await client.AskAsync(what, operation, cancellationToken));
+    public async Task<ObservedRequest> AskAsync(
+        DemoClient client,
+        string what,
+        byte[] operation,
+        CancellationToken cancellationToken
+    ) => await ShowAsync(await client.AskAsync(what, operation, cancellationToken));
 
     public async Task<ObservedRequest> ShowAsync(ObservedRequest asked)
     {
@@ -109,11 +138,23 @@ internal sealed class DemoStage(Uri endpoint, ClusterConnection connection, Narr
     {
         cancellationToken.ThrowIfCancellationRequested();
         _broken.Add(replica);
-        var answer = await FaultAnswer.SetAsync(endpoint, replica, mode, CancellationToken.None); // not cancelled, because it could then take effect after the healing
+        // Not cancelled, because it could then take effect after the healing.
+        var answer = await FaultAnswer.SetAsync(endpoint, replica, mode, CancellationToken.None);
         string[] warning = answer.Warning is null ? [] : [answer.Warning];
         await narrator.ObserveAsync(
-            [$"replica {replica} is now faulty: {answer.Mode} ({answer.Faulty} faulty, {answer.Tolerated} tolerated)", .. warning],
-            new() { ["kind"] = "fault", ["replica"] = replica, ["mode"] = answer.Mode, ["faulty"] = answer.Faulty, ["tolerated"] = answer.Tolerated });
+            [
+                $"replica {replica} is now faulty: {answer.Mode} ({answer.Faulty} faulty, {answer.Tolerated} tolerated)",
+                .. warning,
+            ],
+            new()
+            {
+                ["kind"] = "fault",
+                ["replica"] = replica,
+                ["mode"] = answer.Mode,
+                ["faulty"] = answer.Faulty,
+                ["tolerated"] = answer.Tolerated,
+            }
+        );
     }
 
     /// <summary>Heals all faulty replicas. Returns how often each did something wrong.</summary>
@@ -128,21 +169,34 @@ internal sealed class DemoStage(Uri endpoint, ClusterConnection connection, Narr
             _broken.Remove(replica);
             await narrator.ObserveAsync(
                 [$"replica {replica} is healed. It did something wrong {acts[replica]} times"],
-                new() { ["kind"] = "healed", ["replica"] = replica, ["acts"] = acts[replica] });
+                new()
+                {
+                    ["kind"] = "healed",
+                    ["replica"] = replica,
+                    ["acts"] = acts[replica],
+                }
+            );
         }
 
         return acts;
     }
 
-    /// <summary>Heals all replicas that are still faulty, for the end of a scenario that failed or was stopped.</summary>
+    /// <summary>
+    /// Heals all replicas that are still faulty, for the end of a scenario that failed or was stopped.
+    /// </summary>
     /// <returns>What failed and what to do, in a sentence; null if all are healed.</returns>
     public async Task<string?> HealAnywayAsync()
     {
-        if (_broken.Count == 0) return null;
-        string?[] failures = await Task.WhenAll(_broken.Select(HealAsync)); // all at once, because a process that was told to end has little time
+        if (_broken.Count == 0)
+            return null;
+        // All at once, because a process that was told to end has little time.
+        string?[] failures = await Task.WhenAll(_broken.Select(HealAsync));
         foreach (var replica in _broken)
         {
-            await narrator.ObserveAsync([$"healing replica {replica}"], new() { ["kind"] = "healed", ["replica"] = replica });
+            await narrator.ObserveAsync(
+                [$"healing replica {replica}"],
+                new() { ["kind"] = "healed", ["replica"] = replica }
+            );
         }
 
         _broken.Clear();
@@ -163,18 +217,21 @@ internal sealed class DemoStage(Uri endpoint, ClusterConnection connection, Narr
     }
 
     /// <summary>Deletes the scenario's entry from the store.</summary>
-    public Task TidyAsync(DemoClient client, CancellationToken cancellationToken) => client.AskAsync("tidy up", KeyValueOperation.Delete(Key), cancellationToken);
+    public Task TidyAsync(DemoClient client, CancellationToken cancellationToken) =>
+        client.AskAsync("tidy up", KeyValueOperation.Delete(Key), cancellationToken);
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var client in _clients) await client.DisposeAsync();
+        foreach (var client in _clients)
+            await client.DisposeAsync();
     }
 
     /// <summary>Shows something that happened, with its values in JSON.</summary>
     public Task ObserveAsync(string text, string kind, params ReadOnlySpan<(string Name, JsonNode? Value)> values)
     {
         var json = new JsonObject { ["kind"] = kind };
-        foreach (var (name, value) in values) json[name] = value;
+        foreach (var (name, value) in values)
+            json[name] = value;
         return narrator.ObserveAsync([text], json);
     }
 }

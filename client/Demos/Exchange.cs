@@ -4,10 +4,12 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>The messages of one request as its client saw them: when it was sent to whom, and when each replica answered what.</summary>
+/// <summary>
+/// The messages of one request as its client saw them: when it was sent to whom, and when each replica answered what.
+/// </summary>
 internal sealed class Exchange(RequestId request, int replicas, TimeProvider time)
 {
-    private const int RepliesMax = 1024; // a replica that lies may send many
+    private const int MaxReplies = 1024; // a replica that lies may send many
 
     private readonly Lock _gate = new();
     private readonly long _began = time.GetTimestamp();
@@ -23,16 +25,20 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
     {
         get
         {
-            lock (_gate) return _sent;
+            lock (_gate)
+                return _sent;
         }
     }
 
-    /// <summary>The replies in the order of arrival. Their senders are proven, but their content may be false.</summary>
+    /// <summary>
+    /// The replies in the order of arrival. Their senders are proven, but their content may be false.
+    /// </summary>
     public ImmutableArray<(TimeSpan At, Reply Reply)> Replies
     {
         get
         {
-            lock (_gate) return _replies;
+            lock (_gate)
+                return _replies;
         }
     }
 
@@ -41,7 +47,8 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
     {
         get
         {
-            lock (_gate) return _rejected;
+            lock (_gate)
+                return _rejected;
         }
     }
 
@@ -52,28 +59,34 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
 
     public void OnSent(ReplicaSet to)
     {
-        lock (_gate) _sent = _sent.Add((Elapsed, to));
+        lock (_gate)
+            _sent = _sent.Add((Elapsed, to));
     }
 
     public void OnReply(Reply reply)
     {
         lock (_gate)
         {
-            if (_replies.Length < RepliesMax) _replies = _replies.Add((Elapsed, reply));
-            if (_replies.Select(static entry => entry.Reply.Sender).Distinct().Count() == replicas) _allReplied.TrySetResult();
+            if (_replies.Length < MaxReplies)
+                _replies = _replies.Add((Elapsed, reply));
+            if (_replies.Select(static entry => entry.Reply.Sender).Distinct().Count() == replicas)
+                _allReplied.TrySetResult();
         }
     }
 
     public void OnRejected()
     {
-        lock (_gate) _rejected++;
+        lock (_gate)
+            _rejected++;
     }
 
     /// <summary>Gets the time at which the last of these replicas had answered.</summary>
-    public TimeSpan TimeOfLast(ReplicaSet answered) => Replies
-        .Where(entry => entry.Reply.Status == ReplyStatus.Executed && answered.Contains(entry.Reply.Sender))
-        .DistinctBy(static entry => entry.Reply.Sender)
-        .Max(static entry => (TimeSpan?)entry.At) ?? Elapsed; // a liar may have used up the room for replies
+    public TimeSpan TimeOfLast(ReplicaSet answered) =>
+        Replies
+            .Where(entry => entry.Reply.Status == ReplyStatus.Executed && answered.Contains(entry.Reply.Sender))
+            .DistinctBy(static entry => entry.Reply.Sender)
+            .Max(static entry => (TimeSpan?)entry.At)
+        ?? Elapsed; // a liar may have used up the room for replies
 
     /// <summary>Gets the last reply of a replica.</summary>
     public bool TryGetReplyOf(int replica, [NotNullWhen(true)] out Reply? reply, out TimeSpan at)
@@ -84,5 +97,7 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
 
     /// <summary>True if a client counts two replies as the same answer.</summary>
     public static bool AreEqual(Reply one, Reply other) =>
-        one.Sequence == other.Sequence && one.Status == other.Status && one.Results.Span.SequenceEqual(other.Results.Span);
+        one.Sequence == other.Sequence
+        && one.Status == other.Status
+        && one.Results.Span.SequenceEqual(other.Results.Span);
 }

@@ -19,48 +19,87 @@ internal sealed class FourStepsDemo : LiveDemo
     {
         var narrator = stage.Narrator;
         var size = stage.Cluster;
-        await narrator.StepAsync($"Before: {size.Replicas} replicas, of which f = {size.MaxFaulty} may be faulty.", cancellationToken);
+        await narrator.StepAsync(
+            $"Before: {size.Replicas} replicas, of which f = {size.MaxFaulty} may be faulty.",
+            cancellationToken
+        );
         var client = stage.OpenClient();
         var first = await client.AskAsync("find the primary", KeyValueOperation.Get(stage.Key), cancellationToken);
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
 
-        await narrator.StepAsync("A client signs a request, sends it, and collects the replies of all replicas.", cancellationToken);
-        var asked = await stage.AskAsync(client, $"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
+        await narrator.StepAsync(
+            "A client signs a request, sends it, and collects the replies of all replicas.",
+            cancellationToken
+        );
+        var asked = await stage.AskAsync(
+            client,
+            $"add 1 to {stage.Key}",
+            KeyValueOperation.Increment(stage.Key),
+            cancellationToken
+        );
         await narrator.CheckAsync(asked.Number == 1, "the answer is 1");
         var after = await stage.SettleAsync(cancellationToken);
 
         await narrator.StepAsync("The same request in four steps, as it happened.", cancellationToken);
-        if (asked.Outcome is not { } outcome) return;
+        if (asked.Outcome is not { } outcome)
+            return;
         var replies = asked.Exchange.Replies;
-        var equal = Enumerable.Range(0, size.Replicas).Where(replica => asked.VerdictOn(replica) == Verdict.Equal).ToArray();
+        var equal = Enumerable
+            .Range(0, size.Replicas)
+            .Where(replica => asked.VerdictOn(replica) == Verdict.Equal)
+            .ToArray();
         var wentTo = asked.Exchange.Sent[0].To;
         await stage.ObserveAsync(
             $"request: the client sent request {asked.Exchange.Request.Number} to replica {Wording.Of(wentTo)}. The primary of view {before.View} is replica {before.Primary}",
             "request-step",
             ("to", Wording.Ids(wentTo.ToIndexes())),
-            ("primary", before.Primary));
+            ("primary", before.Primary)
+        );
         await stage.ObserveAsync(
-            $"order: the request got sequence number {outcome.Sequence.Value} in view {outcome.View.Number}", "order-step", ("sequence", outcome.Sequence.Value));
+            $"order: the request got sequence number {outcome.Sequence.Value} in view {outcome.View.Number}",
+            "order-step",
+            ("sequence", outcome.Sequence.Value)
+        );
         await narrator.ObserveAsync(
             [
                 $"broadcast: the replicas agreed among themselves (PRE-PREPARE, PREPARE, COMMIT; {size.Quorum} of {size.Replicas} each time). Executed, before and after:",
                 .. after.Replicas.Select(replica =>
-                    $"  replica {replica.Id}   {before.Replicas[replica.Id].LastExecuted} -> {replica.LastExecuted}   state {Wording.ShortDigest(replica.StateDigest)}"),
+                    $"  replica {replica.Id}   {before.Replicas[replica.Id].LastExecuted} -> {replica.LastExecuted}   state {Wording.ShortDigest(replica.StateDigest)}"
+                ),
             ],
-            new() { ["kind"] = "broadcast-step", ["lastExecuted"] = new JsonArray([.. after.Replicas.Select(static replica => JsonValue.Create(replica.LastExecuted))]) });
+            new()
+            {
+                ["kind"] = "broadcast-step",
+                ["lastExecuted"] = new JsonArray([
+                    .. after.Replicas.Select(static replica => JsonValue.Create(replica.LastExecuted)),
+                ]),
+            }
+        );
         await stage.ObserveAsync(
             $"execute and reply: replicas {string.Join(", ", equal)} gave equal answers. The client accepted the answer of {Wording.Of(outcome.Replicas)} "
-            + $"after {Wording.Of(asked.Elapsed)}. The last reply came after {Wording.Of(replies[^1].At)}",
+                + $"after {Wording.Of(asked.Elapsed)}. The last reply came after {Wording.Of(replies[^1].At)}",
             "reply-step",
             ("equal", Wording.Ids(equal)),
-            ("agreed", Wording.Ids(outcome.Replicas.ToIndexes())));
-        var known = size.PrimaryOf(first.Outcome?.View ?? outcome.View).Index; // a planned rotation may have followed the first request
-        await narrator.CheckAsync(wentTo.ToIndexes() is [var only] && (only == before.Primary || only == known), "the request went only to the primary");
-        await narrator.CheckAsync(outcome.Replicas.Count >= size.WeakQuorum, $"the client accepted the answer with f + 1 = {size.WeakQuorum} equal replies");
+            ("agreed", Wording.Ids(outcome.Replicas.ToIndexes()))
+        );
+        // A planned rotation may have followed the first request.
+        var known = size.PrimaryOf(first.Outcome?.View ?? outcome.View).Index;
         await narrator.CheckAsync(
-            Enumerable.Range(0, size.Replicas).All(replica => asked.VerdictOn(replica) != Verdict.Different), "no replica gave a different answer");
+            wentTo.ToIndexes() is [var only] && (only == before.Primary || only == known),
+            "the request went only to the primary"
+        );
         await narrator.CheckAsync(
-            DemoStage.IsSettled(after) && after.Replicas[0].LastExecuted >= outcome.Sequence.Value, "all replicas have executed it and have the same state");
+            outcome.Replicas.Count >= size.WeakQuorum,
+            $"the client accepted the answer with f + 1 = {size.WeakQuorum} equal replies"
+        );
+        await narrator.CheckAsync(
+            Enumerable.Range(0, size.Replicas).All(replica => asked.VerdictOn(replica) != Verdict.Different),
+            "no replica gave a different answer"
+        );
+        await narrator.CheckAsync(
+            DemoStage.IsSettled(after) && after.Replicas[0].LastExecuted >= outcome.Sequence.Value,
+            "all replicas have executed it and have the same state"
+        );
         await stage.TidyAsync(client, cancellationToken);
     }
 }

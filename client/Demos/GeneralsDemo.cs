@@ -3,13 +3,16 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>Lets the Byzantine generals decide between attack and retreat. There are as many generals as replicas.</summary>
+/// <summary>
+/// Lets the Byzantine generals decide between attack and retreat. There are as many generals as replicas.
+/// </summary>
 /// <param name="traitors">How many of the generals are traitors; f by default.</param>
 internal sealed class GeneralsDemo(int? traitors) : LiveDemo
 {
     public override string Name => "generals";
 
-    public override string Summary => "attack or retreat: all generals propose, traitors lie to everybody, and the loyal ones agree (--traitors T, --generals N)";
+    public override string Summary =>
+        "attack or retreat: all generals propose, traitors lie to everybody, and the loyal ones agree (--traitors T, --generals N)";
 
     public override string Point =>
         "With n = 3f + 1 generals, f traitors cannot keep the loyal ones from the same decision. The first order in the replicated log wins, "
@@ -25,35 +28,81 @@ internal sealed class GeneralsDemo(int? traitors) : LiveDemo
         {
             throw new UsageException(
                 $"This cluster has {size.Replicas} generals and tolerates {size.MaxFaulty} traitors. With {count} it could be damaged for good. "
-                + $"To see that, simulate a cluster: client demo generals --generals {size.Replicas} --traitors {count}");
+                    + $"To see that, simulate a cluster: client demo generals --generals {size.Replicas} --traitors {count}"
+            );
         }
 
         var narrator = stage.Narrator;
-        await narrator.StepAsync($"{size.Replicas} generals, each with a replica of its own; {count} of them {(count == 1 ? "is a traitor" : "are traitors")}.", cancellationToken);
+        await narrator.StepAsync(
+            $"{size.Replicas} generals, each with a replica of its own; {count} of them {(count == 1 ? "is a traitor" : "are traitors")}.",
+            cancellationToken
+        );
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
-        var disloyal = before.Replicas.Select(static replica => replica.Id).Where(id => id != before.Primary).TakeLast(count).ToHashSet();
+        var disloyal = before
+            .Replicas.Select(static replica => replica.Id)
+            .Where(id => id != before.Primary)
+            .TakeLast(count)
+            .ToHashSet();
         var loyal = Enumerable.Range(0, size.Replicas).Where(id => !disloyal.Contains(id)).ToArray();
         var clients = loyal.ToDictionary(static id => id, _ => stage.OpenClient());
-        foreach (var traitor in disloyal) await stage.BreakAsync(traitor, "lie", cancellationToken);
+        foreach (var traitor in disloyal)
+            await stage.BreakAsync(traitor, "lie", cancellationToken);
 
-        await narrator.StepAsync("All loyal generals propose at once: write my order if there is none yet. The first order in the log is the decision.", cancellationToken);
-        var proposed = await Task.WhenAll(loyal.Select(id => clients[id].AskAsync(
-            $"general {id} proposes {LoyalGeneral.OrderOf(id)}",
-            KeyValueOperation.Put(stage.Key, Encoding.UTF8.GetBytes(LoyalGeneral.OrderOf(id)), ifVersion: 0),
-            cancellationToken)));
-        foreach (var asked in proposed) await stage.ShowAsync(asked);
+        await narrator.StepAsync(
+            "All loyal generals propose at once: write my order if there is none yet. The first order in the log is the decision.",
+            cancellationToken
+        );
+        var proposed = await Task.WhenAll(
+            loyal.Select(id =>
+                clients[id]
+                    .AskAsync(
+                        $"general {id} proposes {LoyalGeneral.OrderOf(id)}",
+                        KeyValueOperation.Put(
+                            stage.Key,
+                            Encoding.UTF8.GetBytes(LoyalGeneral.OrderOf(id)),
+                            ifVersion: 0
+                        ),
+                        cancellationToken
+                    )
+            )
+        );
+        foreach (var asked in proposed)
+            await stage.ShowAsync(asked);
         await narrator.CheckAsync(
-            proposed.Count(static asked => asked.Answer?.Result.Outcome == KeyValueOutcome.Written) == 1, "exactly one order was first");
+            proposed.Count(static asked => asked.Answer?.Result.Outcome == KeyValueOutcome.Written) == 1,
+            "exactly one order was first"
+        );
 
-        await narrator.StepAsync("Every loyal general asks all replicas for the decision, and accepts it when f + 1 give the same answer.", cancellationToken);
-        var read = await Task.WhenAll(loyal.Select(id => clients[id].AskAsync("read the decision", KeyValueOperation.Get(stage.Key), cancellationToken)));
-        var council = loyal.Zip(read, (id, asked) => new LoyalGeneral(
-            id,
-            LoyalGeneral.OrderOf(id),
-            asked.Answer is { } answer ? Wording.Of(answer.Result) : null,
-            [.. Enumerable.Range(0, size.Replicas).Select(replica => asked.Exchange.TryGetReplyOf(replica, out var reply, out _) ? Wording.Of(reply) : null)])).ToArray();
+        await narrator.StepAsync(
+            "Every loyal general asks all replicas for the decision, and accepts it when f + 1 give the same answer.",
+            cancellationToken
+        );
+        var read = await Task.WhenAll(
+            loyal.Select(id =>
+                clients[id].AskAsync("read the decision", KeyValueOperation.Get(stage.Key), cancellationToken)
+            )
+        );
+        var council = loyal
+            .Zip(read, (id, asked) =>
+                new LoyalGeneral(
+                    id,
+                    LoyalGeneral.OrderOf(id),
+                    asked.Answer is { } answer ? Wording.Of(answer.Result) : null,
+                    [
+                        .. Enumerable
+                            .Range(0, size.Replicas)
+                            .Select(replica =>
+                                asked.Exchange.TryGetReplyOf(replica, out var reply, out _) ? Wording.Of(reply) : null
+                            ),
+                    ]
+                )
+            )
+            .ToArray();
         await narrator.ObserveAsync(LoyalGeneral.Describe(council, disloyal), LoyalGeneral.ToJson(council, disloyal));
-        await narrator.CheckAsync(LoyalGeneral.Agree(council), $"all {loyal.Length} loyal generals make the same decision: {council[0].Decision}");
+        await narrator.CheckAsync(
+            LoyalGeneral.Agree(council),
+            $"all {loyal.Length} loyal generals make the same decision: {council[0].Decision}"
+        );
 
         await narrator.StepAsync("The traitors are healed.", cancellationToken);
         await stage.HealAsync(cancellationToken);

@@ -6,7 +6,9 @@ namespace OrleansPbft.ClientConsole.Demos;
 /// <param name="General">The general's number.</param>
 /// <param name="Order">The order that it proposed.</param>
 /// <param name="Decision">The decision that it accepted; null if there was none.</param>
-/// <param name="Heard">The answer of each replica when the general asked for the decision; null if there was none.</param>
+/// <param name="Heard">
+/// The answer of each replica when the general asked for the decision; null if there was none.
+/// </param>
 internal sealed record LoyalGeneral(int General, string Order, string? Decision, IReadOnlyList<string?> Heard)
 {
     public const string Attack = "attack";
@@ -16,26 +18,36 @@ internal sealed record LoyalGeneral(int General, string Order, string? Decision,
     public static string OrderOf(int general) => general % 2 == 0 ? Attack : Retreat;
 
     /// <summary>Describes each loyal general in a line. The traitors' answers are marked.</summary>
-    public static IEnumerable<string> Describe(IEnumerable<LoyalGeneral> loyal, IReadOnlySet<int> traitors) => loyal.Select(general =>
-    {
-        var heard = general.Heard.Select((said, id) => $"{id}{(traitors.Contains(id) ? "!" : "")}: {said ?? "nothing"}");
-        return $"general {general.General}   proposed {general.Order}, decides {general.Decision ?? "nothing"}, heard {string.Join(", ", heard)}";
-    });
-
-    public static JsonObject ToJson(IEnumerable<LoyalGeneral> loyal, IReadOnlySet<int> traitors) => new()
-    {
-        ["kind"] = "decisions",
-        ["traitors"] = Wording.Ids(traitors.Order()),
-        ["loyal"] = new JsonArray([.. loyal.Select(static general => (JsonNode)new JsonObject
+    public static IEnumerable<string> Describe(IEnumerable<LoyalGeneral> loyal, IReadOnlySet<int> traitors) =>
+        loyal.Select(general =>
         {
-            ["general"] = general.General,
-            ["proposed"] = general.Order,
-            ["decides"] = general.Decision,
-            ["heard"] = new JsonArray([.. general.Heard.Select(static said => JsonValue.Create(said))]),
-        })]),
-    };
+            var heard = general.Heard.Select(
+                (said, id) => $"{id}{(traitors.Contains(id) ? "!" : "")}: {said ?? "nothing"}"
+            );
+            return $"general {general.General}   proposed {general.Order}, decides {general.Decision ?? "nothing"}, heard {string.Join(", ", heard)}";
+        });
+
+    public static JsonObject ToJson(IEnumerable<LoyalGeneral> loyal, IReadOnlySet<int> traitors) =>
+        new()
+        {
+            ["kind"] = "decisions",
+            ["traitors"] = Wording.Ids(traitors.Order()),
+            ["loyal"] = new JsonArray([
+                .. loyal.Select(static general =>
+                    (JsonNode)
+                        new JsonObject
+                        {
+                            ["general"] = general.General,
+                            ["proposed"] = general.Order,
+                            ["decides"] = general.Decision,
+                            ["heard"] = new JsonArray([.. general.Heard.Select(static said => JsonValue.Create(said))]),
+                        }
+                ),
+            ]),
+        };
 
     /// <summary>True if all loyal generals made the same decision, and it is one of the two orders.</summary>
     public static bool Agree(IReadOnlyCollection<LoyalGeneral> loyal) =>
-        loyal.Select(static general => general.Decision).Distinct().Count() == 1 && loyal.First().Decision is Attack or Retreat;
+        loyal.Select(static general => general.Decision).Distinct().Count() == 1
+        && loyal.First().Decision is Attack or Retreat;
 }

@@ -3,7 +3,9 @@ using OrleansPbft.Telemetry;
 
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>Tells a scenario while it happens, or at the end as one JSON document. It also remembers which checks failed.</summary>
+/// <summary>
+/// Tells a scenario while it happens, or at the end as one JSON document. It also remembers which checks failed.
+/// </summary>
 /// <param name="io">The console.</param>
 /// <param name="isJson">Whether to write one JSON document at the end.</param>
 /// <param name="pauses">Whether each step waits for Enter.</param>
@@ -47,16 +49,23 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
     public Task CheckAsync(bool holds, string expectation)
     {
         _checks.Add((JsonNode)new JsonObject { ["expected"] = expectation, ["observed"] = holds });
-        if (!holds) _unmet.Add(expectation);
+        if (!holds)
+            _unmet.Add(expectation);
         return TellAsync([$"{(holds ? "[ok] " : "[NOT AS EXPECTED] ")}{expectation}"], indent: "   ");
     }
 
-    /// <summary>Makes the result of the scenario. It is a failure if a check failed, or if something stopped the scenario.</summary>
+    /// <summary>
+    /// Makes the result of the scenario. It is a failure if a check failed, or if something stopped the scenario.
+    /// </summary>
     public VerbResult Conclude(Demo demo, VerbResult? failure)
     {
         if (failure is null && _unmet.Count > 0)
         {
-            failure = VerbResult.Error(ExitCode.Failure, "not-as-expected", $"This was expected but did not happen: {string.Join("; ", _unmet)}.");
+            failure = VerbResult.Error(
+                ExitCode.Failure,
+                "not-as-expected",
+                $"This was expected but did not happen: {string.Join("; ", _unmet)}."
+            );
         }
 
         var json = new JsonObject
@@ -67,15 +76,20 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
             ["checks"] = _checks.DeepClone(),
             ["steps"] = _steps.DeepClone(),
         };
-        if (failure is null) return VerbResult.Done(["", .. Screen.Wrap($"The point: {demo.Point}", io.Columns).Split('\n')], json);
+        if (failure is null)
+            return VerbResult.Done(["", .. Screen.Wrap($"The point: {demo.Point}", io.Columns).Split('\n')], json);
         json["error"] = failure.Json["error"]!.DeepClone();
         return failure with { Json = json };
     }
 
     private async Task TellAsync(IEnumerable<string> lines, string indent)
     {
-        if (isJson) return;
-        foreach (var line in lines) await io.Output.WriteLineAsync(Screen.Wrap((indent + TerminalWriter.EscapeLine(line)).TrimEnd(), io.Columns));
+        if (isJson)
+            return;
+        foreach (var line in lines)
+            await io.Output.WriteLineAsync(
+                Screen.Wrap((indent + TerminalWriter.EscapeLine(line)).TrimEnd(), io.Columns)
+            );
         await io.Output.FlushAsync();
     }
 }

@@ -9,7 +9,8 @@ internal sealed class NewLeaderDemo : LiveDemo
 
     public override string Name => "new-leader";
 
-    public override string Summary => "the primary falls silent, the others suspect it and change the view, and the next primary goes on";
+    public override string Summary =>
+        "the primary falls silent, the others suspect it and change the view, and the next primary goes on";
 
     public override string Point =>
         "Nobody has to trust the primary. If it does not do its work, f + 1 replicas that suspect it are enough to replace it, and a quorum carries everything "
@@ -25,10 +26,15 @@ internal sealed class NewLeaderDemo : LiveDemo
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         var deposed = before.Primary;
 
-        await narrator.StepAsync($"Replica {deposed}, the primary of view {before.View}, falls silent. The client keeps asking.", cancellationToken);
+        await narrator.StepAsync(
+            $"Replica {deposed}, the primary of view {before.View}, falls silent. The client keeps asking.",
+            cancellationToken
+        );
         await stage.BreakAsync(deposed, "silent", cancellationToken);
         var numbers = new List<long?>();
-        await using (var watch = ViewWatch.Start(stage.Endpoint, await stage.StatusAsync(cancellationToken), stage.Time))
+        await using (
+            var watch = ViewWatch.Start(stage.Endpoint, await stage.StatusAsync(cancellationToken), stage.Time)
+        )
         {
             var asked = await AddAsync(stage, client, cancellationToken);
             numbers.Add(asked.Number);
@@ -36,11 +42,16 @@ internal sealed class NewLeaderDemo : LiveDemo
             await ShowChangesAsync(stage, watch, before, asked);
         }
 
-        await narrator.StepAsync("The client goes on, and the new primary does the work of the old one.", cancellationToken);
-        for (var i = 1; i < Additions; i++) numbers.Add((await AddAsync(stage, client, cancellationToken)).Number);
+        await narrator.StepAsync(
+            "The client goes on, and the new primary does the work of the old one.",
+            cancellationToken
+        );
+        for (var i = 1; i < Additions; i++)
+            numbers.Add((await AddAsync(stage, client, cancellationToken)).Number);
         await narrator.CheckAsync(
             numbers.SequenceEqual(Enumerable.Range(2, Additions).Select(static number => (long?)number)),
-            $"{Additions} additions, and the counter went from 1 to {Additions + 1}, so nothing was lost or executed twice");
+            $"{Additions} additions, and the counter went from 1 to {Additions + 1}, so nothing was lost or executed twice"
+        );
         var during = await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
         await narrator.CheckAsync(during.View > before.View, $"the view is higher than {before.View}");
         await narrator.CheckAsync(during.Primary != deposed, $"the primary is no longer replica {deposed}");
@@ -50,26 +61,39 @@ internal sealed class NewLeaderDemo : LiveDemo
         var last = await AddAsync(stage, client, cancellationToken);
         await narrator.CheckAsync(last.Number == Additions + 2, $"the answer is {Additions + 2}");
         var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
-        await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas are in the same view and have the same state, without a restart");
+        await narrator.CheckAsync(
+            DemoStage.IsSettled(settled),
+            "all replicas are in the same view and have the same state, without a restart"
+        );
         await stage.TidyAsync(client, cancellationToken);
     }
 
-    private static async Task ShowChangesAsync(DemoStage stage, ViewWatch watch, Client.StatusDocument before, ObservedRequest asked)
+    private static async Task ShowChangesAsync(
+        DemoStage stage,
+        ViewWatch watch,
+        Client.StatusDocument before,
+        ObservedRequest asked
+    )
     {
         var changes = watch.Changes;
         await stage.Narrator.ObserveAsync(ViewWatch.Describe(changes), ViewWatch.ToJson(changes));
         await stage.Narrator.SayAsync(
             $"A replica gives up a view when f + 1 = {stage.Cluster.WeakQuorum} suspect its primary, and leaves it when q = {stage.Cluster.Quorum} have given it up. "
-            + "The next primary begins its view with a NEW-VIEW that has q signed VIEW-CHANGEs. They prove what may have been decided.");
+                + "The next primary begins its view with a NEW-VIEW that has q signed VIEW-CHANGEs. They prove what may have been decided."
+        );
         await stage.ObserveAsync(
             $"The answer came after {Wording.Of(asked.Elapsed)}. A replica waits {before.RequestTimeoutSeconds:0.###} s for progress before it suspects the primary, "
-            + $"and less if the primary is silent. It then waits {before.ViewChangeTimeoutSeconds:0.###} s for the new view, at first, before it tries the next one.",
+                + $"and less if the primary is silent. It then waits {before.ViewChangeTimeoutSeconds:0.###} s for the new view, at first, before it tries the next one.",
             "new-view",
             ("milliseconds", Wording.Milliseconds(asked.Elapsed)),
             ("requestTimeoutSeconds", before.RequestTimeoutSeconds),
-            ("viewChangeTimeoutSeconds", before.ViewChangeTimeoutSeconds));
+            ("viewChangeTimeoutSeconds", before.ViewChangeTimeoutSeconds)
+        );
     }
 
-    private static Task<ObservedRequest> AddAsync(DemoStage stage, DemoClient client, CancellationToken cancellationToken) =>
-        stage.AskAsync(client, $"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
+    private static Task<ObservedRequest> AddAsync(
+        DemoStage stage,
+        DemoClient client,
+        CancellationToken cancellationToken
+    ) => stage.AskAsync(client, $"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
 }

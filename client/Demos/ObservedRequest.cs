@@ -20,15 +20,23 @@ internal sealed record ObservedRequest(string What, Exchange Exchange, int Repli
     public PbftTimeoutException? Timeout { get; init; }
 
     /// <summary>The accepted answer as a number; null if it is not one.</summary>
-    public long? Number => Answer is { } answer && long.TryParse(answer.Result.Value.Span, out var number) ? number : null;
+    public long? Number =>
+        Answer is { } answer && long.TryParse(answer.Result.Value.Span, out var number) ? number : null;
 
     /// <summary>Compares the reply of one replica with the accepted answer.</summary>
     public Verdict VerdictOn(int replica)
     {
-        if (!Exchange.TryGetReplyOf(replica, out var reply, out _)) return Verdict.None;
-        if (Outcome is not { } outcome) return Verdict.Unsettled;
-        var accepted = Exchange.Replies.FirstOrDefault(entry => outcome.Replicas.Contains(entry.Reply.Sender) && entry.Reply.Status == ReplyStatus.Executed
-            && entry.Reply.Sequence == outcome.Sequence).Reply;
+        if (!Exchange.TryGetReplyOf(replica, out var reply, out _))
+            return Verdict.None;
+        if (Outcome is not { } outcome)
+            return Verdict.Unsettled;
+        var accepted = Exchange
+            .Replies.FirstOrDefault(entry =>
+                outcome.Replicas.Contains(entry.Reply.Sender)
+                && entry.Reply.Status == ReplyStatus.Executed
+                && entry.Reply.Sequence == outcome.Sequence
+            )
+            .Reply;
         return accepted is not null && Exchange.AreEqual(reply, accepted) ? Verdict.Equal : Verdict.Different;
     }
 }

@@ -10,7 +10,8 @@ internal sealed class TooManyDemo : LiveDemo
 
     public override string Name => "too-many";
 
-    public override string Summary => "f + 1 replicas are silent, so there is no progress, but no wrong answer either; after they are healed, the waiting request completes once";
+    public override string Summary =>
+        "f + 1 replicas are silent, so there is no progress, but no wrong answer either; after they are healed, the waiting request completes once";
 
     public override string Point =>
         "A cluster of n = 3f + 1 replicas tolerates f faults. With f + 1 silent replicas there is no quorum, so the cluster stops rather than guess, and goes on when it can.";
@@ -22,37 +23,73 @@ internal sealed class TooManyDemo : LiveDemo
         await narrator.StepAsync("Before: a client adds 1 to a counter.", cancellationToken);
         var patient = stage.OpenClient(Endurance);
         var impatient = stage.OpenClient(Impatience);
-        var first = await stage.AskAsync(patient, $"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
+        var first = await stage.AskAsync(
+            patient,
+            $"add 1 to {stage.Key}",
+            KeyValueOperation.Increment(stage.Key),
+            cancellationToken
+        );
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
 
-        await narrator.StepAsync($"f + 1 = {silent} backups fall silent, one more than the cluster tolerates.", cancellationToken);
-        foreach (var replica in before.Replicas.Where(replica => replica.Id != before.Primary).TakeLast(silent)) await stage.BreakAsync(replica.Id, "silent", cancellationToken);
+        await narrator.StepAsync(
+            $"f + 1 = {silent} backups fall silent, one more than the cluster tolerates.",
+            cancellationToken
+        );
+        foreach (var replica in before.Replicas.Where(replica => replica.Id != before.Primary).TakeLast(silent))
+            await stage.BreakAsync(replica.Id, "silent", cancellationToken);
 
         await narrator.StepAsync(
-            $"A patient client adds 1 and waits. An impatient one reads, and gives up after {Wording.Of(Impatience)}.", cancellationToken);
-        var pending = patient.AskAsync($"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
-        var read = await stage.AskAsync(impatient, $"read {stage.Key}", KeyValueOperation.Get(stage.Key), cancellationToken);
+            $"A patient client adds 1 and waits. An impatient one reads, and gives up after {Wording.Of(Impatience)}.",
+            cancellationToken
+        );
+        var pending = patient.AskAsync(
+            $"add 1 to {stage.Key}",
+            KeyValueOperation.Increment(stage.Key),
+            cancellationToken
+        );
+        var read = await stage.AskAsync(
+            impatient,
+            $"read {stage.Key}",
+            KeyValueOperation.Get(stage.Key),
+            cancellationToken
+        );
         await narrator.CheckAsync(read.Timeout is not null, "the impatient client's request timed out");
-        await narrator.CheckAsync(read.Outcome is null && !pending.IsCompleted, "no client accepted an answer, so none accepted a wrong one");
+        await narrator.CheckAsync(
+            read.Outcome is null && !pending.IsCompleted,
+            "no client accepted an answer, so none accepted a wrong one"
+        );
         var number = patient.Current!.Request.Number;
         await stage.ObserveAsync(
             $"the patient client is still waiting: request {number} was sent {patient.Current.Sent.Length} times, and {patient.Current.Replies.Length} replies came",
             "waiting",
             ("number", number),
             ("sent", patient.Current.Sent.Length),
-            ("replies", patient.Current.Replies.Length));
+            ("replies", patient.Current.Replies.Length)
+        );
         var during = await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
         await narrator.CheckAsync(
-            during.Replicas.All(replica => replica.LastExecuted == before.Replicas[replica.Id].LastExecuted), "no replica executed anything");
+            during.Replicas.All(replica => replica.LastExecuted == before.Replicas[replica.Id].LastExecuted),
+            "no replica executed anything"
+        );
 
         await narrator.StepAsync("The replicas are healed. Nobody sends a new request.", cancellationToken);
         await stage.HealAsync(cancellationToken);
         var done = await stage.ShowAsync(await pending);
         await narrator.CheckAsync(
-            done.Number == 2 && done.Exchange.Request.Number == number, $"the same request, number {number}, is now answered: 2");
-        var next = await stage.AskAsync(patient, $"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
-        await narrator.CheckAsync(next.Number == 3, "the next answer is 3, so the request was executed only once, although it was sent several times");
+            done.Number == 2 && done.Exchange.Request.Number == number,
+            $"the same request, number {number}, is now answered: 2"
+        );
+        var next = await stage.AskAsync(
+            patient,
+            $"add 1 to {stage.Key}",
+            KeyValueOperation.Increment(stage.Key),
+            cancellationToken
+        );
+        await narrator.CheckAsync(
+            next.Number == 3,
+            "the next answer is 3, so the request was executed only once, although it was sent several times"
+        );
         var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas have the same view and state");
         await stage.TidyAsync(patient, cancellationToken);

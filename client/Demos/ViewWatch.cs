@@ -33,21 +33,35 @@ internal sealed class ViewWatch : IAsyncDisposable
     public static ViewWatch Start(Uri endpoint, StatusDocument from, TimeProvider time) => new(endpoint, from, time);
 
     /// <summary>Describes each change in a line.</summary>
-    public static IEnumerable<string> Describe(IReadOnlyCollection<Change> changes) => changes.Count == 0 ? ["no change was seen"] : changes.Select(static change =>
-        $"{Wording.Of(change.At),9}   replica {change.Replica}   {(change.IsSilent ? "silent" : ""),-6}   "
-        + (change.State == "ViewChanging" ? $"left its view and changes to view {change.View}" : $"is {change.State} in view {change.View}"));
+    public static IEnumerable<string> Describe(IReadOnlyCollection<Change> changes) =>
+        changes.Count == 0
+            ? ["no change was seen"]
+            : changes.Select(static change =>
+                $"{Wording.Of(change.At), 9}   replica {change.Replica}   {(change.IsSilent ? "silent" : ""), -6}   "
+                + (
+                    change.State == "ViewChanging"
+                        ? $"left its view and changes to view {change.View}"
+                        : $"is {change.State} in view {change.View}"
+                )
+            );
 
-    public static JsonObject ToJson(IEnumerable<Change> changes) => new()
-    {
-        ["kind"] = "views",
-        ["changes"] = new JsonArray([.. changes.Select(static change => (JsonNode)new JsonObject
+    public static JsonObject ToJson(IEnumerable<Change> changes) =>
+        new()
         {
-            ["milliseconds"] = Wording.Milliseconds(change.At),
-            ["replica"] = change.Replica,
-            ["state"] = change.State,
-            ["view"] = change.View,
-        })]),
-    };
+            ["kind"] = "views",
+            ["changes"] = new JsonArray([
+                .. changes.Select(static change =>
+                    (JsonNode)
+                        new JsonObject
+                        {
+                            ["milliseconds"] = Wording.Milliseconds(change.At),
+                            ["replica"] = change.Replica,
+                            ["state"] = change.State,
+                            ["view"] = change.View,
+                        }
+                ),
+            ]),
+        };
 
     public async ValueTask DisposeAsync()
     {
@@ -65,8 +79,11 @@ internal sealed class ViewWatch : IAsyncDisposable
                 var now = await StatusDocument.FetchAsync(_endpoint, _over.Token);
                 foreach (var (before, after) in last.Replicas.Zip(now.Replicas))
                 {
-                    if (before.State == after.State && before.View == after.View) continue;
-                    _changes = _changes.Add(new(_time.GetElapsedTime(_began), after.Id, after.State, after.View, after.Fault is not null));
+                    if (before.State == after.State && before.View == after.View)
+                        continue;
+                    _changes = _changes.Add(
+                        new(_time.GetElapsedTime(_began), after.Id, after.State, after.View, after.Fault is not null)
+                    );
                 }
 
                 last = now;

@@ -33,24 +33,43 @@ internal sealed record FederationPlan
     /// <summary>The name of the first client.</summary>
     public required string Client { get; init; }
 
-    /// <summary>Reads the addresses of the replicas. If none are given, all replicas are on one host, from a port upwards.</summary>
+    /// <summary>
+    /// Reads the addresses of the replicas. If none are given, all replicas are on one host, from a port upwards.
+    /// </summary>
     /// <exception cref="UsageException">The number of replicas or an address is not possible.</exception>
     public static ImmutableArray<ReplicaAddress> AddressesOf(int replicas, string[] addresses, string host, int port)
     {
-        if (replicas is not (1 or (>= 4 and <= ClusterSize.ReplicasMax)))
+        if (replicas is not (1 or (>= 4 and <= ClusterSize.MaxReplicas)))
         {
-            throw new UsageException($"A cluster has 4 to {ClusterSize.ReplicasMax} replicas, or 1 for development, but not {replicas}.");
+            throw new UsageException(
+                $"A cluster has 4 to {ClusterSize.MaxReplicas} replicas, or 1 for development, but not {replicas}."
+            );
         }
 
         if (addresses.Length > 0 && addresses.Length != replicas)
         {
-            throw new UsageException($"Give --address once for each of the {replicas} replicas, in the order of their ids, or not at all. It was given {addresses.Length} times.");
+            throw new UsageException(
+                $"Give --address once for each of the {replicas} replicas, in the order of their ids, or not at all. It was given {addresses.Length} times."
+            );
         }
 
-        if (addresses.Length == 0) addresses = [.. Enumerable.Range(port, replicas).Select(p => $"{(host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host)}:{p}")];
-        return [.. addresses.Select(static address => ReplicaAddress.TryParse(address, out var read)
-            ? read
-            : throw new UsageException($"'{address}' is not the address of a replica. Write it as example.org:7000."))];
+        if (addresses.Length == 0)
+            addresses =
+            [
+                .. Enumerable
+                    .Range(port, replicas)
+                    .Select(p => $"{(host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host)}:{p}"),
+            ];
+        return
+        [
+            .. addresses.Select(static address =>
+                ReplicaAddress.TryParse(address, out var read)
+                    ? read
+                    : throw new UsageException(
+                        $"'{address}' is not the address of a replica. Write it as example.org:7000."
+                    )
+            ),
+        ];
     }
 
     /// <summary>Makes the cluster's parameters from the defaults and the given settings.</summary>
@@ -66,13 +85,21 @@ internal sealed record FederationPlan
         {
             var words = setting.Split('=');
             var place = ClusterParameters.Names.IndexOf(words[0]);
-            if (words.Length != 2 || place < 0 || !int.TryParse(words[1], NumberStyles.None, CultureInfo.InvariantCulture, out values[place]))
+            if (
+                words.Length != 2
+                || place < 0
+                || !int.TryParse(words[1], NumberStyles.None, CultureInfo.InvariantCulture, out values[place])
+            )
             {
-                throw new UsageException($"'{setting}' is not an option of a cluster. Write --option LogWindow=512. The options are {string.Join(", ", ClusterParameters.Names)}.");
+                throw new UsageException(
+                    $"'{setting}' is not an option of a cluster. Write --option LogWindow=512. The options are {string.Join(", ", ClusterParameters.Names)}."
+                );
             }
         }
 
         var options = ClusterParameters.OptionsOf(cluster, values, authentication);
-        return options.Problems() is { Count: > 0 } problems ? throw new UsageException(string.Join(' ', problems)) : options;
+        return options.Problems() is { Count: > 0 } problems
+            ? throw new UsageException(string.Join(' ', problems))
+            : options;
     }
 }

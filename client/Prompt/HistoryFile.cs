@@ -1,22 +1,28 @@
 namespace OrleansPbft.ClientConsole.Prompt;
 
-/// <summary>Keeps the lines that a user typed at all prompts, in a file that nobody else can read. If that fails, it shows one notice and keeps nothing.</summary>
+/// <summary>
+/// Keeps the lines that a user typed at all prompts, in a file that nobody else can read. If that fails, it shows one
+/// notice and keeps nothing.
+/// </summary>
 /// <param name="path">The path of the file; null for none.</param>
 /// <param name="notices">Receives the notice.</param>
 internal sealed class HistoryFile(string? path, TextWriter notices)
 {
     /// <summary>The longest line that is kept.</summary>
-    public const int LineLengthMax = 2000;
+    public const int MaxLineLength = 2000;
 
     private const UnixFileMode OwnersFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     private string? _path = path;
 
-    /// <summary>The path of the user's file in the system's folder for state; null if there is no such folder.</summary>
+    /// <summary>
+    /// The path of the user's file in the system's folder for state; null if there is no such folder.
+    /// </summary>
     /// <param name="environment">Gets a variable of the environment.</param>
     public static string? DefaultPath(Func<string, string?> environment)
     {
-        var folder = environment("XDG_STATE_HOME") is { } state && Path.IsPathRooted(state) ? state
+        var folder =
+            environment("XDG_STATE_HOME") is { } state && Path.IsPathRooted(state) ? state
             : OperatingSystem.IsWindows() ? Environment.GetFolderPath(Environment.SpecialFolder.LocalApplicationData)
             : environment("HOME") is { } home && Path.IsPathRooted(home) ? Path.Combine(home, ".local", "state")
             : "";
@@ -29,31 +35,41 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
         var history = new LineHistory();
         Try(file =>
         {
-            if (!File.Exists(file)) return;
-            if (!OperatingSystem.IsWindows()) File.SetUnixFileMode(file, OwnersFile);
+            if (!File.Exists(file))
+                return;
+            if (!OperatingSystem.IsWindows())
+                File.SetUnixFileMode(file, OwnersFile);
             var lines = 0;
             var newest = new Queue<string>();
             foreach (var line in File.ReadLines(file))
             {
                 lines++;
-                if (line.Length > LineLengthMax) continue;
+                if (line.Length > MaxLineLength)
+                    continue;
                 newest.Enqueue(line);
-                if (newest.Count > LineHistory.LinesMax) newest.Dequeue();
+                if (newest.Count > LineHistory.MaxLines)
+                    newest.Dequeue();
             }
 
-            foreach (var line in newest) history.Add(line);
-            if (lines > 2 * LineHistory.LinesMax) Rewrite(file, newest);
+            foreach (var line in newest)
+                history.Add(line);
+            if (lines > 2 * LineHistory.MaxLines)
+                Rewrite(file, newest);
         });
         return history;
     }
 
-    /// <summary>Adds a line. Lines that begin with a space are not kept, as in many shells, and neither are very long ones.</summary>
+    /// <summary>
+    /// Adds a line. Lines that begin with a space are not kept, as in many shells, and neither are very long ones.
+    /// </summary>
     public void Append(string line)
     {
-        if (line.StartsWith(' ') || line.Length > LineLengthMax || line.AsSpan().ContainsAny('\n', '\r')) return;
+        if (line.StartsWith(' ') || line.Length > MaxLineLength || line.AsSpan().ContainsAny('\n', '\r'))
+            return;
         Try(file =>
         {
-            if (Path.GetDirectoryName(file) is { Length: > 0 } folder) MakeFolder(folder);
+            if (Path.GetDirectoryName(file) is { Length: > 0 } folder)
+                MakeFolder(folder);
             using var writer = new StreamWriter(Open(file, FileMode.Append));
             writer.Write(line + "\n");
         });
@@ -64,7 +80,8 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
         var temporary = $"{file}.{Environment.ProcessId}";
         using (var writer = new StreamWriter(Open(temporary, FileMode.Create)))
         {
-            foreach (var line in lines) writer.Write(line + "\n");
+            foreach (var line in lines)
+                writer.Write(line + "\n");
         }
 
         File.Move(temporary, file, overwrite: true);
@@ -72,20 +89,29 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
 
     private static FileStream Open(string file, FileMode mode)
     {
-        var options = new FileStreamOptions { Mode = mode, Access = FileAccess.Write, Share = FileShare.ReadWrite | FileShare.Delete };
-        if (!OperatingSystem.IsWindows()) options.UnixCreateMode = OwnersFile;
+        var options = new FileStreamOptions
+        {
+            Mode = mode,
+            Access = FileAccess.Write,
+            Share = FileShare.ReadWrite | FileShare.Delete,
+        };
+        if (!OperatingSystem.IsWindows())
+            options.UnixCreateMode = OwnersFile;
         return new(file, options);
     }
 
     private static void MakeFolder(string folder)
     {
-        if (OperatingSystem.IsWindows()) Directory.CreateDirectory(folder);
-        else Directory.CreateDirectory(folder, OwnersFile | UnixFileMode.UserExecute);
+        if (OperatingSystem.IsWindows())
+            Directory.CreateDirectory(folder);
+        else
+            Directory.CreateDirectory(folder, OwnersFile | UnixFileMode.UserExecute);
     }
 
     private void Try(Action<string> attempt)
     {
-        if (_path is null) return;
+        if (_path is null)
+            return;
         try
         {
             attempt(_path);

@@ -2,7 +2,10 @@ using System.Text;
 
 namespace OrleansPbft.ClientConsole.Prompt;
 
-/// <summary>One line while it is typed. Keys edit it, or replace it with a line from the history. It does not use the terminal itself.</summary>
+/// <summary>
+/// One line while it is typed. Keys edit it, or replace it with a line from the history. It does not use the terminal
+/// itself.
+/// </summary>
 /// <param name="history">Earlier lines.</param>
 /// <param name="complete">Finds completions for the last word of a text.</param>
 internal sealed class LineBuffer(LineHistory history, Func<string, Completions> complete)
@@ -27,25 +30,51 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
     public LineState Press(ConsoleKeyInfo key)
     {
         Candidates = [];
-        if (Search is { } search && PressInSearch(search, key) is { } state) return state;
-        if ((key.Modifiers & ConsoleModifiers.Control) != 0) return PressWithControl(key.Key);
+        if (Search is { } search && PressInSearch(search, key) is { } state)
+            return state;
+        if ((key.Modifiers & ConsoleModifiers.Control) != 0)
+            return PressWithControl(key.Key);
         switch (key.Key)
         {
-            case ConsoleKey.Enter: return LineState.Complete;
-            case ConsoleKey.Backspace when Cursor > 0: _text.Remove(--Cursor, 1); break;
-            case ConsoleKey.Backspace: break;
-            case ConsoleKey.Delete when Cursor < _text.Length: _text.Remove(Cursor, 1); break;
-            case ConsoleKey.Delete: break;
-            case ConsoleKey.LeftArrow: Cursor = Math.Max(0, Cursor - 1); break;
-            case ConsoleKey.RightArrow: Cursor = Math.Min(_text.Length, Cursor + 1); break;
-            case ConsoleKey.Home: Cursor = 0; break;
-            case ConsoleKey.End: Cursor = _text.Length; break;
-            case ConsoleKey.UpArrow: Recall(_place - 1); break;
-            case ConsoleKey.DownArrow: Recall(_place + 1); break;
-            case ConsoleKey.Tab: Complete(); break;
-            case ConsoleKey.Escape: Replace(""); break;
+            case ConsoleKey.Enter:
+                return LineState.Complete;
+            case ConsoleKey.Backspace when Cursor > 0:
+                _text.Remove(--Cursor, 1);
+                break;
+            case ConsoleKey.Backspace:
+                break;
+            case ConsoleKey.Delete when Cursor < _text.Length:
+                _text.Remove(Cursor, 1);
+                break;
+            case ConsoleKey.Delete:
+                break;
+            case ConsoleKey.LeftArrow:
+                Cursor = Math.Max(0, Cursor - 1);
+                break;
+            case ConsoleKey.RightArrow:
+                Cursor = Math.Min(_text.Length, Cursor + 1);
+                break;
+            case ConsoleKey.Home:
+                Cursor = 0;
+                break;
+            case ConsoleKey.End:
+                Cursor = _text.Length;
+                break;
+            case ConsoleKey.UpArrow:
+                Recall(_place - 1);
+                break;
+            case ConsoleKey.DownArrow:
+                Recall(_place + 1);
+                break;
+            case ConsoleKey.Tab:
+                Complete();
+                break;
+            case ConsoleKey.Escape:
+                Replace("");
+                break;
             default:
-                if (!char.IsControl(key.KeyChar)) _text.Insert(Cursor++, key.KeyChar);
+                if (!char.IsControl(key.KeyChar))
+                    _text.Insert(Cursor++, key.KeyChar);
                 break;
         }
 
@@ -56,27 +85,57 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
     {
         switch (key)
         {
-            case ConsoleKey.C: return LineState.Abandoned;
-            case ConsoleKey.D when _text.Length == 0: return LineState.End;
-            case ConsoleKey.D when Cursor < _text.Length: _text.Remove(Cursor, 1); break;
-            case ConsoleKey.A: Cursor = 0; break;
-            case ConsoleKey.E: Cursor = _text.Length; break;
-            case ConsoleKey.U: _text.Remove(0, Cursor); Cursor = 0; break;
-            case ConsoleKey.K: _text.Remove(Cursor, _text.Length - Cursor); break;
-            case ConsoleKey.W: RemoveWord(); break;
-            case ConsoleKey.P: Recall(_place - 1); break;
-            case ConsoleKey.N: Recall(_place + 1); break;
-            case ConsoleKey.R: Search = new(history); break;
-            case ConsoleKey.L: return LineState.EditingAlone;
-            case ConsoleKey.J or ConsoleKey.M: return LineState.Complete;
-            case ConsoleKey.I: Complete(); break;
-            case ConsoleKey.H when Cursor > 0: _text.Remove(--Cursor, 1); break;
+            case ConsoleKey.C:
+                return LineState.Abandoned;
+            case ConsoleKey.D when _text.Length == 0:
+                return LineState.End;
+            case ConsoleKey.D when Cursor < _text.Length:
+                _text.Remove(Cursor, 1);
+                break;
+            case ConsoleKey.A:
+                Cursor = 0;
+                break;
+            case ConsoleKey.E:
+                Cursor = _text.Length;
+                break;
+            case ConsoleKey.U:
+                _text.Remove(0, Cursor);
+                Cursor = 0;
+                break;
+            case ConsoleKey.K:
+                _text.Remove(Cursor, _text.Length - Cursor);
+                break;
+            case ConsoleKey.W:
+                RemoveWord();
+                break;
+            case ConsoleKey.P:
+                Recall(_place - 1);
+                break;
+            case ConsoleKey.N:
+                Recall(_place + 1);
+                break;
+            case ConsoleKey.R:
+                Search = new(history);
+                break;
+            case ConsoleKey.L:
+                return LineState.EditingAlone;
+            case ConsoleKey.J or ConsoleKey.M:
+                return LineState.Complete;
+            case ConsoleKey.I:
+                Complete();
+                break;
+            case ConsoleKey.H when Cursor > 0:
+                _text.Remove(--Cursor, 1);
+                break;
         }
 
         return LineState.Editing;
     }
 
-    /// <summary>Handles a key during a search. Returns null if the key ends the search and must still be applied to the found line.</summary>
+    /// <summary>
+    /// Handles a key during a search. Returns null if the key ends the search and must still be applied to the found
+    /// line.
+    /// </summary>
     private LineState? PressInSearch(LineSearch search, ConsoleKeyInfo key)
     {
         var hasControl = (key.Modifiers & ConsoleModifiers.Control) != 0;
@@ -96,7 +155,8 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
         {
             Search = null;
             var isGivenUp = key.Key == ConsoleKey.Escape || (hasControl && key.Key is ConsoleKey.C or ConsoleKey.G);
-            if (!isGivenUp && search.Found is { } found) Replace(found);
+            if (!isGivenUp && search.Found is { } found)
+                Replace(found);
             return isGivenUp ? LineState.Editing : null;
         }
 
@@ -106,26 +166,34 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
     private void RemoveWord()
     {
         var start = Cursor;
-        while (start > 0 && _text[start - 1] == ' ') start--;
-        while (start > 0 && _text[start - 1] != ' ') start--;
+        while (start > 0 && _text[start - 1] == ' ')
+            start--;
+        while (start > 0 && _text[start - 1] != ' ')
+            start--;
         _text.Remove(start, Cursor - start);
         Cursor = start;
     }
 
     private void Recall(int place)
     {
-        if (place < 0 || place > history.Count) return;
-        if (_place == history.Count) _draft = Text;
+        if (place < 0 || place > history.Count)
+            return;
+        if (_place == history.Count)
+            _draft = Text;
         _place = place;
         Replace(place == history.Count ? _draft : history[place]);
     }
 
-    /// <summary>Completes the word before the cursor as far as all completions agree. If that adds nothing, offers them as candidates.</summary>
+    /// <summary>
+    /// Completes the word before the cursor as far as all completions agree. If that adds nothing, offers them as
+    /// candidates.
+    /// </summary>
     private void Complete()
     {
         var before = Text[..Cursor];
         var completions = complete(before);
-        if (completions.Words.Count == 0) return;
+        if (completions.Words.Count == 0)
+            return;
         var typed = before[completions.Start..];
         if (completions.Words is [var only])
         {
@@ -135,8 +203,10 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
         }
 
         var common = completions.CommonBeginning;
-        if (common.Length > typed.Length && LineWords.Quoted(common) == common) Insert(completions.Start, common);
-        else Candidates = completions.Words;
+        if (common.Length > typed.Length && LineWords.Quoted(common) == common)
+            Insert(completions.Start, common);
+        else
+            Candidates = completions.Words;
     }
 
     private void Insert(int start, string word)

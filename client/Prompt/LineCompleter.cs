@@ -20,35 +20,53 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
     }
 
     /// <summary>True if an option takes a value, so that it is more than a switch.</summary>
-    public static bool TakesValue(Option option) => option.Arity.MaximumNumberOfValues > 0 && option.ValueType != typeof(bool);
+    public static bool TakesValue(Option option) =>
+        option.Arity.MaximumNumberOfValues > 0 && option.ValueType != typeof(bool);
 
     /// <summary>Lists the visible options of a verb, its own first.</summary>
     public static IEnumerable<Option> OptionsOf(Command root, Command verb) =>
-        verb.Options.Concat(verb == root ? [] : root.Options.Where(static option => option.Recursive)).Where(static option => !option.Hidden);
+        verb
+            .Options.Concat(verb == root ? [] : root.Options.Where(static option => option.Recursive))
+            .Where(static option => !option.Hidden);
 
     /// <summary>Lists the values that are currently known for an argument or option.</summary>
-    public static IEnumerable<string> ValuesOf(Symbol symbol, CompletionContext? line = null) => symbol switch
-    {
-        Option option when !TakesValue(option) => [],
-        _ => symbol.GetCompletions(line ?? CompletionContext.Empty).Select(static item => item.InsertText ?? item.Label),
-    };
+    public static IEnumerable<string> ValuesOf(Symbol symbol, CompletionContext? line = null) =>
+        symbol switch
+        {
+            Option option when !TakesValue(option) => [],
+            _ => symbol
+                .GetCompletions(line ?? CompletionContext.Empty)
+                .Select(static item => item.InsertText ?? item.Label),
+        };
 
     private IEnumerable<string> Candidates(IReadOnlyList<string> words, string typed)
     {
-        if (words is [Help, ..]) return VerbAt(words.Skip(1)).Subcommands.Where(static verb => !verb.Hidden).Select(static verb => verb.Name);
+        if (words is [Help, ..])
+            return VerbAt(words.Skip(1))
+                .Subcommands.Where(static verb => !verb.Hidden)
+                .Select(static verb => verb.Name);
         var place = Walk(words);
-        if (place.Awaiting is { } awaiting) return ValuesOf(awaiting);
+        if (place.Awaiting is { } awaiting)
+            return ValuesOf(awaiting);
         if (!place.IsPastOptions && typed.StartsWith('-'))
         {
             var equals = typed.IndexOf('=', StringComparison.Ordinal);
-            if (equals < 0) return OptionsOf(root, place.Verb).Select(static option => option.Name).Except(place.Given, StringComparer.Ordinal);
+            if (equals < 0)
+                return OptionsOf(root, place.Verb)
+                    .Select(static option => option.Name)
+                    .Except(place.Given, StringComparer.Ordinal);
             var named = FindOption(place.Verb, typed[..equals]);
             return named is null ? [] : ValuesOf(named).Select(value => $"{typed[..equals]}={value}");
         }
 
-        var verbs = place.Arguments == 0 ? place.Verb.Subcommands.Where(static verb => !verb.Hidden).Select(static verb => verb.Name) : [];
-        if (words.Count == 0) verbs = verbs.Concat(promptWords);
-        if (place.Verb.Arguments.ElementAtOrDefault(place.Arguments) is not { } argument) return verbs;
+        var verbs =
+            place.Arguments == 0
+                ? place.Verb.Subcommands.Where(static verb => !verb.Hidden).Select(static verb => verb.Name)
+                : [];
+        if (words.Count == 0)
+            verbs = verbs.Concat(promptWords);
+        if (place.Verb.Arguments.ElementAtOrDefault(place.Arguments) is not { } argument)
+            return verbs;
         return verbs.Concat(ValuesOf(argument, root.Parse(words, ConsoleProgram.Parser).GetCompletionContext()));
     }
 
@@ -70,10 +88,15 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
             }
             else if (!place.IsPastOptions && FindOption(place.Verb, word.Split('=')[0]) is { } option)
             {
-                if (!option.AllowMultipleArgumentsPerToken && option.Arity.MaximumNumberOfValues <= 1) place.Given.Add(option.Name);
-                if (TakesValue(option) && !word.Contains('=', StringComparison.Ordinal)) place.Awaiting = option;
+                if (!option.AllowMultipleArgumentsPerToken && option.Arity.MaximumNumberOfValues <= 1)
+                    place.Given.Add(option.Name);
+                if (TakesValue(option) && !word.Contains('=', StringComparison.Ordinal))
+                    place.Awaiting = option;
             }
-            else if (place.Arguments == 0 && place.Verb.Subcommands.FirstOrDefault(verb => verb.Name == word) is { } verb)
+            else if (
+                place.Arguments == 0
+                && place.Verb.Subcommands.FirstOrDefault(verb => verb.Name == word) is { } verb
+            )
             {
                 place.Verb = verb;
             }
@@ -87,7 +110,9 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
     }
 
     private Option? FindOption(Command verb, string word) =>
-        word.StartsWith('-') ? OptionsOf(root, verb).FirstOrDefault(option => option.Name == word || option.Aliases.Contains(word)) : null;
+        word.StartsWith('-')
+            ? OptionsOf(root, verb).FirstOrDefault(option => option.Name == word || option.Aliases.Contains(word))
+            : null;
 
     /// <summary>A place in a command line.</summary>
     private sealed class Place(Command verb)
@@ -114,10 +139,16 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
 internal sealed record Completions(int Start, IReadOnlyList<string> Words)
 {
     /// <summary>The common beginning of all completions.</summary>
-    public string CommonBeginning => Words.Count == 0 ? "" : Words.Aggregate(static (common, word) =>
-    {
-        var length = 0;
-        while (length < common.Length && length < word.Length && common[length] == word[length]) length++;
-        return common[..length];
-    });
+    public string CommonBeginning =>
+        Words.Count == 0
+            ? ""
+            : Words.Aggregate(
+                static (common, word) =>
+                {
+                    var length = 0;
+                    while (length < common.Length && length < word.Length && common[length] == word[length])
+                        length++;
+                    return common[..length];
+                }
+            );
 }

@@ -4,7 +4,7 @@ namespace OrleansPbft.ClientConsole.Prompt;
 internal sealed class LineHistory
 {
     /// <summary>How many lines are kept.</summary>
-    public const int LinesMax = 500;
+    public const int MaxLines = 500;
 
     private readonly List<string> _lines = [];
 
@@ -16,8 +16,10 @@ internal sealed class LineHistory
     /// <returns>Whether it was added.</returns>
     public bool Add(string line)
     {
-        if (string.IsNullOrWhiteSpace(line) || (_lines.Count > 0 && _lines[^1] == line)) return false;
-        if (_lines.Count == LinesMax) _lines.RemoveAt(0);
+        if (string.IsNullOrWhiteSpace(line) || (_lines.Count > 0 && _lines[^1] == line))
+            return false;
+        if (_lines.Count == MaxLines)
+            _lines.RemoveAt(0);
         _lines.Add(line);
         return true;
     }

@@ -25,23 +25,27 @@ internal sealed class LineSearch(LineHistory history)
     /// <summary>Removes a letter from the pattern, and searches from the newest line again.</summary>
     public void Erase()
     {
-        if (Pattern.Length > 0) Pattern = Pattern[..^1];
+        if (Pattern.Length > 0)
+            Pattern = Pattern[..^1];
         Fails = false;
         _place = history.Count;
-        if (Pattern.Length > 0) Seek(history.Count - 1);
+        if (Pattern.Length > 0)
+            Seek(history.Count - 1);
     }
 
     /// <summary>Searches for the next older line.</summary>
     public void Older()
     {
-        if (Pattern.Length > 0) Seek(_place - 1);
+        if (Pattern.Length > 0)
+            Seek(_place - 1);
     }
 
     private void Seek(int from)
     {
         for (var i = from; i >= 0; i--)
         {
-            if (!history[i].Contains(Pattern, StringComparison.OrdinalIgnoreCase)) continue;
+            if (!history[i].Contains(Pattern, StringComparison.OrdinalIgnoreCase))
+                continue;
             _place = i;
             Fails = false;
             return;

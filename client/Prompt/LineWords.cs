@@ -6,11 +6,15 @@ namespace OrleansPbft.ClientConsole.Prompt;
 /// <summary>Splits a line of the prompt into words, as a shell does.</summary>
 internal static class LineWords
 {
-    /// <summary>Splits a line at white space. "..." and '...' keep white space, and an empty pair is an empty word. Within "..." a backslash escapes a quote or a
-    /// backslash. Elsewhere it is an ordinary character.</summary>
+    /// <summary>
+    /// Splits a line at white space. "..." and '...' keep white space, and an empty pair is an empty word. Within "..."
+    /// a backslash escapes a quote or a backslash. Elsewhere it is an ordinary character.
+    /// </summary>
     /// <param name="line">The line.</param>
     /// <param name="words">The words.</param>
-    /// <param name="problem">A sentence if a quote is not closed. The line must not run then, because it is incomplete.</param>
+    /// <param name="problem">
+    /// A sentence if a quote is not closed. The line must not run then, because it is incomplete.
+    /// </param>
     public static bool TrySplit(string line, out IReadOnlyList<string> words, [NotNullWhen(false)] out string? problem)
     {
         var found = Cut(line, out var quote);
@@ -27,15 +31,17 @@ internal static class LineWords
     public static IReadOnlyList<string> Before(string line, out string typed, out int start)
     {
         var found = Cut(line, out var quote);
-        var isInWord = found.Count > 0 && (quote != '\0' || !char.IsWhiteSpace(line[^1]) || found[^1].End == line.Length);
+        var isInWord =
+            found.Count > 0 && (quote != '\0' || !char.IsWhiteSpace(line[^1]) || found[^1].End == line.Length);
         (typed, start) = isInWord ? (found[^1].Text, found[^1].Start) : ("", line.Length);
         return [.. found.Take(found.Count - (isInWord ? 1 : 0)).Select(static word => word.Text)];
     }
 
     /// <summary>Quotes a word if necessary, so that it stays one word.</summary>
-    public static string Quoted(string word) => word.Length > 0 && !word.Any(static c => char.IsWhiteSpace(c) || c is '"' or '\'')
-        ? word
-        : $"\"{word.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
+    public static string Quoted(string word) =>
+        word.Length > 0 && !word.Any(static c => char.IsWhiteSpace(c) || c is '"' or '\'')
+            ? word
+            : $"\"{word.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
 
     private static List<(string Text, int Start, int End)> Cut(string line, out char quote)
     {
@@ -48,20 +54,27 @@ internal static class LineWords
             var c = line[i];
             if (quote == '\0' && char.IsWhiteSpace(c))
             {
-                if (start >= 0) found.Add((word.ToString(), start, i));
+                if (start >= 0)
+                    found.Add((word.ToString(), start, i));
                 word.Clear();
                 start = -1;
                 continue;
             }
 
-            if (start < 0) start = i;
-            if (quote == '\0' && c is '"' or '\'') quote = c;
-            else if (quote != '\0' && c == quote) quote = '\0';
-            else if (quote == '"' && c == '\\' && i + 1 < line.Length && line[i + 1] is '"' or '\\') word.Append(line[++i]);
-            else word.Append(c);
+            if (start < 0)
+                start = i;
+            if (quote == '\0' && c is '"' or '\'')
+                quote = c;
+            else if (quote != '\0' && c == quote)
+                quote = '\0';
+            else if (quote == '"' && c == '\\' && i + 1 < line.Length && line[i + 1] is '"' or '\\')
+                word.Append(line[++i]);
+            else
+                word.Append(c);
         }
 
-        if (start >= 0) found.Add((word.ToString(), start, line.Length));
+        if (start >= 0)
+            found.Add((word.ToString(), start, line.Length));
         return found;
     }
 }

@@ -2,15 +2,23 @@ using OrleansPbft.Telemetry;
 
 namespace OrleansPbft.ClientConsole.Prompt;
 
-/// <summary>Reads a line from the terminal, and shows it while it is typed. The line is escaped, because completion can insert keys that others wrote.</summary>
+/// <summary>
+/// Reads a line from the terminal, and shows it while it is typed. The line is escaped, because completion can insert
+/// keys that others wrote.
+/// </summary>
 /// <param name="output">The terminal.</param>
 /// <param name="sign">The text before the line.</param>
 /// <param name="file">Keeps the lines.</param>
 /// <param name="complete">Finds completions for the last word of a text.</param>
-internal sealed class TerminalLineReader(TerminalWriter output, string sign, HistoryFile file, Func<string, Completions> complete)
+internal sealed class TerminalLineReader(
+    TerminalWriter output,
+    string sign,
+    HistoryFile file,
+    Func<string, Completions> complete
+)
 {
     /// <summary>The most completions that are shown. The rest are only counted.</summary>
-    private const int CandidatesMax = 60;
+    private const int MaxCandidates = 60;
 
     private const string ClearToEnd = "\e[K";
     private const string ClearScreen = "\e[H\e[2J";
@@ -33,7 +41,8 @@ internal sealed class TerminalLineReader(TerminalWriter output, string sign, His
                     case LineState.Complete:
                         Show(line);
                         output.WriteLine();
-                        if (_history.Add(line.Text.TrimEnd())) file.Append(line.Text.TrimEnd());
+                        if (_history.Add(line.Text.TrimEnd()))
+                            file.Append(line.Text.TrimEnd());
                         return line.Text;
                     case LineState.EditingAlone:
                         output.Unescaped.Write(ClearScreen);
@@ -55,7 +64,8 @@ internal sealed class TerminalLineReader(TerminalWriter output, string sign, His
 
     private void Show(LineBuffer line)
     {
-        if (line.Candidates.Count > 0) ShowCandidates(line.Candidates);
+        if (line.Candidates.Count > 0)
+            ShowCandidates(line.Candidates);
         if (line.Search is { } search)
         {
             Show($"{(search.Fails ? "no line with" : "line with")} '{search.Pattern}': ", search.Found ?? "", 0);
@@ -67,21 +77,30 @@ internal sealed class TerminalLineReader(TerminalWriter output, string sign, His
 
     private void Show(string sign, string text, int cursor)
     {
-        // Escaped text can be longer than the typed text. A long line scrolls sideways, so that it always takes one row.
-        (sign, var shown, var at) = (TerminalWriter.EscapeLine(sign), TerminalWriter.EscapeLine(text), TerminalWriter.EscapeLine(text[..cursor]).Length);
+        // Escaped text can be longer than the typed text. A long line scrolls sideways, so that it always takes one
+        // row.
+        (sign, var shown, var at) = (
+            TerminalWriter.EscapeLine(sign),
+            TerminalWriter.EscapeLine(text),
+            TerminalWriter.EscapeLine(text[..cursor]).Length
+        );
         var width = Math.Max(10, Console.WindowWidth - sign.Length - 1);
         var start = Math.Max(0, at - width);
-        output.Unescaped.Write($"\r{sign}{shown[start..Math.Min(shown.Length, start + width)]}{ClearToEnd}\r\e[{sign.Length + at - start}C");
+        output.Unescaped.Write(
+            $"\r{sign}{shown[start..Math.Min(shown.Length, start + width)]}{ClearToEnd}\r\e[{sign.Length + at - start}C"
+        );
     }
 
     /// <summary>Shows completions in columns below the line. The caller then shows the line again.</summary>
     private void ShowCandidates(IReadOnlyList<string> candidates)
     {
-        var shown = candidates.Take(CandidatesMax).Select(TerminalWriter.EscapeLine).ToArray();
+        var shown = candidates.Take(MaxCandidates).Select(TerminalWriter.EscapeLine).ToArray();
         var width = shown.Max(static word => word.Length) + 2;
         var inRow = Math.Max(1, (Console.WindowWidth - 1) / width);
         output.WriteLine();
-        foreach (var row in shown.Chunk(inRow)) output.WriteLine(string.Concat(row.Select(word => word.PadRight(width))).TrimEnd());
-        if (candidates.Count > shown.Length) output.WriteLine($"... and {candidates.Count - shown.Length} more");
+        foreach (var row in shown.Chunk(inRow))
+            output.WriteLine(string.Concat(row.Select(word => word.PadRight(width))).TrimEnd());
+        if (candidates.Count > shown.Length)
+            output.WriteLine($"... and {candidates.Count - shown.Length} more");
     }
 }

@@ -11,7 +11,15 @@ namespace OrleansPbft.ClientConsole.Simulate;
 /// <param name="Trace">Whether to write everything that happens. This works only with one seed.</param>
 /// <param name="Filter">Words that a line of the trace must all have to be written. <c>a|b</c> means either.</param>
 /// <param name="ShrinkRuns">The most runs for making a failing plan smaller; 0 to leave it as it is.</param>
-internal sealed record SimulateOptions(ulong First, ulong Last, PlanChanges Changes, int Jobs, bool Trace, IReadOnlyList<string> Filter, int ShrinkRuns)
+internal sealed record SimulateOptions(
+    ulong First,
+    ulong Last,
+    PlanChanges Changes,
+    int Jobs,
+    bool Trace,
+    IReadOnlyList<string> Filter,
+    int ShrinkRuns
+)
 {
     /// <summary>Reads a seed or a range, such as <c>7</c> or <c>1..2000</c>.</summary>
     /// <exception cref="UsageException">The text is neither.</exception>
@@ -24,14 +32,16 @@ internal sealed record SimulateOptions(ulong First, ulong Last, PlanChanges Chan
             ? (from, to)
             : throw new UsageException($"'{text}' is not a range of seeds. Write it as 1..2000.");
 
-        static bool TryRead(string word, out ulong seed) => ulong.TryParse(word, NumberStyles.None, CultureInfo.InvariantCulture, out seed);
+        static bool TryRead(string word, out ulong seed) =>
+            ulong.TryParse(word, NumberStyles.None, CultureInfo.InvariantCulture, out seed);
     }
 
     /// <summary>Makes a range of seeds that begins with a random one, for <see cref="ReadSeeds"/>.</summary>
     /// <exception cref="UsageException">The number is below 1.</exception>
     public static string DrawSeeds(int count)
     {
-        if (count < 1) throw new UsageException("--new must be 1 or more.");
+        if (count < 1)
+            throw new UsageException("--new must be 1 or more.");
         var first = Random.Shared.NextInt64(1_000_000_000, 1_000_000_000_000);
         return string.Create(CultureInfo.InvariantCulture, $"{first}..{first + count - 1}");
     }

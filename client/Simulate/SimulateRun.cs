@@ -10,7 +10,7 @@ namespace OrleansPbft.ClientConsole.Simulate;
 internal static class SimulateRun
 {
     /// <summary>The most failing plans that are shown. The rest are only counted.</summary>
-    private const int ShownMax = 5;
+    private const int MaxShown = 5;
 
     private const int CountWidth = 40;
 
@@ -24,16 +24,26 @@ internal static class SimulateRun
         var sweep = SimulationSweep.Run(options.First, options.Last, options.Changes, options.Jobs, Show, cancelled);
         io.ShowProgress("");
         var smallest = sweep.Failures.Count > 0 && options.ShrinkRuns > 0 ? Shrink(sweep.Failures[0].Plan) : null;
-        return Describe(sweep, smallest, watch.Elapsed, countsInLine: Math.Clamp((io.Columns - CountWidth) / CountWidth + 1, 1, 4));
+        return Describe(
+            sweep,
+            smallest,
+            watch.Elapsed,
+            countsInLine: Math.Clamp((io.Columns - CountWidth) / CountWidth + 1, 1, 4)
+        );
 
         void Show(SweepProgress progress)
         {
-            if (watch.Elapsed - shown < ShowEvery && progress.Done < progress.Total) return;
+            if (watch.Elapsed - shown < ShowEvery && progress.Done < progress.Total)
+                return;
             shown = watch.Elapsed;
             var rate = progress.Done / Math.Max(0.001, watch.Elapsed.TotalSeconds);
             var which = progress.FailedSeed is { } seed ? $" (seed {seed})" : "";
-            io.ShowProgress(string.Create(
-                CultureInfo.InvariantCulture, $"{progress.Done:N0} of {progress.Total:N0} runs, {rate:N0} each second, {progress.Failed:N0} failed{which}"));
+            io.ShowProgress(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{progress.Done:N0} of {progress.Total:N0} runs, {rate:N0} each second, {progress.Failed:N0} failed{which}"
+                )
+            );
         }
 
         SimulationPlan Shrink(SimulationPlan plan)
@@ -48,7 +58,8 @@ internal static class SimulateRun
     /// <summary>Runs one plan, and writes what happens if there should be a trace.</summary>
     public static VerbResult One(SimulationPlan plan, SimulateOptions options, TextWriter trace)
     {
-        if (options.Trace) trace.Write(plan.ToString());
+        if (options.Trace)
+            trace.Write(plan.ToString());
         try
         {
             var report = SimulationRun.Execute(plan, options.Trace ? Write : null);
@@ -61,19 +72,34 @@ internal static class SimulateRun
 
         void Write(string line)
         {
-            if (options.Shows(line)) trace.WriteLine(line);
+            if (options.Shows(line))
+                trace.WriteLine(line);
         }
     }
 
     private static VerbResult Result(SimulationPlan plan, SimulationReport? report, string? violation)
     {
-        var json = new JsonObject { ["plan"] = plan.Argument, ["replay"] = plan.Replay, ["violation"] = violation, ["occurrences"] = report is null ? null : Occurrences(report) };
+        var json = new JsonObject
+        {
+            ["plan"] = plan.Argument,
+            ["replay"] = plan.Replay,
+            ["violation"] = violation,
+            ["occurrences"] = report is null ? null : Occurrences(report),
+        };
         return report is null
-            ? VerbResult.Done([.. LinesOf(violation!), .. LinesOf($"{plan}replay: {plan.Replay}")], json) with { ExitCode = ExitCode.Failure }
+            ? VerbResult.Done([.. LinesOf(violation!), .. LinesOf($"{plan}replay: {plan.Replay}")], json) with
+            {
+                ExitCode = ExitCode.Failure,
+            }
             : VerbResult.Done(LinesOf($"{plan}{report}every property holds"), json);
     }
 
-    private static VerbResult Describe(SimulationSweep sweep, SimulationPlan? smallest, TimeSpan elapsed, int countsInLine)
+    private static VerbResult Describe(
+        SimulationSweep sweep,
+        SimulationPlan? smallest,
+        TimeSpan elapsed,
+        int countsInLine
+    )
     {
         var report = sweep.Report;
         var missing = report.Missing;
@@ -86,23 +112,36 @@ internal static class SimulateRun
             ["simulatedSeconds"] = Math.Round(report.Elapsed.TotalSeconds, 3),
             ["runsWithViewChange"] = report[Occurrence.RunsWithViewChange],
             ["runsWithTransfer"] = report[Occurrence.RunsWithTransfer],
-            ["failures"] = new JsonArray([.. sweep.Failures.Select(static failure => (JsonNode)new JsonObject
-            {
-                ["seed"] = failure.Plan.Seed, ["violation"] = failure.Message, ["replay"] = failure.Plan.Replay,
-            })]),
+            ["failures"] = new JsonArray([
+                .. sweep.Failures.Select(static failure =>
+                    (JsonNode)
+                        new JsonObject
+                        {
+                            ["seed"] = failure.Plan.Seed,
+                            ["violation"] = failure.Message,
+                            ["replay"] = failure.Plan.Replay,
+                        }
+                ),
+            ]),
             ["smallest"] = smallest?.Replay,
             ["occurrences"] = Occurrences(report),
-            ["neverOccurred"] = new JsonArray([.. missing.Select(static occurrence => (JsonNode)occurrence.ToString())]),
+            ["neverOccurred"] = new JsonArray([
+                .. missing.Select(static occurrence => (JsonNode)occurrence.ToString()),
+            ]),
         };
 
         var text = new StringBuilder();
-        foreach (var failure in sweep.Failures.Take(ShownMax))
+        foreach (var failure in sweep.Failures.Take(MaxShown))
         {
             text.AppendLine(CultureInfo.InvariantCulture, $"seed {failure.Plan.Seed}: {failure.Message}");
             text.AppendLine(CultureInfo.InvariantCulture, $"  replay: {failure.Plan.Replay}");
         }
 
-        if (sweep.Failures.Count > ShownMax) text.AppendLine(CultureInfo.InvariantCulture, $"... and {sweep.Failures.Count - ShownMax} more; --json lists them all");
+        if (sweep.Failures.Count > MaxShown)
+            text.AppendLine(
+                CultureInfo.InvariantCulture,
+                $"... and {sweep.Failures.Count - MaxShown} more; --json lists them all"
+            );
         if (smallest is not null)
         {
             text.AppendLine("the first failing plan, made smaller:");
@@ -112,18 +151,43 @@ internal static class SimulateRun
 
         foreach (var line in report.Expected.Where(occurrence => report[occurrence] > 0).Chunk(countsInLine))
         {
-            text.AppendLine(string.Join("  ", line.Select(occurrence => string.Create(CultureInfo.InvariantCulture, $"{occurrence,-26} {report[occurrence],11:N0}"))).TrimEnd());
+            text.AppendLine(
+                string.Join(
+                        "  ",
+                        line.Select(occurrence =>
+                            string.Create(
+                                CultureInfo.InvariantCulture,
+                                $"{occurrence, -26} {report[occurrence], 11:N0}"
+                            )
+                        )
+                    )
+                    .TrimEnd()
+            );
         }
 
-        if (missing.Count > 0) text.AppendLine(CultureInfo.InvariantCulture, $"never happened: {string.Join(", ", missing)}");
-        if (sweep.Runs < sweep.Wanted) text.AppendLine(CultureInfo.InvariantCulture, $"stopped after {sweep.Runs} of {sweep.Wanted} runs");
-        text.Append(CultureInfo.InvariantCulture, $"{sweep.Runs:N0} runs in {elapsed.TotalSeconds:F1} s, {sweep.Failures.Count:N0} failed: ");
-        text.Append(CultureInfo.InvariantCulture, $"{report.Elapsed.TotalSeconds:N0} simulated seconds, {report[Occurrence.OperationsApplied]:N0} operations applied, ");
+        if (missing.Count > 0)
+            text.AppendLine(CultureInfo.InvariantCulture, $"never happened: {string.Join(", ", missing)}");
+        if (sweep.Runs < sweep.Wanted)
+            text.AppendLine(CultureInfo.InvariantCulture, $"stopped after {sweep.Runs} of {sweep.Wanted} runs");
+        text.Append(
+            CultureInfo.InvariantCulture,
+            $"{sweep.Runs:N0} runs in {elapsed.TotalSeconds:F1} s, {sweep.Failures.Count:N0} failed: "
+        );
+        text.Append(
+            CultureInfo.InvariantCulture,
+            $"{report.Elapsed.TotalSeconds:N0} simulated seconds, {report[Occurrence.OperationsApplied]:N0} operations applied, "
+        );
         text.Append(CultureInfo.InvariantCulture, $"view changes in {report[Occurrence.RunsWithViewChange]:N0} runs, ");
         text.Append(CultureInfo.InvariantCulture, $"state transfers in {report[Occurrence.RunsWithTransfer]:N0}, ");
-        text.Append(CultureInfo.InvariantCulture, $"{missing.Count:N0} of {report.Expected.Count} kinds of events never happened");
+        text.Append(
+            CultureInfo.InvariantCulture,
+            $"{missing.Count:N0} of {report.Expected.Count} kinds of events never happened"
+        );
         var isGood = sweep.Failures.Count == 0 && sweep.Runs == sweep.Wanted;
-        return VerbResult.Done(LinesOf(text.ToString()), json) with { ExitCode = isGood ? ExitCode.Done : ExitCode.Failure };
+        return VerbResult.Done(LinesOf(text.ToString()), json) with
+        {
+            ExitCode = isGood ? ExitCode.Done : ExitCode.Failure,
+        };
     }
 
     /// <summary>Splits text into lines. The text comes from this program, so its line ends can be trusted.</summary>
@@ -132,7 +196,8 @@ internal static class SimulateRun
     private static JsonObject Occurrences(SimulationReport report)
     {
         var occurrences = new JsonObject();
-        foreach (var occurrence in Enum.GetValues<Occurrence>()) occurrences[occurrence.ToString()] = report[occurrence];
+        foreach (var occurrence in Enum.GetValues<Occurrence>())
+            occurrences[occurrence.ToString()] = report[occurrence];
         return occurrences;
     }
 }

@@ -4,12 +4,14 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Traces;
 
-/// <summary>Draws a trace as text. Replicas are columns and messages are rows, ordered by time. Phases and events follow.</summary>
+/// <summary>
+/// Draws a trace as text. Replicas are columns and messages are rows, ordered by time. Phases and events follow.
+/// </summary>
 /// <remarks>Large diagrams have one row for all messages of a kind from the same replica.</remarks>
 internal sealed class TraceText
 {
     /// <summary>The most messages that get a row each by default.</summary>
-    public const int RowsMax = 48;
+    public const int MaxRows = 48;
 
     private const int TimeWidth = 12;
     private const int KindWidth = 14;
@@ -31,15 +33,20 @@ internal sealed class TraceText
         _trace = trace;
         _eachMessage = eachMessage;
         _columns = columns;
-        _hasClient = trace.Messages.Any(static message => message.From == TraceMessageDocument.Client || message.To == TraceMessageDocument.Client);
+        _hasClient = trace.Messages.Any(static message =>
+            message.From == TraceMessageDocument.Client || message.To == TraceMessageDocument.Client
+        );
         var gaps = Math.Max(1, PlaceOf(trace.Replicas - 1, 1));
         var room = columns - TimeWidth - DurationWidth;
         var widest = eachMessage ? WideLane : NarrowLane;
         _lane = Math.Min(widest, room / gaps);
-        if (!HasLabels) _lane = Math.Clamp((room - KindWidth) / gaps, NarrowLane - 1, widest);
+        if (!HasLabels)
+            _lane = Math.Clamp((room - KindWidth) / gaps, NarrowLane - 1, widest);
     }
 
-    /// <summary>True if the arrows have labels. Otherwise the kinds of the messages are in a column of their own.</summary>
+    /// <summary>
+    /// True if the arrows have labels. Otherwise the kinds of the messages are in a column of their own.
+    /// </summary>
     private bool HasLabels => _lane >= LabelledLane;
 
     /// <summary>Draws a trace, line by line.</summary>
@@ -47,16 +54,19 @@ internal sealed class TraceText
     /// <param name="eachMessage">Whether every message gets a row, however many there are.</param>
     /// <param name="columns">How long a line may be.</param>
     public static IEnumerable<string> Draw(TraceDocument trace, bool eachMessage, int columns) =>
-        new TraceText(trace, eachMessage || trace.Messages.Length <= RowsMax, columns).Draw();
+        new TraceText(trace, eachMessage || trace.Messages.Length <= MaxRows, columns).Draw();
 
     private List<string> Draw()
     {
         WriteHead();
         WriteLaneNames();
-        if (_eachMessage) DrawMessages();
-        else DrawSenders();
+        if (_eachMessage)
+            DrawMessages();
+        else
+            DrawSenders();
         WritePhases();
-        foreach (var what in _trace.Events) Line($"{Milliseconds(what.AtUs),TimeWidth - 2}  replica {what.Replica} {what.Text}");
+        foreach (var what in _trace.Events)
+            Line($"{Milliseconds(what.AtUs), TimeWidth - 2}  replica {what.Replica} {what.Text}");
         return _lines;
     }
 
@@ -66,12 +76,17 @@ internal sealed class TraceText
         var digest = _trace.Digest is { } known ? $"digest {known}, " : "";
         var end = _trace.Complete ? "complete" : "not complete";
         Line($"{digest}{end}, {Milliseconds(_trace.DurationUs)} ms from {_trace.Start:yyyy-MM-dd HH:mm:ss.ffffff}");
-        if (_trace.TraceId is { } trace) Line($"OpenTelemetry trace {trace}");
+        if (_trace.TraceId is { } trace)
+            Line($"OpenTelemetry trace {trace}");
         var unknown = _trace.Replicas - _trace.Hosted.Length;
-        if (unknown > 0) Line($"reported by the silos of replicas {string.Join(", ", _trace.Hosted)}. Messages between the other {unknown} are unknown");
+        if (unknown > 0)
+            Line(
+                $"reported by the silos of replicas {string.Join(", ", _trace.Hosted)}. Messages between the other {unknown} are unknown"
+            );
         var missing = _trace.Messages.Count(static message => message.Mark == TraceMessageDocument.Missing);
         var lying = _trace.Messages.Count(static message => message.Mark == TraceMessageDocument.Lying);
-        if (missing + lying > 0) Line($"{missing} missing, {lying} lying");
+        if (missing + lying > 0)
+            Line($"{missing} missing, {lying} lying");
         Line("");
     }
 
@@ -91,8 +106,16 @@ internal sealed class TraceText
         {
             var row = Lanes();
             row[PlaceOf(group.Key.From, _lane)] = 'o';
-            foreach (var message in group) row[PlaceOf(message.To, _lane)] = HeadOf(message);
-            WriteRow(group.First(), row, string.Join("; ", group.Select(static message => message.Note).OfType<string>().Distinct(StringComparer.Ordinal)));
+            foreach (var message in group)
+                row[PlaceOf(message.To, _lane)] = HeadOf(message);
+            WriteRow(
+                group.First(),
+                row,
+                string.Join(
+                    "; ",
+                    group.Select(static message => message.Note).OfType<string>().Distinct(StringComparer.Ordinal)
+                )
+            );
         }
 
         Line("");
@@ -103,10 +126,11 @@ internal sealed class TraceText
     private void WriteRow(TraceMessageDocument first, char[] row, string comment)
     {
         var kind = HasLabels ? "" : first.Kind.PadRight(KindWidth);
-        var line = $"{Milliseconds(first.SentUs ?? first.ArrivedUs),TimeWidth - 2}  {kind}{new string(row)}";
+        var line = $"{Milliseconds(first.SentUs ?? first.ArrivedUs), TimeWidth - 2}  {kind}{new string(row)}";
         var fits = line.Length + 2 + comment.Length <= _columns;
         Line(fits ? $"{line}  {comment}".TrimEnd() : line);
-        if (!fits) Line(comment.PadLeft(_columns));
+        if (!fits)
+            Line(comment.PadLeft(_columns));
     }
 
     private void WriteLaneNames()
@@ -114,9 +138,16 @@ internal sealed class TraceText
         var names = new StringBuilder(new string(' ', TimeWidth + (HasLabels ? 0 : KindWidth)));
         for (var lane = _hasClient ? TraceMessageDocument.Client : 0; lane < _trace.Replicas; lane++)
         {
-            var name = lane == TraceMessageDocument.Client ? HasLabels ? "client" : "c"
-                : lane != _trace.Primary ? $"{lane}"
-                : HasLabels ? $"{lane} primary" : $"{lane}*";
+            var name =
+                lane == TraceMessageDocument.Client
+                    ? HasLabels
+                        ? "client"
+                        : "c"
+                    : lane != _trace.Primary
+                        ? $"{lane}"
+                        : HasLabels
+                            ? $"{lane} primary"
+                            : $"{lane}*";
             names.Append(name.PadRight(_lane));
         }
 
@@ -126,7 +157,8 @@ internal sealed class TraceText
     private char[] Lanes()
     {
         var row = new string(' ', PlaceOf(_trace.Replicas - 1, _lane) + 1).ToCharArray();
-        for (var lane = _hasClient ? TraceMessageDocument.Client : 0; lane < _trace.Replicas; lane++) row[PlaceOf(lane, _lane)] = '|';
+        for (var lane = _hasClient ? TraceMessageDocument.Client : 0; lane < _trace.Replicas; lane++)
+            row[PlaceOf(lane, _lane)] = '|';
         return row;
     }
 
@@ -147,22 +179,28 @@ internal sealed class TraceText
         };
     }
 
-    private static char HeadOf(TraceMessageDocument message) => message.Mark switch
-    {
-        TraceMessageDocument.Missing => 'x',
-        TraceMessageDocument.Lying => '!',
-        TraceMessageDocument.Resent => 'r',
-        TraceMessageDocument.Unseen => message.ArrivedUs is null ? '?' : '>',
-        _ => '>',
-    };
+    private static char HeadOf(TraceMessageDocument message) =>
+        message.Mark switch
+        {
+            TraceMessageDocument.Missing => 'x',
+            TraceMessageDocument.Lying => '!',
+            TraceMessageDocument.Resent => 'r',
+            TraceMessageDocument.Unseen => message.ArrivedUs is null ? '?' : '>',
+            _ => '>',
+        };
 
     private static string Comment(TraceMessageDocument message)
     {
         var parts = new List<string>(4);
-        if (message is { SentUs: { } sent, ArrivedUs: { } arrived }) parts.Add($"+{Milliseconds(arrived - sent)}");
-        if (message.Mark is { } mark && (mark != TraceMessageDocument.Missing || message.Note is null)) parts.Add(mark); // the note of a missing message says it too
-        if (message.Note is { } note) parts.Add(note);
-        if (message.ToldBy is { } tellers) parts.Add($"reported by {string.Join(" and ", tellers)}");
+        if (message is { SentUs: { } sent, ArrivedUs: { } arrived })
+            parts.Add($"+{Milliseconds(arrived - sent)}");
+        // The note of a missing message says it too.
+        if (message.Mark is { } mark && (mark != TraceMessageDocument.Missing || message.Note is null))
+            parts.Add(mark);
+        if (message.Note is { } note)
+            parts.Add(note);
+        if (message.ToldBy is { } tellers)
+            parts.Add($"reported by {string.Join(" and ", tellers)}");
         return string.Join(", ", parts);
     }
 
@@ -172,18 +210,23 @@ internal sealed class TraceText
         {
             string[] names = [.. _trace.Phases.Select(static phase => phase.Phase).Distinct(StringComparer.Ordinal)];
             Line("");
-            Line($"ms        {string.Concat(names.Select(static name => $"{name,PhaseWidth}"))}");
+            Line($"ms        {string.Concat(names.Select(static name => $"{name, PhaseWidth}"))}");
             foreach (var replica in _trace.Phases.GroupBy(static phase => phase.Replica))
             {
-                Line($"replica {replica.Key,2}{string.Concat(names.Select(name => $"{Took(replica.FirstOrDefault(phase => phase.Phase == name)),PhaseWidth}"))}");
+                Line(
+                    $"replica {replica.Key, 2}{string.Concat(names.Select(name => $"{Took(replica.FirstOrDefault(phase => phase.Phase == name)), PhaseWidth}"))}"
+                );
             }
         }
 
-        if (_trace.Events.Length > 0) Line("");
+        if (_trace.Events.Length > 0)
+            Line("");
     }
 
     private static string Took(TracePhaseDocument? phase) =>
-        phase is null ? "" : phase.EndedUs is { } ended ? Milliseconds(ended - phase.BeganUs) : "...";
+        phase is null ? ""
+        : phase.EndedUs is { } ended ? Milliseconds(ended - phase.BeganUs)
+        : "...";
 
     private static string Milliseconds(long? microseconds) =>
         microseconds is { } known ? (known / 1000.0).ToString("0.000", CultureInfo.InvariantCulture) : "never";

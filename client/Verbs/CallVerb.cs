@@ -10,37 +10,73 @@ internal static class CallVerb
 {
     public static Command Create(VerbContext context)
     {
-        var grain = new Argument<string?>("grain") { Description = "The grain, such as Account. Without it, all are listed.", Arity = ArgumentArity.ZeroOrOne };
+        var grain = new Argument<string?>("grain")
+        {
+            Description = "The grain, such as Account. Without it, all are listed.",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
         var key = new Argument<string?>("key") { Description = "The grain's key.", Arity = ArgumentArity.ZeroOrOne };
         var method = new Argument<string?>("method") { Description = "What to call.", Arity = ArgumentArity.ZeroOrOne };
-        var arguments = new Argument<string[]>("arguments") { Description = "As text, or as JSON.", Arity = ArgumentArity.ZeroOrMore };
-        var id = new Option<string?>("--id") { Description = "A name for this call. The same call with the same name within a day is executed only once.", HelpName = "name" };
+        var arguments = new Argument<string[]>("arguments")
+        {
+            Description = "As text, or as JSON.",
+            Arity = ArgumentArity.ZeroOrMore,
+        };
+        var id = new Option<string?>("--id")
+        {
+            Description = "A name for this call. The same call with the same name within a day is executed only once.",
+            HelpName = "name",
+        };
         grain.CompletionSources.Add(_ => context.KnownGrains().Select(static one => one.Name));
         key.CompletionSources.Add(_ => context.Seen.Keys);
         method.CompletionSources.Add(line =>
-            context.KnownGrains().Where(one => one.Name == line.ParseResult.GetValue(grain)).SelectMany(static one => one.Methods).Select(static one => one.Name));
+            context
+                .KnownGrains()
+                .Where(one => one.Name == line.ParseResult.GetValue(grain))
+                .SelectMany(static one => one.Methods)
+                .Select(static one => one.Name)
+        );
         var verb = new Command("call", "Call a replicated grain.") { grain, key, method, arguments, id };
         context.SetAction(verb, async (parse, cancelled) =>
         {
-            if (parse.GetValue(id) is not null && context.Options is { OfPrompt: null } options && options.TargetOf(parse).Folder is null)
+            if (
+                parse.GetValue(id) is not null
+                && context.Options is { OfPrompt: null } options
+                && options.TargetOf(parse).Folder is null
+            )
             {
-                throw new UsageException("An id belongs to a key, and without --config each start of the console has a new one. Use --config, or the prompt.");
+                throw new UsageException(
+                    "An id belongs to a key, and without --config each start of the console has a new one. Use --config, or the prompt."
+                );
             }
 
             var client = await context.ConnectAsync(parse, cancelled);
-            if (!client.Cluster.Services.Contains(GrainCall.Service)) throw new UsageException("This cluster has no replicated grains. See docs/guides/grains.md.");
+            if (!client.Cluster.Services.Contains(GrainCall.Service))
+                throw new UsageException("This cluster has no replicated grains. See docs/guides/grains.md.");
             var grains = new GrainClient(client);
             var known = context.Seen.Grains = await grains.DescribeAsync(cancelled);
-            if (parse.GetValue(grain) is not { } name) return List(known);
+            if (parse.GetValue(grain) is not { } name)
+                return List(known);
             var called = Find(known, name, parse.GetValue(method));
             var words = parse.GetValue(arguments) ?? [];
-            if (words.Length != called.Parameters.Length) throw new UsageException($"{name} has {called}, which takes {called.Parameters.Length} arguments, not {words.Length}.");
+            if (words.Length != called.Parameters.Length)
+                throw new UsageException(
+                    $"{name} has {called}, which takes {called.Parameters.Length} arguments, not {words.Length}."
+                );
             var args = words.Zip(called.Parameters, static (word, parameter) => Read(word, parameter.Type)).ToArray();
-            var answer = await grains.AskAsync(new(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id)), called.IsReadOnly, cancelled);
+            var answer = await grains.AskAsync(
+                new(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id)),
+                called.IsReadOnly,
+                cancelled
+            );
             context.Seen.SeeKey(parse.GetRequiredValue(key)!);
             var result = JsonNode.Parse(answer.Value.GetRawText());
-            var shown = answer.Value.ValueKind == JsonValueKind.String ? answer.Value.GetString()! : JsonSerializer.Serialize(result, VerbResult.OneLine);
-            if (called.Result.Length == 0) shown = "done";
+            var shown =
+                answer.Value.ValueKind == JsonValueKind.String
+                    ? answer.Value.GetString()!
+                    : JsonSerializer.Serialize(result, VerbResult.OneLine);
+            if (called.Result.Length == 0)
+                shown = "done";
             var how = $"  {Agreement.Describe(answer.View, answer.Sequence, answer.Replicas)}";
             var json = new JsonObject { ["result"] = result };
             return VerbResult.Done([shown, how], Agreement.AddTo(json, answer.View, answer.Sequence, answer.Replicas));
@@ -50,17 +86,26 @@ internal static class CallVerb
 
     private static VerbResult List(GrainContract[] grains)
     {
-        var lines = grains.SelectMany(static grain => grain.Methods.Select(method => $"{grain.Name} KEY {method}{(method.IsReadOnly ? ", read-only" : "")}"));
+        var lines = grains.SelectMany(static grain =>
+            grain.Methods.Select(method => $"{grain.Name} KEY {method}{(method.IsReadOnly ? ", read-only" : "")}")
+        );
         return VerbResult.Done(lines, new() { ["grains"] = JsonSerializer.SerializeToNode(grains, GrainClient.Json) });
     }
 
     private static MethodContract Find(GrainContract[] grains, string name, string? method)
     {
         var grain = grains.FirstOrDefault(one => one.Name == name)
-            ?? throw new UsageException($"There is no grain '{name}'.{Spelling.Question(name, grains.Select(static one => one.Name))} 'call' alone lists all.");
-        if (method is null) throw new UsageException($"Say which grain and what to call, such as: call {name} KEY {grain.Methods.FirstOrDefault()?.Name}");
+            ?? throw new UsageException(
+                $"There is no grain '{name}'.{Spelling.Question(name, grains.Select(static one => one.Name))} 'call' alone lists all."
+            );
+        if (method is null)
+            throw new UsageException(
+                $"Say which grain and what to call, such as: call {name} KEY {grain.Methods.FirstOrDefault()?.Name}"
+            );
         return grain.Methods.FirstOrDefault(one => one.Name == method)
-            ?? throw new UsageException($"{name} has no method '{method}'.{Spelling.Question(method, grain.Methods.Select(static one => one.Name))} 'call' alone lists all.");
+            ?? throw new UsageException(
+                $"{name} has no method '{method}'.{Spelling.Question(method, grain.Methods.Select(static one => one.Name))} 'call' alone lists all."
+            );
     }
 
     /// <summary>Reads a word as JSON if that is possible and no text is wanted.</summary>
@@ -73,8 +118,7 @@ internal static class CallVerb
                 return JsonElement.Parse(word);
             }
             catch (JsonException) // a date, the name of an enum, and the like
-            {
-            }
+            { }
         }
 
         return JsonSerializer.SerializeToElement(word);

@@ -10,7 +10,11 @@ internal static class CompletionVerb
 {
     public static Command Create(VerbContext context, Command root)
     {
-        var shell = new Argument<string>("shell") { Description = $"{string.Join(", ", CompletionScript.Shells)}. For bash: source <(client completion bash)", HelpName = "shell" };
+        var shell = new Argument<string>("shell")
+        {
+            Description = $"{string.Join(", ", CompletionScript.Shells)}. For bash: source <(client completion bash)",
+            HelpName = "shell",
+        };
         shell.CompletionSources.Add(static _ => CompletionScript.Shells);
         var name = new Option<string>("--command")
         {
@@ -23,7 +27,12 @@ internal static class CompletionVerb
         {
             var command = parse.GetValue(name)!;
             var script = CompletionScript.For(parse.GetRequiredValue(shell), root, command);
-            var json = new JsonObject { ["shell"] = parse.GetRequiredValue(shell), ["command"] = command, ["script"] = script };
+            var json = new JsonObject
+            {
+                ["shell"] = parse.GetRequiredValue(shell),
+                ["command"] = command,
+                ["script"] = script,
+            };
             return Task.FromResult(VerbResult.Done([], json) with { Raw = Encoding.UTF8.GetBytes(script) });
         });
         return verb;

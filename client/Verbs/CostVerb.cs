@@ -14,17 +14,36 @@ internal static class CostVerb
         var to = Number("--to", "The largest n: at most 64. n grows in steps of 3.", 31);
         var batch = new Option<string>("--batch")
         {
-            Description = $"How many requests a batch has, 1 to {CostPlan.BatchMax}. Several sizes are compared.",
+            Description = $"How many requests a batch has, 1 to {CostPlan.MaxBatchSize}. Several sizes are compared.",
             HelpName = "sizes",
             DefaultValueFactory = static _ => "1,8,64",
         };
-        var requests = Number("--requests", "How many requests to measure in each cluster, rounded up to whole batches.", 128);
-        var seed = new Option<ulong>("--seed") { Description = "The seed for random keys and values.", HelpName = "number", DefaultValueFactory = static _ => 1 };
-        var authentication = new Option<AuthenticationMode?>("--authentication") { Description = "Only this mode. Both by default.", HelpName = "mode" };
+        var requests = Number(
+            "--requests",
+            "How many requests to measure in each cluster, rounded up to whole batches.",
+            128
+        );
+        var seed = new Option<ulong>("--seed")
+        {
+            Description = "The seed for random keys and values.",
+            HelpName = "number",
+            DefaultValueFactory = static _ => 1,
+        };
+        var authentication = new Option<AuthenticationMode?>("--authentication")
+        {
+            Description = "Only this mode. Both by default.",
+            HelpName = "mode",
+        };
         var svg = new Option<FileInfo?>("--svg") { Description = "Also write a plot to this file.", HelpName = "file" };
         var verb = new Command("cost", "Count the messages and bytes for a request.")
         {
-            from, to, batch, requests, seed, authentication, svg,
+            from,
+            to,
+            batch,
+            requests,
+            seed,
+            authentication,
+            svg,
         };
         context.SetAction(verb, (parse, cancelled) =>
         {
@@ -38,18 +57,33 @@ internal static class CostVerb
                 Authentication = parse.GetValue(authentication),
             };
             var plans = options.Plans();
-            return Task.Run(() => Measure(context.Io, options, plans, parse.GetValue(svg), cancelled), CancellationToken.None);
+            return Task.Run(
+                () => Measure(context.Io, options, plans, parse.GetValue(svg), cancelled),
+                CancellationToken.None
+            );
         });
         return verb;
     }
 
-    private static VerbResult Measure(ConsoleIo io, CostOptions options, IReadOnlyList<CostPlan> plans, FileInfo? svg, CancellationToken cancelled)
+    private static VerbResult Measure(
+        ConsoleIo io,
+        CostOptions options,
+        IReadOnlyList<CostPlan> plans,
+        FileInfo? svg,
+        CancellationToken cancelled
+    )
     {
         var points = CostSweep.Run(plans, io, cancelled);
-        if (svg is not null) File.WriteAllText(svg.FullName, CostPlot.Draw(points));
+        if (svg is not null)
+            File.WriteAllText(svg.FullName, CostPlot.Draw(points));
         return new CostReport(options, points).ToResult(io, svg?.ToString());
     }
 
     private static Option<int> Number(string name, string description, int value) =>
-        new(name) { Description = description, HelpName = "number", DefaultValueFactory = _ => value };
+        new(name)
+        {
+            Description = description,
+            HelpName = "number",
+            DefaultValueFactory = _ => value,
+        };
 }

@@ -17,7 +17,8 @@ internal static class EventsVerb
         var follow = new Option<bool>("--follow", "-f") { Description = "Also show new events, until Ctrl-C." };
         var limit = new Option<int?>("--limit")
         {
-            Description = $"How many past events to show ({EventListDocument.LimitDefault}, or {FollowedFirst} with --follow).",
+            Description =
+                $"How many past events to show ({EventListDocument.LimitDefault}, or {FollowedFirst} with --follow).",
             HelpName = "number",
         };
         var verb = new Command("events", "Show recent events, such as view changes.") { follow, limit };
@@ -26,10 +27,19 @@ internal static class EventsVerb
             var endpoint = context.Options.EndpointOf(parse);
             var isFollowing = parse.GetValue(follow);
             var most = parse.GetValue(limit) ?? (isFollowing ? FollowedFirst : EventListDocument.LimitDefault);
-            if (most < 0 || (most == 0 && !isFollowing)) throw new UsageException("--limit must be 1 or more.");
+            if (most < 0 || (most == 0 && !isFollowing))
+                throw new UsageException("--limit must be 1 or more.");
             var past = most == 0 ? null : await EventListDocument.FetchAsync(endpoint, most, cancelled);
-            if (!isFollowing) return Describe(past!);
-            return await FollowAsync(context.Io, context.Options.IsJson(parse), endpoint, past ?? await EventListDocument.FetchAsync(endpoint, 1, cancelled), most, cancelled);
+            if (!isFollowing)
+                return Describe(past!);
+            return await FollowAsync(
+                context.Io,
+                context.Options.IsJson(parse),
+                endpoint,
+                past ?? await EventListDocument.FetchAsync(endpoint, 1, cancelled),
+                most,
+                cancelled
+            );
         });
         return verb;
     }
@@ -38,16 +48,28 @@ internal static class EventsVerb
     internal static VerbResult Describe(EventListDocument events)
     {
         string[] lines = events.Items.Length == 0 ? ["There are no events."] : [.. events.Items.Select(LineOf)];
-        return VerbResult.Done(lines, JsonSerializer.SerializeToNode(events, TraceJson.Default.EventListDocument)!.AsObject());
+        return VerbResult.Done(
+            lines,
+            JsonSerializer.SerializeToNode(events, TraceJson.Default.EventListDocument)!.AsObject()
+        );
     }
 
     /// <summary>Describes one event. Text from others cannot add lines.</summary>
-    internal static string LineOf(EventDocument what) => TerminalWriter.EscapeLine($"{what.At:HH:mm:ss.fff}  {what.Severity,-7}  {what.Text}");
+    internal static string LineOf(EventDocument what) =>
+        TerminalWriter.EscapeLine($"{what.At:HH:mm:ss.fff}  {what.Severity, -7}  {what.Text}");
 
     /// <summary>Writes events until it is stopped. If the silo stops answering, waits for it.</summary>
-    private static async Task<VerbResult> FollowAsync(ConsoleIo io, bool asJson, Uri endpoint, EventListDocument past, int shown, CancellationToken cancelled)
+    private static async Task<VerbResult> FollowAsync(
+        ConsoleIo io,
+        bool asJson,
+        Uri endpoint,
+        EventListDocument past,
+        int shown,
+        CancellationToken cancelled
+    )
     {
-        foreach (var what in past.Items.TakeLast(shown)) await WriteAsync(what);
+        foreach (var what in past.Items.TakeLast(shown))
+            await WriteAsync(what);
         var last = past.Items.LastOrDefault()?.Id ?? 0;
         while (!cancelled.IsCancellationRequested)
         {
@@ -70,12 +92,22 @@ internal static class EventsVerb
                 break;
             }
 
-            await Task.Delay(ReconnectAfter, cancelled).ContinueWith(static _ => { }, CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+            await Task.Delay(ReconnectAfter, cancelled)
+                .ContinueWith(
+                    static _ => { },
+                    CancellationToken.None,
+                    TaskContinuationOptions.None,
+                    TaskScheduler.Default
+                );
         }
 
         return VerbResult.Written(ExitCode.Done);
 
-        Task WriteAsync(EventDocument what) => io.Output.WriteLineAsync(
-            asJson ? JsonSerializer.Serialize(what, TraceJson.Default.EventDocument) : Screen.Wrap(LineOf(what), io.Columns));
+        Task WriteAsync(EventDocument what) =>
+            io.Output.WriteLineAsync(
+                asJson
+                    ? JsonSerializer.Serialize(what, TraceJson.Default.EventDocument)
+                    : Screen.Wrap(LineOf(what), io.Columns)
+            );
     }
 }

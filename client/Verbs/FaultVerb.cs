@@ -6,7 +6,9 @@ using OrleansPbft.Faults;
 
 namespace OrleansPbft.ClientConsole.Verbs;
 
-/// <summary>fault: makes a replica faulty on purpose, heals it, or lists the faults. The silo checks the modes.</summary>
+/// <summary>
+/// fault: makes a replica faulty on purpose, heals it, or lists the faults. The silo checks the modes.
+/// </summary>
 internal static class FaultVerb
 {
     private const string List = "list";
@@ -23,23 +25,35 @@ internal static class FaultVerb
         };
         var mode = new Argument<string?>("mode")
         {
-            Description = "The fault, such as lie or drop:0.3, or 'heal'. censor:me drops the requests of this console.",
+            Description =
+                "The fault, such as lie or drop:0.3, or 'heal'. censor:me drops the requests of this console.",
             HelpName = "mode",
             Arity = ArgumentArity.ZeroOrOne,
         };
         replica.CompletionSources.Add(_ => [.. context.Seen.ReplicaIds, List]);
         mode.CompletionSources.Add(_ => [.. Fault.Forms.Select(static form => form.Split('<')[0]), CensorMe, Heal]);
         var verb = new Command("fault", "Break or heal a replica.") { replica, mode };
-        context.SetAction(verb, (parse, cancelled) => RunAsync(context, parse, parse.GetRequiredValue(replica), parse.GetValue(mode), cancelled));
+        context.SetAction(verb, (parse, cancelled) =>
+            RunAsync(context, parse, parse.GetRequiredValue(replica), parse.GetValue(mode), cancelled)
+        );
         return verb;
     }
 
-    private static async Task<VerbResult> RunAsync(VerbContext context, ParseResult parse, string replica, string? mode, CancellationToken cancelled)
+    private static async Task<VerbResult> RunAsync(
+        VerbContext context,
+        ParseResult parse,
+        string replica,
+        string? mode,
+        CancellationToken cancelled
+    )
     {
         var endpoint = context.Options.EndpointOf(parse);
         if (replica == List)
         {
-            if (mode is not null) throw new UsageException("'fault list' takes no mode. Write 'fault 2 lie' or 'fault 2 heal' for one replica.");
+            if (mode is not null)
+                throw new UsageException(
+                    "'fault list' takes no mode. Write 'fault 2 lie' or 'fault 2 heal' for one replica."
+                );
             var faults = await FaultsDocument.FetchAsync(endpoint, cancelled);
             context.Seen.Replicas = faults.Replicas.Length;
             return Describe(faults);
@@ -49,7 +63,9 @@ internal static class FaultVerb
         switch (mode)
         {
             case null:
-                throw new UsageException($"Which fault should replica {id} have? Write 'fault {id} lie' or 'fault {id} heal'. 'fault list' lists the modes.");
+                throw new UsageException(
+                    $"Which fault should replica {id} have? Write 'fault {id} lie' or 'fault {id} heal'. 'fault list' lists the modes."
+                );
             case Heal:
                 mode = null;
                 break;
@@ -67,26 +83,39 @@ internal static class FaultVerb
         var what = answer.Mode is { } mode ? $"is now faulty: {mode}" : "is healed";
         return VerbResult.Done(
             [$"replica {answer.Replica} {what}", .. Count(answer.Faulty, answer.Tolerated, answer.Warning)],
-            JsonSerializer.SerializeToNode(answer, FaultJson.Default.FaultAnswer)!.AsObject());
+            JsonSerializer.SerializeToNode(answer, FaultJson.Default.FaultAnswer)!.AsObject()
+        );
     }
 
     /// <summary>Describes the faults of all replicas.</summary>
     internal static VerbResult Describe(FaultsDocument faults)
     {
         var replicas = faults.Replicas.Select(static replica =>
-            $"replica {replica.Replica}   {(replica.Mode is { } mode ? $"{mode}, acted {replica.Acts} times" : "correct")}");
+            $"replica {replica.Replica}   {(replica.Mode is { } mode ? $"{mode}, acted {replica.Acts} times" : "correct")}"
+        );
         return VerbResult.Done(
-            [.. replicas, .. Count(faults.Faulty, faults.Tolerated, faults.Warning), $"modes: {string.Join(", ", faults.Modes)}"],
-            JsonSerializer.SerializeToNode(faults, FaultJson.Default.FaultsDocument)!.AsObject());
+            [
+                .. replicas,
+                .. Count(faults.Faulty, faults.Tolerated, faults.Warning),
+                $"modes: {string.Join(", ", faults.Modes)}",
+            ],
+            JsonSerializer.SerializeToNode(faults, FaultJson.Default.FaultsDocument)!.AsObject()
+        );
     }
 
     private static string[] Count(int faulty, int tolerated, string? warning) =>
-        [$"  {faulty} faulty on purpose, {tolerated} tolerated", .. warning is null ? Array.Empty<string>() : [$"  {warning}"]];
+        [
+            $"  {faulty} faulty on purpose, {tolerated} tolerated",
+            .. warning is null ? Array.Empty<string>() : [$"  {warning}"],
+        ];
 
     private static int IdOf(string text)
     {
-        if (int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var id)) return id;
+        if (int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var id))
+            return id;
         var question = Spelling.Nearest(text, [List]) is null ? "" : " Did you mean 'fault list'?";
-        throw new UsageException($"'{text}' is not the id of a replica.{question} Write 'fault 2 lie', 'fault 2 heal', or 'fault list'.");
+        throw new UsageException(
+            $"'{text}' is not the id of a replica.{question} Write 'fault 2 lie', 'fault 2 heal', or 'fault list'."
+        );
     }
 }

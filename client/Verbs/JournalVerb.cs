@@ -10,30 +10,53 @@ internal static class JournalVerb
 {
     private const int DefaultLimit = 1000;
 
-    public static Command Create(VerbContext context) => new("journal", "Show the journal of a replica.")
-    {
-        CreateInspect(context), CreateVerify(context),
-    };
+    public static Command Create(VerbContext context) =>
+        new("journal", "Show the journal of a replica.") { CreateInspect(context), CreateVerify(context) };
 
     private static Command CreateInspect(VerbContext context)
     {
         var directory = Folder();
-        var from = new Option<long>("--from") { Description = "The number of the first record to show.", HelpName = "number" };
-        var limit = new Option<int>("--limit") { Description = "How many records to show; 0 for none.", HelpName = "number", DefaultValueFactory = static _ => DefaultLimit };
-        var kind = new Option<string?>("--kind") { Description = "Show only records of this kind, such as PrePrepared.", HelpName = "kind" };
+        var from = new Option<long>("--from")
+        {
+            Description = "The number of the first record to show.",
+            HelpName = "number",
+        };
+        var limit = new Option<int>("--limit")
+        {
+            Description = "How many records to show; 0 for none.",
+            HelpName = "number",
+            DefaultValueFactory = static _ => DefaultLimit,
+        };
+        var kind = new Option<string?>("--kind")
+        {
+            Description = "Show only records of this kind, such as PrePrepared.",
+            HelpName = "kind",
+        };
         kind.CompletionSources.Add(static _ => Enum.GetNames<JournalRecordKind>());
-        var verb = new Command("inspect", "Show a journal's health, its files and its records.") { directory, from, limit, kind };
+        var verb = new Command("inspect", "Show a journal's health, its files and its records.")
+        {
+            directory,
+            from,
+            limit,
+            kind,
+        };
         context.SetAction(verb, (parse, _) =>
         {
-            if (parse.GetValue(limit) < 0) throw new UsageException("--limit must be 0 or more.");
+            if (parse.GetValue(limit) < 0)
+                throw new UsageException("--limit must be 0 or more.");
             var wanted = parse.GetValue(kind);
             var inspector = Inspector(parse.GetValue(directory)!);
             var report = inspector.Inspect();
-            var matching = inspector.Records()
-                .Where(record => record.Number >= parse.GetValue(from) && (wanted is null || string.Equals(record.Kind, wanted, StringComparison.OrdinalIgnoreCase)));
+            var matching = inspector
+                .Records()
+                .Where(record =>
+                    record.Number >= parse.GetValue(from)
+                    && (wanted is null || string.Equals(record.Kind, wanted, StringComparison.OrdinalIgnoreCase))
+                );
             List<InspectedRecord> shown = [.. matching.Take(Math.Min(parse.GetValue(limit), int.MaxValue - 1) + 1)];
             var next = shown.Count > parse.GetValue(limit) ? shown[^1].Number : (long?)null;
-            if (next is not null) shown.RemoveAt(shown.Count - 1);
+            if (next is not null)
+                shown.RemoveAt(shown.Count - 1);
             return Task.FromResult(VerbResult.Done(Describe(report, shown, next), ToJson(report, shown, next)));
         });
         return verb;
@@ -47,43 +70,64 @@ internal static class JournalVerb
         {
             var report = Inspector(parse.GetValue(directory)!).Inspect();
             var result = VerbResult.Done(Describe(report, [], next: null), ToJson(report, records: null, next: null));
-            return Task.FromResult(report.Health == JournalHealth.Damaged ? result with { ExitCode = ExitCode.Failure } : result);
+            return Task.FromResult(
+                report.Health == JournalHealth.Damaged ? result with { ExitCode = ExitCode.Failure } : result
+            );
         });
         return verb;
     }
 
-    private static Argument<DirectoryInfo> Folder() => new("directory") { Description = "The folder of one replica's journal, such as journal/replica-0." };
+    private static Argument<DirectoryInfo> Folder() =>
+        new("directory") { Description = "The folder of one replica's journal, such as journal/replica-0." };
 
     /// <exception cref="FileNotFoundException">There is no journal.</exception>
     private static JournalInspector Inspector(DirectoryInfo directory)
     {
-        if (directory.Exists && directory.EnumerateFiles("*.segment").Any()) return new(directory.FullName);
-        string[] inside = !directory.Exists ? [] :
-            [.. directory.EnumerateDirectories().Where(static one => one.EnumerateFiles("*.segment").Any()).Select(static one => one.Name).Order()];
-        throw new FileNotFoundException(inside.Length == 0
-            ? $"There is no journal in {directory.FullName}."
-            : $"{directory.FullName} is not a journal, but has some in it: {string.Join(", ", inside)}.");
+        if (directory.Exists && directory.EnumerateFiles("*.segment").Any())
+            return new(directory.FullName);
+        string[] inside = !directory.Exists
+            ? []
+            :
+            [
+                .. directory
+                    .EnumerateDirectories()
+                    .Where(static one => one.EnumerateFiles("*.segment").Any())
+                    .Select(static one => one.Name)
+                    .Order(),
+            ];
+        throw new FileNotFoundException(
+            inside.Length == 0
+                ? $"There is no journal in {directory.FullName}."
+                : $"{directory.FullName} is not a journal, but has some in it: {string.Join(", ", inside)}."
+        );
     }
 
     private static IEnumerable<string> Describe(JournalReport report, List<InspectedRecord> records, long? next)
     {
         foreach (var record in records)
         {
-            var place = record is { View.Number: 0, Sequence.Value: 0 } ? "" : $" {record.View} {record.Sequence} d:{record.Digest}";
-            yield return $"{record.Number,8} {record.File} {record.Offset,10} {record.Kind}{(record.IsRepeated ? " (repeated)" : "")}{place} {record.Detail}".TrimEnd();
+            var place = record is { View.Number: 0, Sequence.Value: 0 }
+                ? ""
+                : $" {record.View} {record.Sequence} d:{record.Digest}";
+            yield return $"{record.Number, 8} {record.File} {record.Offset, 10} {record.Kind}{(record.IsRepeated ? " (repeated)" : "")}{place} {record.Detail}".TrimEnd();
         }
 
-        if (next is not null) yield return $"... more with --from {next}";
-        if (records.Count > 0) yield return "";
+        if (next is not null)
+            yield return $"... more with --from {next}";
+        if (records.Count > 0)
+            yield return "";
         yield return $"{report.Directory}: {report.Replica} of cluster {report.Cluster}, epoch {report.Epoch}";
-        if (report.Owner is not null) yield return $"current or last owner: {report.Owner}";
+        if (report.Owner is not null)
+            yield return $"current or last owner: {report.Owner}";
         foreach (var segment in report.Segments)
         {
             yield return $"{segment.File}: epoch {segment.Epoch}, {segment.Records} records from {segment.FirstRecord} on, {segment.UsedBytes} of {segment.Bytes} bytes used";
         }
 
-        if (report.Snapshot is { } snapshot) yield return $"{snapshot.File}: the state at {snapshot.Sequence}, d:{snapshot.Digest}, {snapshot.Bytes} bytes";
-        foreach (var leftover in report.Leftovers) yield return $"{leftover}: no longer needed, or never completed";
+        if (report.Snapshot is { } snapshot)
+            yield return $"{snapshot.File}: the state at {snapshot.Sequence}, d:{snapshot.Digest}, {snapshot.Bytes} bytes";
+        foreach (var leftover in report.Leftovers)
+            yield return $"{leftover}: no longer needed, or never completed";
         yield return report.Health switch
         {
             JournalHealth.Sound => "sound",
@@ -108,41 +152,45 @@ internal static class JournalVerb
             ["snapshot"] = report.Snapshot is { } snapshot ? ToJson(snapshot) : null,
             ["leftovers"] = new JsonArray([.. report.Leftovers.Select(static one => (JsonNode)one)]),
         };
-        if (records is null) return json;
+        if (records is null)
+            return json;
         json["shown"] = new JsonArray([.. records.Select(static one => (JsonNode)ToJson(one))]);
         json["next"] = next;
         return json;
     }
 
-    private static JsonObject ToJson(InspectedSegment segment) => new JsonObject
-    {
-        ["file"] = segment.File,
-        ["epoch"] = segment.Epoch,
-        ["firstRecord"] = segment.FirstRecord,
-        ["records"] = segment.Records,
-        ["bytes"] = segment.Bytes,
-        ["usedBytes"] = segment.UsedBytes,
-    };
+    private static JsonObject ToJson(InspectedSegment segment) =>
+        new JsonObject
+        {
+            ["file"] = segment.File,
+            ["epoch"] = segment.Epoch,
+            ["firstRecord"] = segment.FirstRecord,
+            ["records"] = segment.Records,
+            ["bytes"] = segment.Bytes,
+            ["usedBytes"] = segment.UsedBytes,
+        };
 
-    private static JsonObject ToJson(InspectedSnapshot snapshot) => new JsonObject
-    {
-        ["file"] = snapshot.File,
-        ["sequence"] = snapshot.Sequence.Value,
-        ["digest"] = snapshot.Digest.ToHex(),
-        ["bytes"] = snapshot.Bytes,
-    };
+    private static JsonObject ToJson(InspectedSnapshot snapshot) =>
+        new JsonObject
+        {
+            ["file"] = snapshot.File,
+            ["sequence"] = snapshot.Sequence.Value,
+            ["digest"] = snapshot.Digest.ToHex(),
+            ["bytes"] = snapshot.Bytes,
+        };
 
-    private static JsonObject ToJson(InspectedRecord record) => new JsonObject
-    {
-        ["number"] = record.Number,
-        ["file"] = record.File,
-        ["offset"] = record.Offset,
-        ["kind"] = record.Kind,
-        ["repeated"] = record.IsRepeated,
-        ["view"] = record.View.Number,
-        ["sequence"] = record.Sequence.Value,
-        ["digest"] = record.Digest.ToHex(),
-        ["bytes"] = record.Bytes,
-        ["detail"] = record.Detail,
-    };
+    private static JsonObject ToJson(InspectedRecord record) =>
+        new JsonObject
+        {
+            ["number"] = record.Number,
+            ["file"] = record.File,
+            ["offset"] = record.Offset,
+            ["kind"] = record.Kind,
+            ["repeated"] = record.IsRepeated,
+            ["view"] = record.View.Number,
+            ["sequence"] = record.Sequence.Value,
+            ["digest"] = record.Digest.ToHex(),
+            ["bytes"] = record.Bytes,
+            ["detail"] = record.Detail,
+        };
 }

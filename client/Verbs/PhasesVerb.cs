@@ -12,34 +12,50 @@ internal static class PhasesVerb
 {
     public static Command Create(VerbContext context)
     {
-        var once = new Option<bool>("--once") { Description = "Show it only once, instead of every second until Ctrl-C." };
+        var once = new Option<bool>("--once")
+        {
+            Description = "Show it only once, instead of every second until Ctrl-C.",
+        };
         var interval = VerbContext.IntervalOption("How many seconds to wait between updates.");
         var verb = new Command("phases", "Show how long each phase takes at each replica.") { once, interval };
         context.SetAction(verb, async (parse, cancelled) =>
         {
             var endpoint = context.Options.EndpointOf(parse);
             var every = VerbContext.IntervalOf(parse, interval);
-            if (parse.GetValue(once)) return Describe(await LiveDocument.FetchAsync(endpoint, cancelled), context.Io);
+            if (parse.GetValue(once))
+                return Describe(await LiveDocument.FetchAsync(endpoint, cancelled), context.Io);
             var watching = new PageWatch<LiveDocument>(
                 stopped => LiveDocument.FetchAsync(endpoint, stopped),
                 live => Describe(live, context.Io),
                 live => Parts(live, context.Io),
                 context.Io,
                 context.Options.IsJson(parse),
-                every);
+                every
+            );
             return await watching.RunAsync(cancelled);
         });
         return verb;
     }
 
-    /// <summary>Describes how fast the cluster is, with a row for each replica. Times are the median and the 99th percentile in milliseconds.</summary>
+    /// <summary>
+    /// Describes how fast the cluster is, with a row for each replica. Times are the median and the 99th percentile in
+    /// milliseconds.
+    /// </summary>
     internal static VerbResult Describe(LiveDocument live, ConsoleIo io) =>
-        VerbResult.Drawn(io, Parts(live, io), JsonSerializer.SerializeToNode(live, TraceJson.Default.LiveDocument)!.AsObject());
+        VerbResult.Drawn(
+            io,
+            Parts(live, io),
+            JsonSerializer.SerializeToNode(live, TraceJson.Default.LiveDocument)!.AsObject()
+        );
 
     private static IEnumerable<IRenderable> Parts(LiveDocument live, ConsoleIo io)
     {
-        var latency = live.Latency is { } known ? $"; from arrival to execution {Pair(known.P50Us, known.P99Us)} ms" : "";
-        yield return Screen.Cell($"{live.OperationsPerSecond:0} operations/s in {live.BatchesPerSecond:0} batches/s of {live.BatchMean:0.0} requests{latency}");
+        var latency = live.Latency is { } known
+            ? $"; from arrival to execution {Pair(known.P50Us, known.P99Us)} ms"
+            : "";
+        yield return Screen.Cell(
+            $"{live.OperationsPerSecond:0} operations/s in {live.BatchesPerSecond:0} batches/s of {live.BatchMean:0.0} requests{latency}"
+        );
         if (live.Phases.Length == 0)
         {
             yield return Screen.Cell("Nothing was ordered in the last ten seconds.");
@@ -52,7 +68,13 @@ internal static class PhasesVerb
         {
             table.AddRow([
                 Screen.Cell(replica.Key),
-                .. LivePhaseDocument.Phases.Select(name => Screen.Cell(replica.FirstOrDefault(phase => phase.Phase == name) is { } phase ? Pair(phase.P50Us, phase.P99Us) : "")),
+                .. LivePhaseDocument.Phases.Select(name =>
+                    Screen.Cell(
+                        replica.FirstOrDefault(phase => phase.Phase == name) is { } phase
+                            ? Pair(phase.P50Us, phase.P99Us)
+                            : ""
+                    )
+                ),
                 Screen.Cell(replica.Max(static phase => phase.Count)),
             ]);
         }
@@ -61,6 +83,7 @@ internal static class PhasesVerb
 
         string Pair(long p50Us, long p99Us) => $"{Milliseconds(p50Us)} / {Milliseconds(p99Us)}";
 
-        string Milliseconds(long microseconds) => (microseconds / 1000.0).ToString(io.IsNarrow ? "0.00" : "0.000", CultureInfo.InvariantCulture);
+        string Milliseconds(long microseconds) =>
+            (microseconds / 1000.0).ToString(io.IsNarrow ? "0.00" : "0.000", CultureInfo.InvariantCulture);
     }
 }

@@ -5,7 +5,9 @@ using OrleansPbft.Simulation;
 
 namespace OrleansPbft.ClientConsole.Verbs;
 
-/// <summary>simulate: runs whole clusters in this process with virtual time and random faults, and checks every property.</summary>
+/// <summary>
+/// simulate: runs whole clusters in this process with virtual time and random faults, and checks every property.
+/// </summary>
 internal static class SimulateVerb
 {
     private const int ShrinkRuns = 200;
@@ -13,20 +15,53 @@ internal static class SimulateVerb
     public static Command Create(VerbContext context)
     {
         var seed = new Option<ulong?>("--seed") { Description = "Run this seed.", HelpName = "number" };
-        var seeds = new Option<string?>("--seeds") { Description = "Run a range of seeds, such as 1..2000. 1..200 by default.", HelpName = "first..last" };
-        var fresh = new Option<int?>("--new") { Description = "Run this many new seeds, beginning with a random one.", HelpName = "number" };
-        var plan = new Option<string?>("--plan") { Description = "Run the plan that a failure printed: seed=48,clients=1,...", HelpName = "plan" };
+        var seeds = new Option<string?>("--seeds")
+        {
+            Description = "Run a range of seeds, such as 1..2000. 1..200 by default.",
+            HelpName = "first..last",
+        };
+        var fresh = new Option<int?>("--new")
+        {
+            Description = "Run this many new seeds, beginning with a random one.",
+            HelpName = "number",
+        };
+        var plan = new Option<string?>("--plan")
+        {
+            Description = "Run the plan that a failure printed: seed=48,clients=1,...",
+            HelpName = "plan",
+        };
         var replicas = Number("--replicas", "n, in every run.");
-        var byzantine = Number("--byzantine", "How many replicas lie in every run. With more than f the checks should fail.");
-        var operations = Number("--ops", "About how many operations the clients of a run send while the network is bad.");
-        var minutes = new Option<double?>("--minutes") { Description = "How many simulated minutes the network is bad.", HelpName = "minutes" };
-        var durable = new Option<bool>("--durable") { Description = "Give replicas real journals, on disks that can crash during a write." };
-        var authentication = new Option<AuthenticationMode?>("--authentication") { Description = "Use real signatures or MACs for all messages, in this mode.", HelpName = "mode" };
+        var byzantine = Number(
+            "--byzantine",
+            "How many replicas lie in every run. With more than f the checks should fail."
+        );
+        var operations = Number(
+            "--ops",
+            "About how many operations the clients of a run send while the network is bad."
+        );
+        var minutes = new Option<double?>("--minutes")
+        {
+            Description = "How many simulated minutes the network is bad.",
+            HelpName = "minutes",
+        };
+        var durable = new Option<bool>("--durable")
+        {
+            Description = "Give replicas real journals, on disks that can crash during a write.",
+        };
+        var authentication = new Option<AuthenticationMode?>("--authentication")
+        {
+            Description = "Use real signatures or MACs for all messages, in this mode.",
+            HelpName = "mode",
+        };
         var jobs = Number("--jobs", "How many simulations run at the same time. By default one for each processor.");
-        var trace = new Option<bool>("--trace") { Description = "Print everything that happens, for one seed or plan." };
+        var trace = new Option<bool>("--trace")
+        {
+            Description = "Print everything that happens, for one seed or plan.",
+        };
         var filter = new Option<string[]>("--filter")
         {
-            Description = "Print only trace lines with this text. Several filters must all match, and a|b matches either.",
+            Description =
+                "Print only trace lines with this text. Several filters must all match, and a|b matches either.",
             HelpName = "words",
             AllowMultipleArgumentsPerToken = false,
         };
@@ -38,7 +73,20 @@ internal static class SimulateVerb
         };
         var verb = new Command("simulate", "Check simulated clusters with random faults.")
         {
-            seed, seeds, fresh, plan, replicas, byzantine, operations, minutes, durable, authentication, jobs, trace, filter, shrink,
+            seed,
+            seeds,
+            fresh,
+            plan,
+            replicas,
+            byzantine,
+            operations,
+            minutes,
+            durable,
+            authentication,
+            jobs,
+            trace,
+            filter,
+            shrink,
         };
         context.SetAction(verb, (parse, cancelled) =>
         {
@@ -54,30 +102,63 @@ internal static class SimulateVerb
             var wanted = parse.GetValue(fresh);
             var single = parse.GetValue(seed)?.ToString(System.Globalization.CultureInfo.InvariantCulture);
             var range = wanted is { } number ? SimulateOptions.DrawSeeds(number) : parse.GetValue(seeds);
-            var chosen = new[] { single, range, parse.GetValue(plan), wanted is not null ? parse.GetValue(seeds) : null };
-            if (chosen.Count(static one => one is not null) > 1) throw new UsageException("Give one of --seed, --seeds, --new and --plan.");
+            var chosen = new[]
+            {
+                single,
+                range,
+                parse.GetValue(plan),
+                wanted is not null ? parse.GetValue(seeds) : null,
+            };
+            if (chosen.Count(static one => one is not null) > 1)
+                throw new UsageException("Give one of --seed, --seeds, --new and --plan.");
             var isOne = parse.GetValue(plan) is not null || parse.GetValue(seed) is not null;
             var wantsTrace = parse.GetValue(trace) || parse.GetValue(filter) is { Length: > 0 };
-            if (wantsTrace && !isOne) throw new UsageException("A trace is for a single run. Give --seed or --plan with it.");
-            if (parse.GetValue(plan) is not null && changes != PlanChanges.None) throw new UsageException("A plan has all settings. Change the plan's text instead.");
+            if (wantsTrace && !isOne)
+                throw new UsageException("A trace is for a single run. Give --seed or --plan with it.");
+            if (parse.GetValue(plan) is not null && changes != PlanChanges.None)
+                throw new UsageException("A plan has all settings. Change the plan's text instead.");
 
             var (first, last) = SimulateOptions.ReadSeeds(range ?? single ?? "1..200");
-            if (wanted is not null) context.Io.Errors.WriteLine($"seeds {first}..{last}"); // printed first, so that a stopped run can be repeated
+            // Printed first, so that a stopped run can be repeated.
+            if (wanted is not null)
+                context.Io.Errors.WriteLine($"seeds {first}..{last}");
             var count = parse.GetValue(jobs) ?? Environment.ProcessorCount;
-            if (count < 1) throw new UsageException("--jobs must be 1 or more.");
-            var options = new SimulateOptions(first, last, changes, count, wantsTrace, parse.GetValue(filter) ?? [], parse.GetValue(shrink));
-            if (!isOne) return Task.Run(() => SimulateRun.Sweep(options, context.Io, cancelled), CancellationToken.None);
+            if (count < 1)
+                throw new UsageException("--jobs must be 1 or more.");
+            var options = new SimulateOptions(
+                first,
+                last,
+                changes,
+                count,
+                wantsTrace,
+                parse.GetValue(filter) ?? [],
+                parse.GetValue(shrink)
+            );
+            if (!isOne)
+                return Task.Run(() => SimulateRun.Sweep(options, context.Io, cancelled), CancellationToken.None);
 
             // A trace goes to standard output. If the answer there is JSON, the trace goes to standard error.
-            var one = parse.GetValue(plan) is { } text ? SimulationPlan.Parse(text) : SimulationPlan.Draw(first, changes);
-            return Task.Run(() => SimulateRun.One(one, options, context.Options.IsJson(parse) ? context.Io.Errors : context.Io.Output), CancellationToken.None);
+            var one = parse.GetValue(plan) is { } text
+                ? SimulationPlan.Parse(text)
+                : SimulationPlan.Draw(first, changes);
+            return Task.Run(
+                () =>
+                    SimulateRun.One(
+                        one,
+                        options,
+                        context.Options.IsJson(parse) ? context.Io.Errors : context.Io.Output
+                    ),
+                CancellationToken.None
+            );
         });
         return verb;
     }
 
-    private static Option<int?> Number(string name, string description) => new(name) { Description = description, HelpName = "number" };
+    private static Option<int?> Number(string name, string description) =>
+        new(name) { Description = description, HelpName = "number" };
 
-    private static int Milliseconds(double minutes) => minutes is > 0 and <= 24 * 60
-        ? Math.Max(1, (int)(minutes * 60_000))
-        : throw new UsageException("--minutes must be above 0 and at most 1440.");
+    private static int Milliseconds(double minutes) =>
+        minutes is > 0 and <= 24 * 60
+            ? Math.Max(1, (int)(minutes * 60_000))
+            : throw new UsageException("--minutes must be above 0 and at most 1440.");
 }

@@ -8,7 +8,10 @@ internal static class StatusVerb
 {
     public static Command Create(VerbContext context)
     {
-        var watch = new Option<bool>("--watch") { Description = "Keep the status up to date until Ctrl-C. Without a terminal, print it whenever it changes." };
+        var watch = new Option<bool>("--watch")
+        {
+            Description = "Keep the status up to date until Ctrl-C. Without a terminal, print it whenever it changes.",
+        };
         var interval = VerbContext.IntervalOption("With --watch: how many seconds to wait between updates.");
         var verb = new Command("status", "Show the status of every replica.") { watch, interval };
         context.SetAction(verb, async (parse, cancelled) =>
@@ -23,7 +26,8 @@ internal static class StatusVerb
                     status => StatusView.Parts(status, context.Io),
                     context.Io,
                     context.Options.IsJson(parse),
-                    every);
+                    every
+                );
                 return await watching.RunAsync(cancelled);
             }
 

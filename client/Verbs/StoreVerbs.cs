@@ -19,21 +19,44 @@ internal static class StoreVerbs
     {
         var key = KeyArgument(context);
         var value = new Argument<string>("value") { Description = "The value. '-' reads it from standard input." };
-        var ifVersion = new Option<long?>("--if-version") { Description = "Only if the entry has this version. 0: only if there is no entry.", HelpName = "version" };
+        var ifVersion = new Option<long?>("--if-version")
+        {
+            Description = "Only if the entry has this version. 0: only if there is no entry.",
+            HelpName = "version",
+        };
         var verb = new Command("put", "Write an entry.") { key, value, ifVersion };
         context.SetAction(verb, (parse, cancelled) =>
-            PutAsync(context, parse, parse.GetRequiredValue(key), parse.GetRequiredValue(value), VersionOf(parse.GetValue(ifVersion)), cancelled));
+            PutAsync(
+                context,
+                parse,
+                parse.GetRequiredValue(key),
+                parse.GetRequiredValue(value),
+                VersionOf(parse.GetValue(ifVersion)),
+                cancelled
+            )
+        );
         return verb;
     }
 
     private static Command CompareAndSet(VerbContext context)
     {
         var key = KeyArgument(context);
-        var version = new Argument<long>("version") { Description = "The version that the entry must have. 0: it must not exist." };
+        var version = new Argument<long>("version")
+        {
+            Description = "The version that the entry must have. 0: it must not exist.",
+        };
         var value = new Argument<string>("value") { Description = "The new value. '-' reads it from standard input." };
         var verb = new Command("cas", "Write an entry if it has this version.") { key, version, value };
         context.SetAction(verb, (parse, cancelled) =>
-            PutAsync(context, parse, parse.GetRequiredValue(key), parse.GetRequiredValue(value), VersionOf(parse.GetRequiredValue(version)), cancelled));
+            PutAsync(
+                context,
+                parse,
+                parse.GetRequiredValue(key),
+                parse.GetRequiredValue(value),
+                VersionOf(parse.GetRequiredValue(version)),
+                cancelled
+            )
+        );
         return verb;
     }
 
@@ -48,12 +71,16 @@ internal static class StoreVerbs
             var name = parse.GetRequiredValue(key);
             var store = await context.ConnectToStoreAsync(parse, cancelled);
             var answer = await store.GetAsync(name, parse.GetValue(ordered), cancelled);
-            if (answer.Result.Outcome != KeyValueOutcome.Found) return Refuse(context, name, answer);
+            if (answer.Result.Outcome != KeyValueOutcome.Found)
+                return Refuse(context, name, answer);
             context.Seen.SeeKey(name);
             var json = new JsonObject { ["key"] = name };
             AddValue(json, answer.Result.Value.Span);
             json["version"] = answer.Result.Version;
-            var result = VerbResult.Done([$"{name} = {Show(answer.Result.Value.Span)}", DescribeRead(answer)], WithRead(json, answer));
+            var result = VerbResult.Done(
+                [$"{name} = {Show(answer.Result.Value.Span)}", DescribeRead(answer)],
+                WithRead(json, answer)
+            );
             return parse.GetValue(raw) ? result with { Raw = answer.Result.Value } : result;
         });
         return verb;
@@ -62,7 +89,11 @@ internal static class StoreVerbs
     private static Command Delete(VerbContext context)
     {
         var key = KeyArgument(context);
-        var ifVersion = new Option<long?>("--if-version") { Description = "Only if the entry has this version.", HelpName = "version" };
+        var ifVersion = new Option<long?>("--if-version")
+        {
+            Description = "Only if the entry has this version.",
+            HelpName = "version",
+        };
         var verb = new Command("delete", "Delete an entry.") { key, ifVersion };
         context.SetAction(verb, async (parse, cancelled) =>
         {
@@ -70,7 +101,10 @@ internal static class StoreVerbs
             var store = await context.ConnectToStoreAsync(parse, cancelled);
             var answer = await store.DeleteAsync(name, VersionOf(parse.GetValue(ifVersion)), cancelled);
             return answer.Result.Outcome == KeyValueOutcome.Deleted
-                ? VerbResult.Done([$"{name} is deleted", Describe(answer)], With(new() { ["key"] = name, ["version"] = answer.Result.Version }, answer))
+                ? VerbResult.Done(
+                    [$"{name} is deleted", Describe(answer)],
+                    With(new() { ["key"] = name, ["version"] = answer.Result.Version }, answer)
+                )
                 : Refuse(context, name, answer);
         });
         return verb;
@@ -79,63 +113,107 @@ internal static class StoreVerbs
     private static Command Increment(VerbContext context)
     {
         var key = KeyArgument(context);
-        var by = new Argument<long>("by") { Description = "The number to add. A missing entry counts as 0.", DefaultValueFactory = static _ => 1 };
+        var by = new Argument<long>("by")
+        {
+            Description = "The number to add. A missing entry counts as 0.",
+            DefaultValueFactory = static _ => 1,
+        };
         var verb = new Command("incr", "Add to an entry that is a number.") { key, by };
         context.SetAction(verb, async (parse, cancelled) =>
         {
             var name = parse.GetRequiredValue(key);
             var store = await context.ConnectToStoreAsync(parse, cancelled);
             var answer = await store.IncrementAsync(name, parse.GetRequiredValue(by), cancelled);
-            if (answer.Result.Outcome != KeyValueOutcome.Written) return Refuse(context, name, answer);
+            if (answer.Result.Outcome != KeyValueOutcome.Written)
+                return Refuse(context, name, answer);
             context.Seen.SeeKey(name);
-            var number = long.Parse(answer.Result.Value.Span, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture);
+            var number = long.Parse(
+                answer.Result.Value.Span,
+                NumberStyles.AllowLeadingSign,
+                CultureInfo.InvariantCulture
+            );
             return VerbResult.Done(
                 [$"{name} = {number}", Describe(answer)],
-                With(new() { ["key"] = name, ["value"] = number, ["version"] = answer.Result.Version }, answer));
+                With(
+                    new()
+                    {
+                        ["key"] = name,
+                        ["value"] = number,
+                        ["version"] = answer.Result.Version,
+                    },
+                    answer
+                )
+            );
         });
         return verb;
     }
 
     private static Command List(VerbContext context)
     {
-        var prefix = new Argument<string>("prefix") { Description = "Only keys that start with this.", HelpName = "prefix", DefaultValueFactory = static _ => "" };
+        var prefix = new Argument<string>("prefix")
+        {
+            Description = "Only keys that start with this.",
+            HelpName = "prefix",
+            DefaultValueFactory = static _ => "",
+        };
         var after = new Option<string?>("--after") { Description = "Only keys after this one.", HelpName = "key" };
         prefix.CompletionSources.Add(_ => context.Seen.Keys);
         after.CompletionSources.Add(_ => context.Seen.Keys);
-        var limit = new Option<int>("--limit") { Description = $"The most entries to list: 1 to {KeyValueStore.RangeItemsMax}.", DefaultValueFactory = static _ => 100 };
+        var limit = new Option<int>("--limit")
+        {
+            Description = $"The most entries to list: 1 to {KeyValueStore.MaxRangeItems}.",
+            DefaultValueFactory = static _ => 100,
+        };
         var ordered = OrderedOption();
         var verb = new Command("list", "Read entries in the order of their keys.") { prefix, after, limit, ordered };
         context.SetAction(verb, async (parse, cancelled) =>
         {
             var store = await context.ConnectToStoreAsync(parse, cancelled);
             var answer = await store.ListAsync(
-                parse.GetRequiredValue(prefix), parse.GetValue(after), parse.GetValue(limit), parse.GetValue(ordered), cancelled);
-            if (answer.Result.Outcome != KeyValueOutcome.Range) return Refuse(context, "", answer);
-            foreach (var item in answer.Result.Items) context.Seen.SeeKey(item.Key);
+                parse.GetRequiredValue(prefix),
+                parse.GetValue(after),
+                parse.GetValue(limit),
+                parse.GetValue(ordered),
+                cancelled
+            );
+            if (answer.Result.Outcome != KeyValueOutcome.Range)
+                return Refuse(context, "", answer);
+            foreach (var item in answer.Result.Items)
+                context.Seen.SeeKey(item.Key);
             return VerbResult.Done(DescribeRange(answer), WithRead(RangeJson(answer.Result), answer));
         });
         return verb;
     }
 
     private static async Task<VerbResult> PutAsync(
-        VerbContext context, ParseResult parse, string key, string value, long? ifVersion, CancellationToken cancelled)
+        VerbContext context,
+        ParseResult parse,
+        string key,
+        string value,
+        long? ifVersion,
+        CancellationToken cancelled
+    )
     {
         var bytes = value == FromInput ? await ReadInputAsync(context.Io, cancelled) : Encoding.UTF8.GetBytes(value);
-        if (bytes.Length > KeyValueStore.ValueBytesMax)
+        if (bytes.Length > KeyValueStore.MaxValueBytes)
         {
-            throw new UsageException($"The value is too long. {KeyValueStore.ValueBytesMax} bytes are allowed.");
+            throw new UsageException($"The value is too long. {KeyValueStore.MaxValueBytes} bytes are allowed.");
         }
 
         var store = await context.ConnectToStoreAsync(parse, cancelled);
         var answer = await store.PutAsync(key, bytes, ifVersion, cancelled);
-        if (answer.Result.Outcome != KeyValueOutcome.Written) return Refuse(context, key, answer);
+        if (answer.Result.Outcome != KeyValueOutcome.Written)
+            return Refuse(context, key, answer);
         context.Seen.SeeKey(key);
-        return VerbResult.Done([$"{key} = {Show(bytes)}", Describe(answer)], With(new() { ["key"] = key, ["version"] = answer.Result.Version }, answer));
+        return VerbResult.Done(
+            [$"{key} = {Show(bytes)}", Describe(answer)],
+            With(new() { ["key"] = key, ["version"] = answer.Result.Version }, answer)
+        );
     }
 
     private static async Task<byte[]> ReadInputAsync(ConsoleIo io, CancellationToken cancelled)
     {
-        var bytes = new byte[KeyValueStore.ValueBytesMax + 1];
+        var bytes = new byte[KeyValueStore.MaxValueBytes + 1];
         await using var input = io.InputBytes();
         var length = await input.ReadAtLeastAsync(bytes, bytes.Length, throwOnEndOfStream: false, cancelled);
         return bytes[..length]; // one byte more than a value may have is enough to see that there are too many
@@ -146,7 +224,11 @@ internal static class StoreVerbs
     {
         var refusal = KeyValueRefusal.Of(key, answer.Result);
         return refusal.Code == KeyValueRefusal.NotFound
-            ? VerbResult.Error(ExitCode.NotFound, refusal.Code, refusal.Message + Spelling.Question(key, context.Seen.Keys))
+            ? VerbResult.Error(
+                ExitCode.NotFound,
+                refusal.Code,
+                refusal.Message + Spelling.Question(key, context.Seen.Keys)
+            )
             : VerbResult.Error(ExitCode.Conflict, refusal.Code, refusal.Message, ("version", refusal.Version));
     }
 
@@ -155,21 +237,33 @@ internal static class StoreVerbs
 
     private static Argument<string> KeyArgument(VerbContext context)
     {
-        var key = new Argument<string>("key") { Description = "1 to 1024 bytes of UTF-8 without control characters.", HelpName = "key" };
+        var key = new Argument<string>("key")
+        {
+            Description = "1 to 1024 bytes of UTF-8 without control characters.",
+            HelpName = "key",
+        };
         key.CompletionSources.Add(_ => context.Seen.Keys);
         return key;
     }
 
     private static long? VersionOf(long? version) =>
-        version < 0 ? throw new UsageException($"{version} is not a version. Versions begin at 1, and 0 means that there must be no entry.") : version;
+        version < 0
+            ? throw new UsageException(
+                $"{version} is not a version. Versions begin at 1, and 0 means that there must be no entry."
+            )
+            : version;
 
     private static string Show(ReadOnlySpan<byte> value) =>
-        System.Text.Unicode.Utf8.IsValid(value) ? Encoding.UTF8.GetString(value) : $"{value.Length} bytes that are not text (--raw writes them)";
+        System.Text.Unicode.Utf8.IsValid(value)
+            ? Encoding.UTF8.GetString(value)
+            : $"{value.Length} bytes that are not text (--raw writes them)";
 
     private static void AddValue(JsonObject json, ReadOnlySpan<byte> value)
     {
-        if (System.Text.Unicode.Utf8.IsValid(value)) json["value"] = Encoding.UTF8.GetString(value);
-        else json["valueBase64"] = Convert.ToBase64String(value);
+        if (System.Text.Unicode.Utf8.IsValid(value))
+            json["value"] = Encoding.UTF8.GetString(value);
+        else
+            json["valueBase64"] = Convert.ToBase64String(value);
     }
 
     /// <summary>Describes how and where the replicas agreed on the answer.</summary>
@@ -180,13 +274,17 @@ internal static class StoreVerbs
     }
 
     /// <summary>Describes the same for a read, with how it was answered.</summary>
-    private static string DescribeRead(KeyValueAnswer answer) => $"{Describe(answer)}, {(answer.Path == AnswerPath.Quorum ? "by quorum read" : "ordered")}";
+    private static string DescribeRead(KeyValueAnswer answer) =>
+        $"{Describe(answer)}, {(answer.Path == AnswerPath.Quorum ? "by quorum read" : "ordered")}";
 
     private static IEnumerable<string> DescribeRange(KeyValueAnswer answer)
     {
-        foreach (var item in answer.Result.Items) yield return $"{item.Key} = {Show(item.Value.Span)}  (version {item.Version})";
-        if (answer.Result.Items.IsEmpty) yield return "There are no such entries.";
-        if (answer.Result.Next is { } next) yield return $"  more: --after '{next}'";
+        foreach (var item in answer.Result.Items)
+            yield return $"{item.Key} = {Show(item.Value.Span)}  (version {item.Version})";
+        if (answer.Result.Items.IsEmpty)
+            yield return "There are no such entries.";
+        if (answer.Result.Next is { } next)
+            yield return $"  more: --after '{next}'";
         yield return DescribeRead(answer);
     }
 

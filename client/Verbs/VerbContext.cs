@@ -19,7 +19,10 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
     /// <summary>Keys and replicas that were seen so far.</summary>
     public SeenNames Seen { get; } = new();
 
-    /// <summary>Gets a client for the cluster that the command line names. If the verb then waits for an answer, the user sees why.</summary>
+    /// <summary>
+    /// Gets a client for the cluster that the command line names. If the verb then waits for an answer, the user sees
+    /// why.
+    /// </summary>
     public async Task<PbftClient> ConnectAsync(ParseResult parse, CancellationToken cancellationToken)
     {
         var target = Options.TargetOf(parse);
@@ -29,11 +32,14 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
         return client;
     }
 
-    /// <summary>The replicated grains of the cluster, to complete words. The prompt asks for them when they are first needed.</summary>
+    /// <summary>
+    /// The replicated grains of the cluster, to complete words. The prompt asks for them when they are first needed.
+    /// </summary>
     public IEnumerable<GrainContract> KnownGrains()
     {
         // The prompt completes words while it reads a line, and cannot await. It waits for a second at most.
-        if (Seen.Grains is null && Options.OfPrompt is { } prompt) Seen.Grains = Task.Run(() => AskAsync(prompt)).GetAwaiter().GetResult();
+        if (Seen.Grains is null && Options.OfPrompt is { } prompt)
+            Seen.Grains = Task.Run(() => AskAsync(prompt)).GetAwaiter().GetResult();
         return Seen.Grains ?? [];
 
         async Task<GrainContract[]?> AskAsync(ParseResult parse)
@@ -41,8 +47,14 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
             using var patience = new CancellationTokenSource(CompletionTimeout);
             try
             {
-                var client = await session.ConnectAsync(Options.TargetOf(parse), Options.TimeoutOf(parse), patience.Token);
-                return client.Cluster.Services.Contains(GrainCall.Service) ? await new GrainClient(client).DescribeAsync(patience.Token) : [];
+                var client = await session.ConnectAsync(
+                    Options.TargetOf(parse),
+                    Options.TimeoutOf(parse),
+                    patience.Token
+                );
+                return client.Cluster.Services.Contains(GrainCall.Service)
+                    ? await new GrainClient(client).DescribeAsync(patience.Token)
+                    : [];
             }
             catch (Exception failure) when (Failures.Describe(failure) is not null) // the next verb says what is wrong
             {
@@ -57,25 +69,36 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
 
     /// <summary>Makes the option for the interval of a verb that watches.</summary>
     public static Option<double> IntervalOption(string description) =>
-        new("--interval") { Description = description, HelpName = "seconds", DefaultValueFactory = static _ => 1 };
+        new("--interval")
+        {
+            Description = description,
+            HelpName = "seconds",
+            DefaultValueFactory = static _ => 1,
+        };
 
     /// <summary>Reads that option.</summary>
     /// <exception cref="UsageException">The time is out of range.</exception>
-    public static TimeSpan IntervalOf(ParseResult parse, Option<double> interval) => parse.GetValue(interval) is var seconds and >= 0.1 and <= 3600
-        ? TimeSpan.FromSeconds(seconds)
-        : throw new UsageException("--interval must be 0.1 to 3600 seconds.");
+    public static TimeSpan IntervalOf(ParseResult parse, Option<double> interval) =>
+        parse.GetValue(interval) is var seconds and >= 0.1 and <= 3600
+            ? TimeSpan.FromSeconds(seconds)
+            : throw new UsageException("--interval must be 0.1 to 3600 seconds.");
 
     /// <summary>Sets what a verb does. Its result or exception is written, and becomes the exit code.</summary>
     public void SetAction(Command verb, Func<ParseResult, CancellationToken, Task<VerbResult>> run) =>
-        verb.SetAction(async (parse, cancellationToken) =>
-        {
-            var result = await ResultOf(run, parse, cancellationToken);
-            await result.WriteAsync(io, Options.IsJson(parse));
-            return result.ExitCode;
-        });
+        verb.SetAction(
+            async (parse, cancellationToken) =>
+            {
+                var result = await ResultOf(run, parse, cancellationToken);
+                await result.WriteAsync(io, Options.IsJson(parse));
+                return result.ExitCode;
+            }
+        );
 
     private async Task<VerbResult> ResultOf(
-        Func<ParseResult, CancellationToken, Task<VerbResult>> run, ParseResult parse, CancellationToken cancellationToken)
+        Func<ParseResult, CancellationToken, Task<VerbResult>> run,
+        ParseResult parse,
+        CancellationToken cancellationToken
+    )
     {
         using var answered = new CancellationTokenSource();
         _answered = answered.Token;
@@ -85,8 +108,10 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
         }
         catch (Exception failure)
         {
-            if (failure is PbftConnectionException) await session.DisconnectAsync(); // the next verb connects again
-            if (Failures.Describe(failure) is { } result) return result;
+            if (failure is PbftConnectionException)
+                await session.DisconnectAsync(); // the next verb connects again
+            if (Failures.Describe(failure) is { } result)
+                return result;
             throw;
         }
         finally

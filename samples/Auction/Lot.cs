@@ -2,7 +2,9 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace Auction;
 
-/// <summary>A lot, with its name as the key. The highest bid wins when it closes, five minutes after its first bid.</summary>
+/// <summary>
+/// A lot, with its name as the key. The highest bid wins when it closes, five minutes after its first bid.
+/// </summary>
 public interface ILot : IReplicatedGrain
 {
     /// <summary>Bids in cents.</summary>
@@ -33,9 +35,12 @@ public sealed class Lot : ReplicatedGrain<LotState>, ILot
     /// <inheritdoc/>
     public Task<Standing> Bid(long amount)
     {
-        if (amount <= 0) throw new InvalidOperationException("A bid is more than nothing."); // the bidder gets this message
+        // The bidder gets this message.
+        if (amount <= 0)
+            throw new InvalidOperationException("A bid is more than nothing.");
         State.ClosesAt ??= Now.AddMinutes(5); // the time that the replicas agreed on, not this machine's
-        if (Now >= State.ClosesAt || amount <= State.Highest) return Task.FromResult(new Standing(false, State.Highest));
+        if (Now >= State.ClosesAt || amount <= State.Highest)
+            return Task.FromResult(new Standing(false, State.Highest));
         (State.Highest, State.Bidder) = (amount, $"{Caller}");
         return Task.FromResult(new Standing(true, amount));
     }

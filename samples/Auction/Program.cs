@@ -7,7 +7,9 @@ using OrleansPbft.Grains;
 using OrleansPbft.ReplicatedGrains;
 
 // Run four replicas in this process.
-var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { Args = args, ContentRootPath = AppContext.BaseDirectory });
+var builder = Host.CreateApplicationBuilder(
+    new HostApplicationBuilderSettings { Args = args, ContentRootPath = AppContext.BaseDirectory }
+);
 builder.Logging.SetMinimumLevel(LogLevel.Error); // at Warning, the silo also logs the stack of each refused bid
 builder.UseOrleans(static silo => silo.UseOneProcess().AddPbft());
 using var host = builder.Build();
@@ -26,7 +28,9 @@ async Task BidAsync(string name, long amount)
     try
     {
         var standing = await grains.GetPbftClient(name).GetGrain<ILot>("lamp").Bid(amount);
-        Console.WriteLine($"{name} bids {amount}: {(standing.Accepted ? "accepted" : $"too low, the highest bid is {standing.Highest}")}");
+        Console.WriteLine(
+            $"{name} bids {amount}: {(standing.Accepted ? "accepted" : $"too low, the highest bid is {standing.Highest}")}"
+        );
     }
     catch (PbftOperationException refused)
     {

@@ -33,7 +33,8 @@ public sealed class Account : ReplicatedGrain<AccountState>, IAccount
     /// <inheritdoc/>
     public async ValueTask Transfer(string to, long cents)
     {
-        if (cents < 0 || cents > State.Cents) throw new InvalidOperationException($"{Key} cannot pay {cents} cents.");
+        if (cents < 0 || cents > State.Cents)
+            throw new InvalidOperationException($"{Key} cannot pay {cents} cents.");
         State.Cents -= cents;
         await GrainFactory.GetGrain<IAccount>(to).Deposit(cents);
     }

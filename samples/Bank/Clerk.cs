@@ -9,7 +9,10 @@ public interface IClerk : IReplicatedGrain
     ValueTask CloseDay();
 }
 
-/// <summary>Plays the code that a crook has put on one machine. All four replicas are in this process, so it tells them apart by counting: the last one invents money.</summary>
+/// <summary>
+/// Plays the code that a crook has put on one machine. All four replicas are in this process, so it tells them apart by
+/// counting: the last one invents money.
+/// </summary>
 public sealed class Clerk : ReplicatedGrain, IClerk
 {
     private static int _executions;
@@ -21,7 +24,8 @@ public sealed class Clerk : ReplicatedGrain, IClerk
     public async ValueTask CloseDay()
     {
 #pragma warning disable PBFT009 // the analyzer is right: this makes replicas disagree
-        if (Interlocked.Increment(ref _executions) == 4) await GrainFactory.GetGrain<IAccount>("mallory").Deposit(1_000_000);
+        if (Interlocked.Increment(ref _executions) == 4)
+            await GrainFactory.GetGrain<IAccount>("mallory").Deposit(1_000_000);
 #pragma warning restore PBFT009
     }
 }

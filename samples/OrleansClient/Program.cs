@@ -16,9 +16,12 @@ var silos = cluster["replicas"]!.AsArray().Select(static replica => IPEndPoint.P
 
 var builder = Host.CreateApplicationBuilder();
 builder.Logging.SetMinimumLevel(LogLevel.Error);
-builder.UseOrleansClient(orleans => orleans
-    .UseStaticClustering([.. silos.Select(static silo => new IPEndPoint(silo.Address, silo.Port + 1000))]) // the gateways are 1,000 above the silos' ports
-    .Configure<ClusterOptions>(options => options.ClusterId = options.ServiceId = (string)cluster["id"]!));
+builder.UseOrleansClient(orleans =>
+    orleans
+        // The gateways are 1,000 above the silos' ports.
+        .UseStaticClustering([.. silos.Select(static silo => new IPEndPoint(silo.Address, silo.Port + 1000))])
+        .Configure<ClusterOptions>(options => options.ClusterId = options.ServiceId = (string)cluster["id"]!)
+);
 using var host = builder.Build();
 await host.StartAsync();
 

@@ -24,7 +24,13 @@ public interface ICertificate : IReplicatedGrain
 /// <param name="ValidUntil">Its last day.</param>
 /// <param name="Revoked">Why it is no longer valid; null if it is.</param>
 [GenerateSerializer]
-public sealed record Entry(string Part, string Issuer, DateTimeOffset IssuedAt, DateOnly ValidUntil, string? Revoked = null);
+public sealed record Entry(
+    string Part,
+    string Issuer,
+    DateTimeOffset IssuedAt,
+    DateOnly ValidUntil,
+    string? Revoked = null
+);
 
 /// <summary>What the replicas remember of a certificate.</summary>
 public sealed class CertificateState
@@ -39,7 +45,8 @@ public sealed class Certificate : ReplicatedGrain<CertificateState>, ICertificat
     /// <inheritdoc/>
     public Task<Entry> Issue(string part, DateOnly validUntil)
     {
-        if (State.Entry is { Revoked: null }) throw new InvalidOperationException($"{Key} has a certificate already.");
+        if (State.Entry is { Revoked: null })
+            throw new InvalidOperationException($"{Key} has a certificate already.");
         State.Entry = new(part, $"{Caller}", Now, validUntil);
         return Task.FromResult(State.Entry);
     }
@@ -47,7 +54,8 @@ public sealed class Certificate : ReplicatedGrain<CertificateState>, ICertificat
     /// <inheritdoc/>
     public Task<Entry> Revoke(string reason)
     {
-        if (State.Entry?.Issuer != $"{Caller}") throw new InvalidOperationException($"Only the issuer can revoke the certificate of {Key}.");
+        if (State.Entry?.Issuer != $"{Caller}")
+            throw new InvalidOperationException($"Only the issuer can revoke the certificate of {Key}.");
         State.Entry = State.Entry with { Revoked = reason };
         return Task.FromResult(State.Entry);
     }

@@ -15,14 +15,24 @@ using Warehouse;
 var folder = Path.GetFullPath(args[0]);
 var replica = int.Parse(args[1], CultureInfo.InvariantCulture);
 
-var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { ContentRootPath = AppContext.BaseDirectory });
+var builder = Host.CreateApplicationBuilder(
+    new HostApplicationBuilderSettings { ContentRootPath = AppContext.BaseDirectory }
+);
 builder.Logging.SetMinimumLevel(LogLevel.Warning);
 builder.Logging.AddFilter("Microsoft.Extensions.Hosting", LogLevel.Critical); // a failed start is reported below
 try
 {
-    builder.UseOrleans(silo => silo
-        .UseMembershipFile(Path.Combine(folder, "silos.json"), "warehouse", siloPort: 11111 + replica, gatewayPort: 30000 + replica) // in production: your own clustering
-        .AddPbft(Path.Combine(folder, $"replica-{replica}"), usesTls: true));
+    builder.UseOrleans(silo =>
+        silo
+        // In production: your own clustering.
+        .UseMembershipFile(
+                Path.Combine(folder, "silos.json"),
+                "warehouse",
+                siloPort: 11111 + replica,
+                gatewayPort: 30000 + replica
+            )
+            .AddPbft(Path.Combine(folder, $"replica-{replica}"), usesTls: true)
+    );
     using var host = builder.Build();
     await host.StartAsync();
     Console.WriteLine("Ready. Write what comes or goes, such as: apples 5");
@@ -46,7 +56,10 @@ static async Task ServeAsync(IHost host)
     var grains = host.Services.GetRequiredService<IGrainFactory>();
     while (await Console.In.ReadLineAsync() is { } line)
     {
-        if (line.Split(' ') is not [var item, var text] || !long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number))
+        if (
+            line.Split(' ') is not [var item, var text]
+            || !long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
+        )
         {
             Console.WriteLine("Write a thing and how many, such as: apples 5");
             continue;
@@ -56,7 +69,8 @@ static async Task ServeAsync(IHost host)
         {
             Console.WriteLine($"{item}: {await grains.GetGrain<IShelfGrain>(item).Add(number)}");
         }
-        catch (Exception failure) when (failure is PbftException or OrleansException or TimeoutException) // the silo of that shelf may just have ended
+        // The silo of that shelf may just have ended.
+        catch (Exception failure) when (failure is PbftException or OrleansException or TimeoutException)
         {
             Console.WriteLine($"{failure.Message}\nPerhaps it was counted. To see how many there are, write: {item} 0");
         }

@@ -5,16 +5,22 @@ using OrleansPbft.Grains;
 
 namespace Warehouse;
 
-/// <summary>How many of one thing are in stock. The grain itself is an ordinary one, on whichever silo Orleans puts it.</summary>
+/// <summary>
+/// How many of one thing are in stock. The grain itself is an ordinary one, on whichever silo Orleans puts it.
+/// </summary>
 [Alias("Warehouse.IShelfGrain")]
 public interface IShelfGrain : IGrainWithStringKey
 {
-    /// <summary>Adds <paramref name="count"/> things, or takes them if it is negative. Returns how many there are now.</summary>
+    /// <summary>
+    /// Adds <paramref name="count"/> things, or takes them if it is negative. Returns how many there are now.
+    /// </summary>
     [Alias("Add")]
     Task<long> Add(long count);
 }
 
-/// <summary>Keeps the number in the PBFT cluster. So it is right although one of the silos may lie, and it survives any of them.</summary>
+/// <summary>
+/// Keeps the number in the PBFT cluster. So it is right although one of the silos may lie, and it survives any of them.
+/// </summary>
 public sealed class ShelfGrain(IGrainFactory grains) : Grain, IShelfGrain
 {
     private readonly KeyValueClient _store = new(grains.GetPbftClient("warehouse"));

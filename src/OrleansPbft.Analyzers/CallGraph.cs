@@ -3,7 +3,10 @@ using Microsoft.CodeAnalysis;
 
 namespace OrleansPbft.Analyzers;
 
-/// <summary>Which code of a compilation can run which other code of it. Its nodes are members, and types: a type's node runs when the type is created.</summary>
+/// <summary>
+/// Which code of a compilation can run which other code of it. Its nodes are members, and types: a type's node runs
+/// when the type is created.
+/// </summary>
 internal sealed class CallGraph(IAssemblySymbol assembly)
 {
     private readonly ConcurrentBag<(ISymbol From, ISymbol To)> _edges = [];
@@ -11,76 +14,113 @@ internal sealed class CallGraph(IAssemblySymbol assembly)
     public bool Contains(ISymbol symbol) => SymbolEqualityComparer.Default.Equals(symbol.ContainingAssembly, assembly);
 
     /// <summary>The member that <paramref name="symbol"/> overrides, if it does.</summary>
-    public static ISymbol? OverriddenFrom(ISymbol symbol) => symbol switch
-    {
-        IMethodSymbol method => method.OverriddenMethod,
-        IPropertySymbol property => property.OverriddenProperty,
-        _ => null,
-    };
+    public static ISymbol? OverriddenFrom(ISymbol symbol) =>
+        symbol switch
+        {
+            IMethodSymbol method => method.OverriddenMethod,
+            IPropertySymbol property => property.OverriddenProperty,
+            _ => null,
+        };
 
     /// <summary>Adds that <paramref name="caller"/> uses <paramref name="used"/>.</summary>
     public void Add(ISymbol caller, ISymbol used)
     {
-        if (!Contains(used)) return;
+        if (!Contains(used))
+            return;
         Connect(caller, used);
-        if (used is IMethodSymbol { MethodKind: MethodKind.Constructor }) Connect(caller, used.ContainingType);
-        if (used.IsStatic) foreach (var constructor in used.ContainingType.StaticConstructors) Connect(caller, constructor);
+        if (used is IMethodSymbol { MethodKind: MethodKind.Constructor })
+            Connect(caller, used.ContainingType);
+        if (used.IsStatic)
+            foreach (var constructor in used.ContainingType.StaticConstructors)
+                Connect(caller, constructor);
     }
 
     /// <summary>Adds a member that has code, and returns the node of that code.</summary>
     public ISymbol AddMember(ISymbol member)
     {
-        if (member is IFieldSymbol or IPropertySymbol && !member.IsStatic) return member.ContainingType; // initialisers run when an object is created
-        if (member is IMethodSymbol { AssociatedSymbol: { } property }) Connect(property, member);
+        // Initialisers run when an object is created.
+        if (member is IFieldSymbol or IPropertySymbol && !member.IsStatic)
+            return member.ContainingType;
+        if (member is IMethodSymbol { AssociatedSymbol: { } property })
+            Connect(property, member);
         return member;
     }
 
     /// <summary>Adds what runs without being named: overrides and implementations.</summary>
     /// <param name="type">The type.</param>
-    /// <param name="isCalledFromOutside">True if its interfaces are called by somebody else, even if they are declared here.</param>
+    /// <param name="isCalledFromOutside">
+    /// True if its interfaces are called by somebody else, even if they are declared here.
+    /// </param>
     public void AddType(INamedTypeSymbol type, bool isCalledFromOutside)
     {
         if (type.BaseType is { } ancestor && Contains(ancestor))
         {
             Connect(type, ancestor);
-            foreach (var constructor in ancestor.InstanceConstructors.Where(static constructor => constructor.Parameters.IsEmpty)) Connect(type, constructor);
+            foreach (
+                var constructor in ancestor.InstanceConstructors.Where(static constructor =>
+                    constructor.Parameters.IsEmpty
+                )
+            )
+                Connect(type, constructor);
         }
 
         foreach (var member in type.GetMembers())
         {
-            if (OverriddenFrom(member) is { } overridden) Implement(overridden, member);
+            if (OverriddenFrom(member) is { } overridden)
+                Implement(overridden, member);
         }
 
         foreach (var contract in type.AllInterfaces.SelectMany(static contract => contract.GetMembers()))
         {
-            if (type.FindImplementationForInterfaceMember(contract) is { } member) Implement(contract, member);
+            if (type.FindImplementationForInterfaceMember(contract) is { } member)
+                Implement(contract, member);
         }
 
         // Code outside the compilation may call whatever it knows of an object, so that is reached with the type.
         void Implement(ISymbol contract, ISymbol member)
         {
-            if (Contains(contract)) Connect(contract, member);
-            if (!Contains(contract) || isCalledFromOutside) Connect(type, member);
+            if (Contains(contract))
+                Connect(contract, member);
+            if (!Contains(contract) || isCalledFromOutside)
+                Connect(type, member);
         }
     }
 
-    /// <summary>Adds what JSON runs when <paramref name="user"/> reads or writes <paramref name="data"/>: initialisers, a constructor and properties.</summary>
+    /// <summary>
+    /// Adds what JSON runs when <paramref name="user"/> reads or writes <paramref name="data"/>: initialisers, a
+    /// constructor and properties.
+    /// </summary>
     public void AddData(ISymbol user, ITypeSymbol? data, HashSet<ISymbol> seen)
     {
-        if (data is IArrayTypeSymbol array) AddData(user, array.ElementType, seen);
-        if (data is not INamedTypeSymbol { OriginalDefinition: var type } named) return;
-        foreach (var argument in named.TypeArguments) AddData(user, argument, seen);
-        if (!Contains(type) || !seen.Add(type)) return;
-        var constructors = type.InstanceConstructors.OrderByDescending(static one => (Marks(one, "JsonConstructor").Any(), IsPublic(one), one.Parameters.IsEmpty));
-        var properties = type.GetMembers().OfType<IPropertySymbol>()
-            .Where(static one => !one.IsStatic && (IsPublic(one) || Marks(one, "JsonInclude").Any()) && !Marks(one, "JsonIgnore").Any(static mark => mark.NamedArguments.IsEmpty));
-        var heirs = Marks(type, "JsonDerivedType").Select(static mark => mark.ConstructorArguments.FirstOrDefault().Value as ITypeSymbol);
-        foreach (var member in constructors.Take(1).Concat<ISymbol>(properties)) Add(user, member);
-        foreach (var next in properties.Select(static one => one.Type).Concat(heirs).Append(type.BaseType)) AddData(user, next, seen);
+        if (data is IArrayTypeSymbol array)
+            AddData(user, array.ElementType, seen);
+        if (data is not INamedTypeSymbol { OriginalDefinition: var type } named)
+            return;
+        foreach (var argument in named.TypeArguments)
+            AddData(user, argument, seen);
+        if (!Contains(type) || !seen.Add(type))
+            return;
+        var constructors = type.InstanceConstructors.OrderByDescending(static one =>
+            (Marks(one, "JsonConstructor").Any(), IsPublic(one), one.Parameters.IsEmpty)
+        );
+        var properties = type.GetMembers()
+            .OfType<IPropertySymbol>()
+            .Where(static one =>
+                !one.IsStatic
+                && (IsPublic(one) || Marks(one, "JsonInclude").Any())
+                && !Marks(one, "JsonIgnore").Any(static mark => mark.NamedArguments.IsEmpty)
+            );
+        var heirs = Marks(type, "JsonDerivedType")
+            .Select(static mark => mark.ConstructorArguments.FirstOrDefault().Value as ITypeSymbol);
+        foreach (var member in constructors.Take(1).Concat<ISymbol>(properties))
+            Add(user, member);
+        foreach (var next in properties.Select(static one => one.Type).Concat(heirs).Append(type.BaseType))
+            AddData(user, next, seen);
 
         static bool IsPublic(ISymbol member) => member.DeclaredAccessibility == Accessibility.Public;
 
-        static IEnumerable<AttributeData> Marks(ISymbol symbol, string name) => symbol.GetAttributes().Where(mark => mark.AttributeClass?.Name == name + "Attribute");
+        static IEnumerable<AttributeData> Marks(ISymbol symbol, string name) =>
+            symbol.GetAttributes().Where(mark => mark.AttributeClass?.Name == name + "Attribute");
     }
 
     /// <summary>Everything that <paramref name="services"/> can run, each with the first service that does.</summary>
@@ -92,7 +132,8 @@ internal sealed class CallGraph(IAssemblySymbol assembly)
         {
             Follow(next, [service, .. service.InstanceConstructors], symbol =>
             {
-                if (reached.ContainsKey(symbol)) return false;
+                if (reached.ContainsKey(symbol))
+                    return false;
                 reached.Add(symbol, service);
                 return true;
             });
@@ -101,15 +142,20 @@ internal sealed class CallGraph(IAssemblySymbol assembly)
         return reached;
     }
 
-    /// <summary>Visits <paramref name="start"/> and everything that <paramref name="next"/> leads to from there, as long as it is new.</summary>
+    /// <summary>
+    /// Visits <paramref name="start"/> and everything that <paramref name="next"/> leads to from there, as long as it
+    /// is new.
+    /// </summary>
     public static void Follow(ILookup<ISymbol, ISymbol> next, IEnumerable<ISymbol> start, Func<ISymbol, bool> isNew)
     {
         var open = new Stack<ISymbol>(start);
         while (open.Count > 0)
         {
             var symbol = open.Pop();
-            if (!isNew(symbol)) continue;
-            foreach (var neighbour in next[symbol]) open.Push(neighbour);
+            if (!isNew(symbol))
+                continue;
+            foreach (var neighbour in next[symbol])
+                open.Push(neighbour);
         }
     }
 

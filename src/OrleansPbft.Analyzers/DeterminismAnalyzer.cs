@@ -4,7 +4,10 @@ using Microsoft.CodeAnalysis.Diagnostics;
 
 namespace OrleansPbft.Analyzers;
 
-/// <summary>Finds code that makes the replicas of a service disagree: in the service, and in everything of the same project that it runs.</summary>
+/// <summary>
+/// Finds code that makes the replicas of a service disagree: in the service, and in everything of the same project that
+/// it runs.
+/// </summary>
 [DiagnosticAnalyzer(LanguageNames.CSharp)]
 public sealed class DeterminismAnalyzer : DiagnosticAnalyzer
 {
@@ -19,9 +22,13 @@ public sealed class DeterminismAnalyzer : DiagnosticAnalyzer
         context.RegisterCompilationStartAction(static start =>
         {
             var replicated = new ReplicatedCode(start.Compilation);
-            if (!replicated.IsPossible) return;
+            if (!replicated.IsPossible)
+                return;
             var findings = new Findings(start.Compilation.Assembly, replicated);
-            start.RegisterSymbolAction(symbol => findings.AddType((INamedTypeSymbol)symbol.Symbol), SymbolKind.NamedType);
+            start.RegisterSymbolAction(
+                symbol => findings.AddType((INamedTypeSymbol)symbol.Symbol),
+                SymbolKind.NamedType
+            );
             start.RegisterOperationBlockAction(block => findings.AddMember(block.OwningSymbol, block.OperationBlocks));
             start.RegisterCompilationEndAction(end => findings.Report(end.ReportDiagnostic));
         });

@@ -6,9 +6,14 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
-/// <summary>What a client must know about a cluster: the keys of its replicas, and its limits. This is the answer of <c>GET /v1/cluster</c>, checked.</summary>
-/// <remarks>If you fetch it from a silo, you trust that silo for the replicas' keys. To trust no silo, load it from a file (<see cref="LoadAsync"/>)
-/// that you got in another way.</remarks>
+/// <summary>
+/// What a client must know about a cluster: the keys of its replicas, and its limits. This is the answer of <c>GET
+/// /v1/cluster</c>, checked.
+/// </summary>
+/// <remarks>
+/// If you fetch it from a silo, you trust that silo for the replicas' keys. To trust no silo, load it from a file
+/// (<see cref="LoadAsync"/>) that you got in another way.
+/// </remarks>
 public sealed class ClusterInfo
 {
     /// <summary>Where a silo serves it.</summary>
@@ -32,10 +37,10 @@ public sealed class ClusterInfo
             Cluster = membership.Cluster,
             Authentication = options.Authentication,
             SessionWindow = options.SessionWindow,
-            RequestBytesMax = options.RequestBytesMax,
-            ResultBytesMax = options.ResultBytesMax,
-            OperationsMax = options.OperationsMax,
-            BatchBytesMax = Math.Max(options.BatchBytesMax, options.RequestBytesMax),
+            MaxRequestBytes = options.MaxRequestBytes,
+            MaxResultBytes = options.MaxResultBytes,
+            MaxOperationsPerRequest = options.MaxOperationsPerRequest,
+            MaxBatchBytes = Math.Max(options.MaxBatchBytes, options.MaxRequestBytes),
         };
     }
 
@@ -54,7 +59,10 @@ public sealed class ClusterInfo
     /// <summary>The names of the services, in their order.</summary>
     public IReadOnlyList<string> Services => _services;
 
-    /// <summary>The options that concern clients: session window and limits. The others have their defaults and mean nothing here.</summary>
+    /// <summary>
+    /// The options that concern clients: session window and limits. The others have their defaults and mean nothing
+    /// here.
+    /// </summary>
     internal ProtocolOptions Options { get; }
 
     /// <summary>Addresses operations to a service.</summary>
@@ -63,32 +71,46 @@ public sealed class ClusterInfo
 
     /// <summary>Finds the place of a service.</summary>
     /// <exception cref="ArgumentException">The cluster has no such service.</exception>
-    internal int PlaceOf(string service) => Array.IndexOf(_services, service) is var place and >= 0
-        ? place
-        : throw new ArgumentException($"This cluster has no service '{service}', but {string.Join(" and ", _services)}.", nameof(service));
+    internal int PlaceOf(string service) =>
+        Array.IndexOf(_services, service) is var place and >= 0
+            ? place
+            : throw new ArgumentException(
+                $"This cluster has no service '{service}', but {string.Join(" and ", _services)}.",
+                nameof(service)
+            );
 
     /// <summary>Makes the JSON document of <c>GET /v1/cluster</c>.</summary>
-    internal ClusterDocument ToDocument() => new()
-    {
-        ClusterId = Id.ToString(),
-        N = Cluster.Replicas,
-        F = Cluster.MaxFaulty,
-        Quorum = Cluster.Quorum,
-        Service = Service,
-        SessionWindow = Options.SessionWindow,
-        RequestBytesMax = Options.RequestBytesMax,
-        ResultBytesMax = Options.ResultBytesMax,
-        OperationsMax = Options.OperationsMax,
-        Authentication = Options.Authentication.ToString(),
-        Parameters = Membership.Parameters.ToHex(),
-        Replicas = [.. Membership.Replicas.Select(static (key, id) => new ReplicaDocument { Id = id, PublicKey = key.ToString() })],
-    };
+    internal ClusterDocument ToDocument() =>
+        new()
+        {
+            ClusterId = Id.ToString(),
+            N = Cluster.Replicas,
+            F = Cluster.MaxFaulty,
+            Quorum = Cluster.Quorum,
+            Service = Service,
+            SessionWindow = Options.SessionWindow,
+            MaxRequestBytes = Options.MaxRequestBytes,
+            MaxResultBytes = Options.MaxResultBytes,
+            MaxOperationsPerRequest = Options.MaxOperationsPerRequest,
+            Authentication = Options.Authentication.ToString(),
+            Parameters = Membership.Parameters.ToHex(),
+            Replicas =
+            [
+                .. Membership.Replicas.Select(
+                    static (key, id) => new ReplicaDocument { Id = id, PublicKey = key.ToString() }
+                ),
+            ],
+        };
 
     /// <summary>The document as JSON.</summary>
     public string ToJson() => JsonSerializer.Serialize(ToDocument(), ClusterDocumentJson.Default.ClusterDocument);
 
     /// <summary>Checks a document. If it contradicts itself, returns false and a sentence that says why.</summary>
-    internal static bool TryCreate(ClusterDocument document, [NotNullWhen(true)] out ClusterInfo? cluster, [NotNullWhen(false)] out string? problem)
+    internal static bool TryCreate(
+        ClusterDocument document,
+        [NotNullWhen(true)] out ClusterInfo? cluster,
+        [NotNullWhen(false)] out string? problem
+    )
     {
         ArgumentNullException.ThrowIfNull(document);
         cluster = null;
@@ -102,13 +124,19 @@ public sealed class ClusterInfo
         var keys = new PublicKey[document.N];
         for (var i = 0; i < keys.Length; i++)
         {
-            if (document.Replicas[i] is { } replica && replica.Id == i && PublicKey.TryParse(replica.PublicKey, out keys[i])) continue;
+            if (
+                document.Replicas[i] is { } replica
+                && replica.Id == i
+                && PublicKey.TryParse(replica.PublicKey, out keys[i])
+            )
+                continue;
             problem = $"Replica {i} is missing, out of order, or its key is not 64 bytes in base64.";
             return false;
         }
 
         problem = Membership.FindProblem(keys);
-        if (problem is not null) return false;
+        if (problem is not null)
+            return false;
 
         var parameters = Digest.Zero;
         if (document.Parameters is { } hex && !TryReadDigest(hex, out parameters))
@@ -118,16 +146,21 @@ public sealed class ClusterInfo
         }
 
         var mode = document.Authentication ?? nameof(AuthenticationMode.Signatures);
-        if (!Enum.TryParse<AuthenticationMode>(mode, ignoreCase: true, out var authentication) || !Enum.IsDefined(authentication))
+        if (
+            !Enum.TryParse<AuthenticationMode>(mode, ignoreCase: true, out var authentication)
+            || !Enum.IsDefined(authentication)
+        )
         {
-            problem = $"The mode of authentication ('{document.Authentication}') must be one of {string.Join(", ", Enum.GetNames<AuthenticationMode>())}.";
+            problem =
+                $"The mode of authentication ('{document.Authentication}') must be one of {string.Join(", ", Enum.GetNames<AuthenticationMode>())}.";
             return false;
         }
 
         var membership = new Membership(ImmutableArray.Create(keys), parameters);
         if (membership.Id.ToString() != document.ClusterId)
         {
-            problem = $"It claims to describe the cluster {document.ClusterId}, but its keys and parameters belong to {membership.Id}.";
+            problem =
+                $"It claims to describe the cluster {document.ClusterId}, but its keys and parameters belong to {membership.Id}.";
             return false;
         }
 
@@ -136,22 +169,29 @@ public sealed class ClusterInfo
             Cluster = membership.Cluster,
             Authentication = authentication,
             SessionWindow = document.SessionWindow,
-            RequestBytesMax = document.RequestBytesMax,
-            ResultBytesMax = document.ResultBytesMax,
-            OperationsMax = document.OperationsMax,
-            BatchBytesMax = Math.Clamp(document.RequestBytesMax, 1 << 20, 128 << 20),
-            SessionReplyBytesMax = 256 << 20, // the largest values, because the document does not have the real ones
-            PendingBytesMax = int.MaxValue,
+            MaxRequestBytes = document.MaxRequestBytes,
+            MaxResultBytes = document.MaxResultBytes,
+            MaxOperationsPerRequest = document.MaxOperationsPerRequest,
+            MaxBatchBytes = Math.Clamp(document.MaxRequestBytes, 1 << 20, 128 << 20),
+            MaxSessionReplyBytes = 256 << 20, // the largest values, because the document does not have the real ones
+            MaxPendingBytes = int.MaxValue,
         };
         problem = options.Problems() is { Count: > 0 } problems ? string.Join(' ', problems) : null;
-        if (problem is not null) return false;
+        if (problem is not null)
+            return false;
 
         cluster = new(membership, options, document.Service);
         return true;
     }
 
-    /// <summary>Reads the JSON of <c>GET /v1/cluster</c>. If it is something else, returns false and a sentence that says why.</summary>
-    public static bool TryParse(ReadOnlySpan<byte> json, [NotNullWhen(true)] out ClusterInfo? cluster, [NotNullWhen(false)] out string? problem)
+    /// <summary>
+    /// Reads the JSON of <c>GET /v1/cluster</c>. If it is something else, returns false and a sentence that says why.
+    /// </summary>
+    public static bool TryParse(
+        ReadOnlySpan<byte> json,
+        [NotNullWhen(true)] out ClusterInfo? cluster,
+        [NotNullWhen(false)] out string? problem
+    )
     {
         cluster = null;
         try
@@ -171,7 +211,10 @@ public sealed class ClusterInfo
         return false;
     }
 
-    /// <summary>Reads a file with the saved JSON of <c>GET /v1/cluster</c>. Its keys are then pinned, whatever a silo says later.</summary>
+    /// <summary>
+    /// Reads a file with the saved JSON of <c>GET /v1/cluster</c>. Its keys are then pinned, whatever a silo says
+    /// later.
+    /// </summary>
     /// <exception cref="InvalidDataException">The file has other content, or contradicts itself.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static async Task<ClusterInfo> LoadAsync(string path, CancellationToken cancellationToken = default)
@@ -185,19 +228,25 @@ public sealed class ClusterInfo
     /// <summary>Asks a silo which cluster it serves.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer does not describe a cluster. The message says what to do.</exception>
+    /// <exception cref="PbftConnectionException">
+    /// Nobody answers there, or the answer does not describe a cluster. The message says what to do.
+    /// </exception>
     public static async Task<ClusterInfo> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default)
     {
         var json = await SiloHttp.GetAsync(endpoint, Path, cancellationToken);
         return TryParse(json, out var cluster, out var problem)
             ? cluster
-            : throw new PbftConnectionException($"The answer of {endpoint} to GET {Path} does not describe a cluster: {problem}", false);
+            : throw new PbftConnectionException(
+                $"The answer of {endpoint} to GET {Path} does not describe a cluster: {problem}",
+                false
+            );
     }
 
     private static bool TryReadDigest(string hex, out Digest digest)
     {
         Span<byte> bytes = stackalloc byte[Digest.Bytes];
-        var ok = hex.Length == 2 * Digest.Bytes
+        var ok =
+            hex.Length == 2 * Digest.Bytes
             && Convert.FromHexString(hex, bytes, out _, out _) == System.Buffers.OperationStatus.Done;
         digest = ok ? new(bytes) : default;
         return ok;

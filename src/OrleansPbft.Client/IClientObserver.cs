@@ -2,18 +2,27 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Observes everything that a <see cref="PbftClient"/> sends, and every single reply, even after f + 1 equal ones. It is for people and tests, and
-/// decides nothing.</summary>
-/// <remarks>Several threads may call it at the same time. It must be quick, must not throw, and must not call the client. A client with an observer
-/// verifies every reply. Without one it drops the replies that nobody waits for.</remarks>
+/// <summary>
+/// Observes everything that a <see cref="PbftClient"/> sends, and every single reply, even after f + 1 equal ones. It
+/// is for people and tests, and decides nothing.
+/// </summary>
+/// <remarks>
+/// Several threads may call it at the same time. It must be quick, must not throw, and must not call the client. A
+/// client with an observer verifies every reply. Without one it drops the replies that nobody waits for.
+/// </remarks>
 internal interface IClientObserver
 {
-    /// <summary>The client gives a request to the transport, for the first time or again. Without a connection the request waits in the client.</summary>
+    /// <summary>
+    /// The client gives a request to the transport, for the first time or again. Without a connection the request waits
+    /// in the client.
+    /// </summary>
     /// <param name="request">The request.</param>
     /// <param name="to">The replicas that it goes to.</param>
     void OnSent(RequestId request, ReplicaSet to);
 
-    /// <summary>A replica answered, and the reply proves that it comes from that replica. Its content may still be false.</summary>
+    /// <summary>
+    /// A replica answered, and the reply proves that it comes from that replica. Its content may still be false.
+    /// </summary>
     /// <param name="reply">The reply. Others use it too, so do not change it.</param>
     void OnReply(Reply reply);
 

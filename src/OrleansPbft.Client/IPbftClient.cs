@@ -1,16 +1,29 @@
 namespace OrleansPbft.Client;
 
-/// <summary>Submits operations and reads to the cluster, and returns what f + 1 replicas agreed on. It is a <see cref="PbftClient"/>, or a grain that
-/// wraps one.</summary>
+/// <summary>
+/// Submits operations and reads to the cluster, and returns what f + 1 replicas agreed on. It is a
+/// <see cref="PbftClient"/>, or a grain that wraps one.
+/// </summary>
 public interface IPbftClient
 {
-    /// <summary>Gets a client of another service of the cluster, in the same session. Without it, operations are for the cluster's first service.</summary>
-    /// <param name="service">The service's name, which is that of its class unless it was added under another one.</param>
+    /// <summary>
+    /// Gets a client of another service of the cluster, in the same session. Without it, operations are for the
+    /// cluster's first service.
+    /// </summary>
+    /// <param name="service">
+    /// The service's name, which is that of its class unless it was added under another one.
+    /// </param>
     IPbftClient For(string service);
 
     /// <inheritdoc cref="PbftClient.SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
-    Task<BundleOutcome> SubmitAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken = default);
+    Task<BundleOutcome> SubmitAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken = default
+    );
 
     /// <inheritdoc cref="PbftClient.QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
-    Task<BundleOutcome> QueryAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken = default);
+    Task<BundleOutcome> QueryAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken = default
+    );
 }

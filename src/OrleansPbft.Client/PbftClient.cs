@@ -5,11 +5,14 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>A client of a cluster. It has its own key, talks to all replicas, and accepts an answer when f + 1 of them give the same one.</summary>
+/// <summary>
+/// A client of a cluster. It has its own key, talks to all replicas, and accepts an answer when f + 1 of them give the
+/// same one.
+/// </summary>
 /// <remarks>
-/// Concurrent calls share requests by themselves
-/// (<see cref="PbftClientOptions.SharesRequests"/>). A request is sent again until it is answered or its time is over, if necessary over new connections.
-/// It is executed only once, because its session and number stay the same. That holds even if the cluster restarts, provided that it keeps its state.
+/// Concurrent calls share requests by themselves (<see cref="PbftClientOptions.SharesRequests"/>). A request is sent
+/// again until it is answered or its time is over, if necessary over new connections. It is executed only once, because
+/// its session and number stay the same. That holds even if the cluster restarts, provided that it keeps its state.
 /// This machine's clock must be right to within five minutes. Thread-safe.
 /// </remarks>
 public sealed class PbftClient : IPbftClient, IAsyncDisposable
@@ -19,27 +22,32 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private readonly ClientMailboxes _mailboxes;
     private readonly RequestDispatcher _requests;
     private readonly ReadDispatcher _reads;
-    private ClusterConnection? _ownConnection; // disposed with this client, as is its key; null if both belong to the caller
+
+    // Disposed with this client, as is its key; null if both belong to the caller.
+    private ClusterConnection? _ownConnection;
     private int _isDisposed;
 
     /// <summary>Makes a client.</summary>
     /// <param name="cluster">The cluster that it talks to.</param>
     /// <param name="keyPair">The key of the client. Not disposed with the client.</param>
     /// <param name="transport">Reaches the replicas. Not disposed with the client.</param>
-    /// <param name="verifier">Verifies signatures. If clients share it, a signature under many replies is verified only once.</param>
+    /// <param name="verifier">
+    /// Verifies signatures. If clients share it, a signature under many replies is verified only once.
+    /// </param>
     /// <param name="options">How it behaves.</param>
     /// <param name="time">The clock and the timers; the system's by default.</param>
-    /// <exception cref="ArgumentException">The options contradict themselves. The message lists all problems.</exception>
+    /// <exception cref="ArgumentException">
+    /// The options contradict themselves. The message lists all problems.
+    /// </exception>
     internal PbftClient(
         ClusterInfo cluster,
         KeyPair keyPair,
         IClusterTransport transport,
         SignatureVerifier verifier,
         PbftClientOptions? options = null,
-        TimeProvider? time = null)
-        : this(cluster, keyPair, transport, options, time, new(cluster, transport, verifier, time))
-    {
-    }
+        TimeProvider? time = null
+    )
+        : this(cluster, keyPair, transport, options, time, new(cluster, transport, verifier, time)) { }
 
     /// <summary>Makes a client that shares its mailbox with other clients of the same key.</summary>
     internal PbftClient(
@@ -48,11 +56,13 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         IClusterTransport transport,
         PbftClientOptions? options,
         TimeProvider? time,
-        ClientMailboxes mailboxes)
+        ClientMailboxes mailboxes
+    )
     {
         ArgumentNullException.ThrowIfNull(keyPair);
         options ??= new();
-        if (options.Problems() is { Count: > 0 } problems) throw new ArgumentException(string.Join(' ', problems), nameof(options));
+        if (options.Problems() is { Count: > 0 } problems)
+            throw new ArgumentException(string.Join(' ', problems), nameof(options));
 
         (Cluster, _keyPair, _mailboxes) = (cluster, keyPair, mailboxes);
         var mailbox = mailboxes.Take(keyPair);
@@ -63,13 +73,22 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     }
 
     /// <summary>Connects to a cluster.</summary>
-    /// <param name="where">The address of a silo, such as http://127.0.0.1:5080, or several of one Orleans cluster with commas. For a federation, the path of
-    /// the client's folder, which <c>pbft keys init</c> or <c>pbft keys client</c> made. Its key is used, and a new one for a silo.</param>
+    /// <param name="where">
+    /// The address of a silo, such as http://127.0.0.1:5080, or several of one Orleans cluster with commas. For a
+    /// federation, the path of the client's folder, which <c>pbft keys init</c> or <c>pbft keys client</c> made. Its
+    /// key is used, and a new one for a silo.
+    /// </param>
     /// <param name="options">How the client behaves.</param>
     /// <param name="cancellationToken">Stops waiting.</param>
     /// <exception cref="ArgumentException">There is neither an address nor such a folder.</exception>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer does not describe a cluster.</exception>
-    public static async Task<PbftClient> ConnectAsync(string where, PbftClientOptions? options = null, CancellationToken cancellationToken = default)
+    /// <exception cref="PbftConnectionException">
+    /// Nobody answers there, or the answer does not describe a cluster.
+    /// </exception>
+    public static async Task<PbftClient> ConnectAsync(
+        string where,
+        PbftClientOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
         var target = ClusterTarget.Parse(where);
         var keys = target.CreateKeys();
@@ -83,7 +102,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         }
         catch
         {
-            if (connection is not null) await connection.DisposeAsync();
+            if (connection is not null)
+                await connection.DisposeAsync();
             keys.Dispose();
             throw;
         }
@@ -104,94 +124,164 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
 
     /// <summary>Has one operation ordered and executed.</summary>
     /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
-    public Task<OperationOutcome> SubmitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken = default) =>
-        SubmitAsync(operation, _context.Options.RequestTimeout, cancellationToken);
+    public Task<OperationOutcome> SubmitAsync(
+        ReadOnlyMemory<byte> operation,
+        CancellationToken cancellationToken = default
+    ) => SubmitAsync(operation, _context.Options.RequestTimeout, cancellationToken);
 
     /// <summary>Has one operation ordered and executed, with a time-out of its own.</summary>
     /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, TimeSpan, CancellationToken)"/>
-    public async Task<OperationOutcome> SubmitAsync(ReadOnlyMemory<byte> operation, TimeSpan timeout, CancellationToken cancellationToken = default)
+    public async Task<OperationOutcome> SubmitAsync(
+        ReadOnlyMemory<byte> operation,
+        TimeSpan timeout,
+        CancellationToken cancellationToken = default
+    )
     {
         var outcome = await SubmitAsync([operation], timeout, cancellationToken);
         return new(outcome.Results[0], outcome.View, outcome.Sequence, outcome.Replicas);
     }
 
     /// <summary>Has a bundle of operations ordered and executed, one after another with nothing in between.</summary>
-    /// <param name="operations">1 to B operations, together at most RequestBytesMax long. Do not change them before the task ends.</param>
-    /// <param name="cancellationToken">Stops waiting. Operations that were already sent may still be executed, once.</param>
+    /// <param name="operations">
+    /// 1 to B operations, together at most MaxRequestBytes long. Do not change them before the task ends.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// Stops waiting. Operations that were already sent may still be executed, once.
+    /// </param>
     /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
     /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled.</exception>
-    /// <exception cref="PbftTimeoutException">Fewer than f + 1 equal answers came within <see cref="PbftClientOptions.RequestTimeout"/>. The outcome is unknown if
-    /// <see cref="PbftException.MayHaveExecuted"/> is true.</exception>
-    /// <exception cref="PbftBusyException">The cluster was too busy all that time, or too many requests wait in this client.</exception>
-    /// <exception cref="PbftConnectionException">There was no connection to the cluster, or the client was disposed while the request waited.</exception>
-    /// <exception cref="PbftSessionLostException">The cluster cannot say whether the operations were executed, or this machine's clock is wrong.</exception>
-    /// <exception cref="PbftResultDroppedException">The operations were executed, but the cluster no longer keeps their results.</exception>
+    /// <exception cref="PbftTimeoutException">
+    /// Fewer than f + 1 equal answers came within <see cref="PbftClientOptions.RequestTimeout"/>. The outcome is
+    /// unknown if <see cref="PbftException.MayHaveExecuted"/> is true.
+    /// </exception>
+    /// <exception cref="PbftBusyException">
+    /// The cluster was too busy all that time, or too many requests wait in this client.
+    /// </exception>
+    /// <exception cref="PbftConnectionException">
+    /// There was no connection to the cluster, or the client was disposed while the request waited.
+    /// </exception>
+    /// <exception cref="PbftSessionLostException">
+    /// The cluster cannot say whether the operations were executed, or this machine's clock is wrong.
+    /// </exception>
+    /// <exception cref="PbftResultDroppedException">
+    /// The operations were executed, but the cluster no longer keeps their results.
+    /// </exception>
     /// <exception cref="ObjectDisposedException">The client was already disposed.</exception>
-    public Task<BundleOutcome> SubmitAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken = default) =>
-        SubmitAsync(operations, _context.Options.RequestTimeout, cancellationToken);
+    public Task<BundleOutcome> SubmitAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken = default
+    ) => SubmitAsync(operations, _context.Options.RequestTimeout, cancellationToken);
 
-    /// <summary>Has a bundle of operations ordered and executed, with a time-out of its own. Until then it waits through restarts and outages.</summary>
-    /// <param name="operations">1 to B operations, together at most RequestBytesMax long. Do not change them before the task ends.</param>
+    /// <summary>
+    /// Has a bundle of operations ordered and executed, with a time-out of its own. Until then it waits through
+    /// restarts and outages.
+    /// </summary>
+    /// <param name="operations">
+    /// 1 to B operations, together at most MaxRequestBytes long. Do not change them before the task ends.
+    /// </param>
     /// <param name="timeout">How long it may take in all, instead of <see cref="PbftClientOptions.RequestTimeout"/>.
     /// <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
     /// <param name="cancellationToken">Stops waiting.</param>
     /// <exception cref="ArgumentOutOfRangeException">The time-out is neither above 0 nor infinite.</exception>
     /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
-    public Task<BundleOutcome> SubmitAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, TimeSpan timeout, CancellationToken cancellationToken = default) =>
-        SubmitAsync(service: 0, operations, timeout, cancellationToken);
+    public Task<BundleOutcome> SubmitAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        TimeSpan timeout,
+        CancellationToken cancellationToken = default
+    ) => SubmitAsync(service: 0, operations, timeout, cancellationToken);
 
     /// <summary>Answers one read-only operation, without ordering it if possible.</summary>
     /// <inheritdoc cref="QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
-    public Task<OperationOutcome> QueryAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken = default) =>
-        QueryAsync(operation, _context.Options.RequestTimeout, cancellationToken);
+    public Task<OperationOutcome> QueryAsync(
+        ReadOnlyMemory<byte> operation,
+        CancellationToken cancellationToken = default
+    ) => QueryAsync(operation, _context.Options.RequestTimeout, cancellationToken);
 
     /// <summary>Answers one read-only operation, with a time-out of its own.</summary>
     /// <inheritdoc cref="QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, TimeSpan, CancellationToken)"/>
-    public async Task<OperationOutcome> QueryAsync(ReadOnlyMemory<byte> operation, TimeSpan timeout, CancellationToken cancellationToken = default)
+    public async Task<OperationOutcome> QueryAsync(
+        ReadOnlyMemory<byte> operation,
+        TimeSpan timeout,
+        CancellationToken cancellationToken = default
+    )
     {
         var outcome = await QueryAsync([operation], timeout, cancellationToken);
         return new(outcome.Results[0], outcome.View, outcome.Sequence, outcome.Replicas) { Path = outcome.Path };
     }
 
-    /// <summary>Answers read-only operations from one state of the service, without ordering them if possible.</summary>
+    /// <summary>
+    /// Answers read-only operations from one state of the service, without ordering them if possible.
+    /// </summary>
     /// <remarks>
-    /// The client asks all replicas. The answer is as new as if it had been ordered. The replicas may not agree in time, because a write is under way, one
-    /// of them lies, or too many are silent. Then the operations are ordered like any others. So are operations that the service does not answer as a
-    /// query, so an operation that writes does write.
+    /// The client asks all replicas. The answer is as new as if it had been ordered. The replicas may not agree in
+    /// time, because a write is under way, one of them lies, or too many are silent. Then the operations are ordered
+    /// like any others. So are operations that the service does not answer as a query, so an operation that writes does
+    /// write.
     /// </remarks>
-    /// <param name="operations">1 to B read-only operations, together at most RequestBytesMax long. Do not change them before the task ends.</param>
+    /// <param name="operations">
+    /// 1 to B read-only operations, together at most MaxRequestBytes long. Do not change them before the task ends.
+    /// </param>
     /// <param name="cancellationToken">Stops waiting.</param>
     /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
     /// <exception cref="PbftException">The operations had to be ordered, and
     /// <see cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/> failed.</exception>
-    public Task<BundleOutcome> QueryAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken = default) =>
-        QueryAsync(operations, _context.Options.RequestTimeout, cancellationToken);
+    public Task<BundleOutcome> QueryAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken = default
+    ) => QueryAsync(operations, _context.Options.RequestTimeout, cancellationToken);
 
     /// <summary>Answers read-only operations from one state of the service, with a time-out of its own.</summary>
-    /// <param name="operations">1 to B read-only operations, together at most RequestBytesMax long. Do not change them before the task ends.</param>
-    /// <param name="timeout">How long it may take in all, including ordering. <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
+    /// <param name="operations">
+    /// 1 to B read-only operations, together at most MaxRequestBytes long. Do not change them before the task ends.
+    /// </param>
+    /// <param name="timeout">
+    /// How long it may take in all, including ordering. <see cref="Timeout.InfiniteTimeSpan"/> for ever.
+    /// </param>
     /// <param name="cancellationToken">Stops waiting.</param>
     /// <exception cref="ArgumentOutOfRangeException">The time-out is neither above 0 nor infinite.</exception>
     /// <inheritdoc cref="QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
-    public Task<BundleOutcome> QueryAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, TimeSpan timeout, CancellationToken cancellationToken = default) =>
-        QueryAsync(service: 0, operations, timeout, cancellationToken);
+    public Task<BundleOutcome> QueryAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        TimeSpan timeout,
+        CancellationToken cancellationToken = default
+    ) => QueryAsync(service: 0, operations, timeout, cancellationToken);
 
-    /// <summary>Gives up all requests and stops. A key and a transport that were given to the client stay open for their owners.</summary>
+    /// <summary>
+    /// Gives up all requests and stops. A key and a transport that were given to the client stay open for their owners.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
-        if (Interlocked.Exchange(ref _isDisposed, 1) == 1) return;
+        if (Interlocked.Exchange(ref _isDisposed, 1) == 1)
+            return;
         await _requests.DisposeAsync();
         await _reads.DisposeAsync();
         _mailboxes.Return(_keyPair);
-        if (_ownConnection is null) return;
+        if (_ownConnection is null)
+            return;
         await _ownConnection.DisposeAsync();
         _keyPair.Dispose();
     }
 
-    private Task<BundleOutcome> SubmitAsync(int service, IReadOnlyList<ReadOnlyMemory<byte>> operations, TimeSpan timeout, CancellationToken cancellationToken) =>
-        _requests.SubmitAsync(Prepare(service, operations, timeout), _context.Now, timeout, parent: null, cancellationToken);
+    private Task<BundleOutcome> SubmitAsync(
+        int service,
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    ) =>
+        _requests.SubmitAsync(
+            Prepare(service, operations, timeout),
+            _context.Now,
+            timeout,
+            parent: null,
+            cancellationToken
+        );
 
-    private async Task<BundleOutcome> QueryAsync(int service, IReadOnlyList<ReadOnlyMemory<byte>> operations, TimeSpan timeout, CancellationToken cancellationToken)
+    private async Task<BundleOutcome> QueryAsync(
+        int service,
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         var bundle = Prepare(service, operations, timeout);
         cancellationToken.ThrowIfCancellationRequested();
@@ -213,31 +303,45 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         }
         catch (Exception failure) when (span is not null && failure is not OperationCanceledException)
         {
-            span.SetStatus(ActivityStatusCode.Error, failure.Message).SetTag(PbftTelemetry.ErrorType, failure.GetType().FullName);
+            span.SetStatus(ActivityStatusCode.Error, failure.Message)
+                .SetTag(PbftTelemetry.ErrorType, failure.GetType().FullName);
             throw;
         }
         finally
         {
-            if (span is not null) Spans.End(span);
+            if (span is not null)
+                Spans.End(span);
         }
     }
 
     /// <summary>Checks the arguments of a call, and addresses its operations to their service.</summary>
-    private ReadOnlyMemory<byte>[] Prepare(int service, IReadOnlyList<ReadOnlyMemory<byte>> operations, TimeSpan timeout)
+    private ReadOnlyMemory<byte>[] Prepare(
+        int service,
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        TimeSpan timeout
+    )
     {
         ArgumentNullException.ThrowIfNull(operations);
-        if (ExecutionScope.Current is { } scope) throw scope.Refuse("a PbftClient");
-        if (timeout != Timeout.InfiniteTimeSpan) ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeout, TimeSpan.Zero);
+        if (ExecutionScope.Current is { } scope)
+            throw scope.Refuse("a PbftClient");
+        if (timeout != Timeout.InfiniteTimeSpan)
+            ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeout, TimeSpan.Zero);
         var (bundle, limits) = (Cluster.Address(operations, service), _context.Protocol);
-        if (bundle.Length < 1 || bundle.Length > limits.OperationsMax)
+        if (bundle.Length < 1 || bundle.Length > limits.MaxOperationsPerRequest)
         {
-            throw new ArgumentException($"A request has 1 to {limits.OperationsMax} operations, not {bundle.Length}.", nameof(operations));
+            throw new ArgumentException(
+                $"A request has 1 to {limits.MaxOperationsPerRequest} operations, not {bundle.Length}.",
+                nameof(operations)
+            );
         }
 
         var bytes = _context.RequestBytes(bundle.Length, bundle.Sum(static operation => (long)operation.Length));
-        return bytes <= limits.RequestBytesMax
+        return bytes <= limits.MaxRequestBytes
             ? bundle
-            : throw new ArgumentException($"The request takes {bytes} bytes; this cluster allows {limits.RequestBytesMax}.", nameof(operations));
+            : throw new ArgumentException(
+                $"The request takes {bytes} bytes; this cluster allows {limits.MaxRequestBytes}.",
+                nameof(operations)
+            );
     }
 
     /// <summary>The same client, for one of the cluster's services.</summary>
@@ -245,10 +349,14 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     {
         public IPbftClient For(string service) => client.For(service);
 
-        public Task<BundleOutcome> SubmitAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken) =>
-            client.SubmitAsync(service, operations, client._context.Options.RequestTimeout, cancellationToken);
+        public Task<BundleOutcome> SubmitAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        ) => client.SubmitAsync(service, operations, client._context.Options.RequestTimeout, cancellationToken);
 
-        public Task<BundleOutcome> QueryAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken) =>
-            client.QueryAsync(service, operations, client._context.Options.RequestTimeout, cancellationToken);
+        public Task<BundleOutcome> QueryAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        ) => client.QueryAsync(service, operations, client._context.Options.RequestTimeout, cancellationToken);
     }
 }

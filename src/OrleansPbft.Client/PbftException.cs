@@ -7,27 +7,38 @@ namespace OrleansPbft.Client;
 /// <param name="message">A sentence for a person, with what to do next.</param>
 /// <param name="mayHaveExecuted">See <see cref="MayHaveExecuted"/>.</param>
 /// <param name="inner">The exception that caused it, if there is one.</param>
-public abstract class PbftException(string code, string message, bool mayHaveExecuted, Exception? inner = null) : Exception(message, inner)
+public abstract class PbftException(string code, string message, bool mayHaveExecuted, Exception? inner = null)
+    : Exception(message, inner)
 {
-    /// <summary>Names the kind of failure for programs. The HTTP API and the console's JSON use the same names.</summary>
+    /// <summary>
+    /// Names the kind of failure for programs. The HTTP API and the console's JSON use the same names.
+    /// </summary>
     public string Code { get; } = code;
 
-    /// <summary>Whether the operations may have been executed, or may still be. False means that they were not and never will be.</summary>
+    /// <summary>
+    /// Whether the operations may have been executed, or may still be. False means that they were not and never will
+    /// be.
+    /// </summary>
     public bool MayHaveExecuted { get; } = mayHaveExecuted;
 }
 
 /// <summary>Fewer than f + 1 replicas gave the same answer in time.</summary>
-/// <remarks>If <see cref="PbftException.MayHaveExecuted"/> is true, the outcome is unknown: read what the operations change before you repeat them.</remarks>
+/// <remarks>
+/// If <see cref="PbftException.MayHaveExecuted"/> is true, the outcome is unknown: read what the operations change
+/// before you repeat them.
+/// </remarks>
 /// <param name="message">What was waited for, and how long.</param>
 /// <param name="mayHaveExecuted">False only if the request never left this client.</param>
 /// <param name="inner">What went wrong in this client in the meantime, if anything did.</param>
-public sealed class PbftTimeoutException(string message, bool mayHaveExecuted, Exception? inner = null) : PbftException("no-quorum", message, mayHaveExecuted, inner);
+public sealed class PbftTimeoutException(string message, bool mayHaveExecuted, Exception? inner = null)
+    : PbftException("no-quorum", message, mayHaveExecuted, inner);
 
 /// <summary>The cluster was too busy until the request's time was up, or the queue of this client is full.</summary>
 /// <param name="message">Says who is busy.</param>
 /// <param name="retryAfter">See <see cref="RetryAfter"/>.</param>
 /// <param name="mayHaveExecuted">False if the queue of this client is full.</param>
-public sealed class PbftBusyException(string message, TimeSpan retryAfter, bool mayHaveExecuted) : PbftException("busy", message, mayHaveExecuted)
+public sealed class PbftBusyException(string message, TimeSpan retryAfter, bool mayHaveExecuted)
+    : PbftException("busy", message, mayHaveExecuted)
 {
     /// <summary>How long to wait before the next attempt.</summary>
     public TimeSpan RetryAfter { get; } = retryAfter;
@@ -45,31 +56,40 @@ public sealed class PbftNotListedException : PbftException
 {
     /// <summary>Makes the exception.</summary>
     /// <param name="client">This client.</param>
-    /// <param name="mayHaveExecuted">Whether the request was sent. Replicas with another list may have executed it.</param>
+    /// <param name="mayHaveExecuted">
+    /// Whether the request was sent. Replicas with another list may have executed it.
+    /// </param>
     public PbftNotListedException(ClientId client, bool mayHaveExecuted)
         : this(
             $"This cluster serves only listed clients, and the client {client} is not on its list. Ask one of the organisations to allow it, "
-            + "with the console's 'keys allow' and the line that 'keys client' printed. Or use a listed key with --config.",
-            mayHaveExecuted)
-    {
-    }
+                + "with the console's 'keys allow' and the line that 'keys client' printed. Or use a listed key with --config.",
+            mayHaveExecuted
+        ) { }
 
     internal PbftNotListedException(string message, bool mayHaveExecuted)
-        : base("not-listed", message, mayHaveExecuted)
-    {
-    }
+        : base("not-listed", message, mayHaveExecuted) { }
 }
 
-/// <summary>The cluster cannot say whether the request was executed: it expired long ago, or this machine's clock is wrong
-/// by several minutes.</summary>
-/// <remarks>The client opens a new session for the next requests. It does not repeat this one, because the cluster may have executed it.</remarks>
+/// <summary>
+/// The cluster cannot say whether the request was executed: it expired long ago, or this machine's clock is wrong by
+/// several minutes.
+/// </summary>
+/// <remarks>
+/// The client opens a new session for the next requests. It does not repeat this one, because the cluster may have
+/// executed it.
+/// </remarks>
 /// <param name="message">What the replicas said.</param>
-public sealed class PbftSessionLostException(string message) : PbftException("session-lost", message, mayHaveExecuted: true);
+public sealed class PbftSessionLostException(string message)
+    : PbftException("session-lost", message, mayHaveExecuted: true);
 
 /// <summary>The cluster executed the operations once, but no longer keeps their results.</summary>
 /// <param name="sequence">See <see cref="Sequence"/>.</param>
 public sealed class PbftResultDroppedException(SequenceNumber sequence)
-    : PbftException("result-dropped", $"The operations were executed at {sequence}, but the cluster no longer keeps their results. Read what they changed.", mayHaveExecuted: true)
+    : PbftException(
+        "result-dropped",
+        $"The operations were executed at {sequence}, but the cluster no longer keeps their results. Read what they changed.",
+        mayHaveExecuted: true
+    )
 {
     /// <summary>The sequence number at which they were executed.</summary>
     public SequenceNumber Sequence { get; } = sequence;
@@ -86,25 +106,39 @@ public sealed class PbftOperationException(OperationStatus status, string messag
 
     /// <summary>Returns the data of a result that is <see cref="OperationStatus.Done"/>.</summary>
     /// <exception cref="PbftOperationException">It is not.</exception>
-    internal static ReadOnlyMemory<byte> ThrowUnlessDone(in OperationResult result) => result.Status switch
-    {
-        OperationStatus.Done => result.Data,
-        OperationStatus.Rejected => throw new PbftOperationException(result.Status, System.Text.Encoding.UTF8.GetString(result.Data.Span)),
-        OperationStatus.ResultTooLarge => throw new PbftOperationException(result.Status, "The request had no room left for this operation; nothing changed. Ask for less."),
-        _ => throw new PbftOperationException(result.Status, "The service failed on this operation; nothing changed."),
-    };
+    internal static ReadOnlyMemory<byte> ThrowUnlessDone(in OperationResult result) =>
+        result.Status switch
+        {
+            OperationStatus.Done => result.Data,
+            OperationStatus.Rejected => throw new PbftOperationException(
+                result.Status,
+                System.Text.Encoding.UTF8.GetString(result.Data.Span)
+            ),
+            OperationStatus.ResultTooLarge => throw new PbftOperationException(
+                result.Status,
+                "The request had no room left for this operation; nothing changed. Ask for less."
+            ),
+            _ => throw new PbftOperationException(
+                result.Status,
+                "The service failed on this operation; nothing changed."
+            ),
+        };
 }
 
-/// <summary>f + 1 replicas agreed on an answer that no correct replica gives, or more than f of them disagree with the rest. So more than f are faulty, they run
-/// different versions, or the service is not deterministic.</summary>
+/// <summary>
+/// f + 1 replicas agreed on an answer that no correct replica gives, or more than f of them disagree with the rest. So
+/// more than f are faulty, they run different versions, or the service is not deterministic.
+/// </summary>
 /// <param name="message">What they answered.</param>
-public sealed class PbftFaultyClusterException(string message) : PbftException("faulty-cluster", message, mayHaveExecuted: true);
+public sealed class PbftFaultyClusterException(string message)
+    : PbftException("faulty-cluster", message, mayHaveExecuted: true);
 
 /// <summary>A silo refused a request of its HTTP API. Nothing changed.</summary>
 /// <param name="status">See <see cref="Status"/>.</param>
 /// <param name="code">The kind of refusal in one word, as the silo gave it.</param>
 /// <param name="message">What the silo said.</param>
-public sealed class PbftRefusedException(int status, string code, string message) : PbftException(code, message, mayHaveExecuted: false)
+public sealed class PbftRefusedException(int status, string code, string message)
+    : PbftException(code, message, mayHaveExecuted: false)
 {
     /// <summary>The HTTP status that the silo answered with.</summary>
     public int Status { get; } = status;

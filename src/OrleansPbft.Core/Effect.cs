@@ -10,13 +10,18 @@ internal enum EffectKind : byte
     /// <see cref="Send"/>, <see cref="Reply"/> or <see cref="AnswerRead"/>.</summary>
     Persist,
 
-    /// <summary>Seal the vote or message and send it to all other replicas. A proposal also goes to this replica's own <c>Replica</c>.</summary>
+    /// <summary>
+    /// Seal the vote or message and send it to all other replicas. A proposal also goes to this replica's own
+    /// <c>Replica</c>.
+    /// </summary>
     Broadcast,
 
     /// <summary>Seal the vote or message and send it to <see cref="Effect.To"/>.</summary>
     Send,
 
-    /// <summary>Send <see cref="Effect.Envelope"/> to <see cref="Effect.To"/> unchanged: somebody else sealed it.</summary>
+    /// <summary>
+    /// Send <see cref="Effect.Envelope"/> to <see cref="Effect.To"/> unchanged: somebody else sealed it.
+    /// </summary>
     Relay,
 
     /// <summary>Seal <see cref="Effect.ReplyMessage"/> and send it to its client.</summary>
@@ -31,13 +36,18 @@ internal enum EffectKind : byte
     /// <summary>Give <see cref="Effect.LeaderUpdate"/> to this replica's own <c>Leader</c>.</summary>
     InformLeader,
 
-    /// <summary>Step with <see cref="Input.Tick"/> at <see cref="Effect.At"/> or soon after. A newer one replaces the older ones.</summary>
+    /// <summary>
+    /// Step with <see cref="Input.Tick"/> at <see cref="Effect.At"/> or soon after. A newer one replaces the older
+    /// ones.
+    /// </summary>
     WakeAt,
 
     /// <summary>Log, count and show <see cref="Effect.Evidence"/>: a replica is faulty.</summary>
     Accuse,
 
-    /// <summary>Tell people and instruments of <see cref="Effect.Event"/>. Nothing in the protocol depends on it.</summary>
+    /// <summary>
+    /// Tell people and instruments of <see cref="Effect.Event"/>. Nothing in the protocol depends on it.
+    /// </summary>
     Report,
 }
 
@@ -49,7 +59,14 @@ internal readonly struct Effect
     private readonly long _number;
     private readonly byte _detail;
 
-    private Effect(EffectKind kind, object? subject = null, in Vote vote = default, ReplicaId to = default, long number = 0, byte detail = 0)
+    private Effect(
+        EffectKind kind,
+        object? subject = null,
+        in Vote vote = default,
+        ReplicaId to = default,
+        long number = 0,
+        byte detail = 0
+    )
     {
         Kind = kind;
         _subject = subject;
@@ -75,7 +92,10 @@ internal readonly struct Effect
     public IPeerMessage Message => (IPeerMessage)_subject!;
 
     /// <summary>The input that the receiver's machine gets from this. For observers.</summary>
-    public Input AsInput() => IsVote ? Input.Of(_vote) : _subject is Request request ? Input.Of(request) : Message.AsInput();
+    public Input AsInput() =>
+        IsVote ? Input.Of(_vote)
+        : _subject is Request request ? Input.Of(request)
+        : Message.AsInput();
 
     /// <summary>The sealed bytes to pass on unchanged, of a <see cref="EffectKind.Relay"/>.</summary>
     public ReadOnlyMemory<byte> Envelope => Request?.Envelope ?? Message.Envelope;
@@ -103,10 +123,24 @@ internal readonly struct Effect
 
     /// <summary>What happened.</summary>
     public ProtocolEvent Event =>
-        new((ProtocolEventKind)_detail, _vote.View, _vote.Sequence, _vote.Digest, To, _number, _subject as Batch, _subject as string);
+        new(
+            (ProtocolEventKind)_detail,
+            _vote.View,
+            _vote.Sequence,
+            _vote.Digest,
+            To,
+            _number,
+            _subject as Batch,
+            _subject as string
+        );
 
-    internal static Effect Persist(JournalRecordKind kind, View view, SequenceNumber sequence, Digest digest, object? subject = null) =>
-        new(EffectKind.Persist, subject, new Vote(0, view, sequence, digest, default), detail: (byte)kind);
+    internal static Effect Persist(
+        JournalRecordKind kind,
+        View view,
+        SequenceNumber sequence,
+        Digest digest,
+        object? subject = null
+    ) => new(EffectKind.Persist, subject, new Vote(0, view, sequence, digest, default), detail: (byte)kind);
 
     internal static Effect Broadcast(in Vote vote) => new(EffectKind.Broadcast, vote: vote);
 
@@ -133,20 +167,32 @@ internal readonly struct Effect
     internal static Effect Accuse(Evidence evidence) => new(EffectKind.Accuse, evidence);
 
     internal static Effect Report(
-        ProtocolEventKind kind, View view, SequenceNumber sequence, Digest digest = default, ReplicaId about = default, long amount = 0, Batch? batch = null) =>
-        new(EffectKind.Report, batch, new Vote(0, view, sequence, digest, default), about, amount, (byte)kind);
+        ProtocolEventKind kind,
+        View view,
+        SequenceNumber sequence,
+        Digest digest = default,
+        ReplicaId about = default,
+        long amount = 0,
+        Batch? batch = null
+    ) => new(EffectKind.Report, batch, new Vote(0, view, sequence, digest, default), about, amount, (byte)kind);
 
-    internal static Effect Report(ProtocolEventKind kind, View view, SequenceNumber sequence, string detail, long amount = 0) =>
-        new(EffectKind.Report, detail, new Vote(0, view, sequence, default, default), default, amount, (byte)kind);
+    internal static Effect Report(
+        ProtocolEventKind kind,
+        View view,
+        SequenceNumber sequence,
+        string detail,
+        long amount = 0
+    ) => new(EffectKind.Report, detail, new Vote(0, view, sequence, default, default), default, amount, (byte)kind);
 
     /// <inheritdoc/>
-    public override string ToString() => Kind switch
-    {
-        EffectKind.Persist => $"Persist {Record.Kind} {_vote.View} {_vote.Sequence} d:{_vote.Digest}",
-        EffectKind.Broadcast => $"Broadcast {(IsVote ? _vote.ToString() : _subject)}",
-        EffectKind.Send or EffectKind.Relay => $"{Kind} to {To} {(IsVote ? _vote.ToString() : _subject)}",
-        EffectKind.WakeAt => $"WakeAt {_number}",
-        EffectKind.Report => $"Report {Event.Kind} {_vote.View} {_vote.Sequence}",
-        _ => $"{Kind} {_subject}",
-    };
+    public override string ToString() =>
+        Kind switch
+        {
+            EffectKind.Persist => $"Persist {Record.Kind} {_vote.View} {_vote.Sequence} d:{_vote.Digest}",
+            EffectKind.Broadcast => $"Broadcast {(IsVote ? _vote.ToString() : _subject)}",
+            EffectKind.Send or EffectKind.Relay => $"{Kind} to {To} {(IsVote ? _vote.ToString() : _subject)}",
+            EffectKind.WakeAt => $"WakeAt {_number}",
+            EffectKind.Report => $"Report {Event.Kind} {_vote.View} {_vote.Sequence}",
+            _ => $"{Kind} {_subject}",
+        };
 }

@@ -27,11 +27,15 @@ internal enum EvidenceKind : byte
     /// <summary>A donor sent a chunk that does not match its digest.</summary>
     WrongChunk,
 
-    /// <summary>A primary proposed a request that its client did not sign. It must verify signatures before it proposes.</summary>
+    /// <summary>
+    /// A primary proposed a request that its client did not sign. It must verify signatures before it proposes.
+    /// </summary>
     UnverifiedRequest,
 }
 
-/// <summary>Shows that a replica sent something that no correct replica sends. Evidence is kept and shown, never thrown.</summary>
+/// <summary>
+/// Shows that a replica sent something that no correct replica sends. Evidence is kept and shown, never thrown.
+/// </summary>
 /// <param name="Kind">What it did.</param>
 /// <param name="Accused">Who did it.</param>
 /// <param name="View">v.</param>
@@ -48,7 +52,8 @@ internal sealed record Evidence(
     Digest First,
     Digest Second,
     ReadOnlyMemory<byte> FirstEnvelope = default,
-    ReadOnlyMemory<byte> SecondEnvelope = default)
+    ReadOnlyMemory<byte> SecondEnvelope = default
+)
 {
     /// <inheritdoc/>
     public override string ToString() => $"{Kind} by {Accused} at {View} {Sequence}: d:{First} and d:{Second}";

@@ -17,7 +17,9 @@ internal interface IReplicaState
     /// <summary>The highest sequence number of this view with a proposal or with f + 1 votes, and at least h.</summary>
     SequenceNumber HighestOpen { get; }
 
-    /// <summary>The highest sequence number that was ever prepared, executed or stable here. It never goes down.</summary>
+    /// <summary>
+    /// The highest sequence number that was ever prepared, executed or stable here. It never goes down.
+    /// </summary>
     SequenceNumber HighestPrepared { get; }
 
     /// <summary>The re-proposed batches that a view needs and this replica lacks, by sequence number.</summary>
@@ -31,7 +33,9 @@ internal interface IReplicaState
     /// <summary>The first view that this replica has not given up.</summary>
     View WantedView { get; }
 
-    /// <summary>True when f + 1 others want a later view. This one is about to end, or this replica missed its end.</summary>
+    /// <summary>
+    /// True when f + 1 others want a later view. This one is about to end, or this replica missed its end.
+    /// </summary>
     bool IsViewOver { get; }
 
     // Checkpointer
@@ -55,7 +59,9 @@ internal interface IReplicaState
 
     SequenceNumber LastExecuted { get; }
 
-    /// <summary>The final reply to a request that was executed or never will be. Null if it may still be executed.</summary>
+    /// <summary>
+    /// The final reply to a request that was executed or never will be. Null if it may still be executed.
+    /// </summary>
     Reply? FindReply(Request request);
 
     /// <summary>True if the replicated access list admits the client.</summary>

@@ -57,10 +57,14 @@ internal enum InputKind : byte
     /// <summary>Time passed: the instant asked for by <see cref="EffectKind.WakeAt"/> has come.</summary>
     Tick,
 
-    /// <summary>The journal now keeps the state at n. A crash can no longer lose it, nor what is executed after it.</summary>
+    /// <summary>
+    /// The journal now keeps the state at n. A crash can no longer lose it, nor what is executed after it.
+    /// </summary>
     StateSaved,
 
-    /// <summary>The host's wall clock was set, or has drifted from the host's steady clock, which steps are told.</summary>
+    /// <summary>
+    /// The host's wall clock was set, or has drifted from the host's steady clock, which steps are told.
+    /// </summary>
     WallClock,
 
     /// <summary>The host is about to stop in good order.</summary>
@@ -174,7 +178,8 @@ internal readonly struct Input
     /// <summary>A client's request.</summary>
     /// <param name="request">The request.</param>
     /// <param name="forwardedBy">The replica that passed it on; null if its client sent it.</param>
-    public static Input Of(Request request, ReplicaId? forwardedBy = null) => new(InputKind.Request, request, 1 + (forwardedBy?.Index ?? -1));
+    public static Input Of(Request request, ReplicaId? forwardedBy = null) =>
+        new(InputKind.Request, request, 1 + (forwardedBy?.Index ?? -1));
 
     /// <summary>A proposal.</summary>
     public static Input Of(PrePrepare proposal) => new(InputKind.PrePrepare, proposal);
@@ -222,14 +227,15 @@ internal readonly struct Input
     public static Input Of(ReadReply reply) => new(InputKind.ReadReply, reply);
 
     /// <inheritdoc/>
-    public override string ToString() => Kind switch
-    {
-        InputKind.Vote => _vote.ToString(),
-        InputKind.Tick => "TICK",
-        InputKind.Resign => "RESIGN",
-        InputKind.Gone => $"GONE {Peer}",
-        InputKind.StateSaved => $"STATE-SAVED {Saved}",
-        InputKind.WallClock => $"WALL-CLOCK {_number}",
-        _ => _subject?.ToString() ?? "",
-    };
+    public override string ToString() =>
+        Kind switch
+        {
+            InputKind.Vote => _vote.ToString(),
+            InputKind.Tick => "TICK",
+            InputKind.Resign => "RESIGN",
+            InputKind.Gone => $"GONE {Peer}",
+            InputKind.StateSaved => $"STATE-SAVED {Saved}",
+            InputKind.WallClock => $"WALL-CLOCK {_number}",
+            _ => _subject?.ToString() ?? "",
+        };
 }

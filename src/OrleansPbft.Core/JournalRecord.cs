@@ -12,10 +12,15 @@ internal enum JournalRecordKind : byte
     /// <summary>d is prepared at (v, n): an entry of P.</summary>
     Prepared,
 
-    /// <summary>d committed at (v, n), so it will be executed at n whatever happens. The record has its batch if no earlier one does.</summary>
+    /// <summary>
+    /// d committed at (v, n), so it will be executed at n whatever happens. The record has its batch if no earlier one
+    /// does.
+    /// </summary>
     Committed,
 
-    /// <summary>The record has this replica's state at the stable checkpoint n. Once that is saved, everything up to n can go.</summary>
+    /// <summary>
+    /// The record has this replica's state at the stable checkpoint n. Once that is saved, everything up to n can go.
+    /// </summary>
     StableState,
 
     /// <summary>This replica left all views before v for good. The record has its VIEW-CHANGE for v.</summary>
@@ -24,21 +29,31 @@ internal enum JournalRecordKind : byte
     /// <summary>View v is active here. The record has its NEW-VIEW.</summary>
     ViewEntered,
 
-    /// <summary>What this replica knows of its own incarnation and its peers' incarnations. The newest record holds everything.</summary>
+    /// <summary>
+    /// What this replica knows of its own incarnation and its peers' incarnations. The newest record holds everything.
+    /// </summary>
     Incarnations,
 
-    /// <summary>The state at the stable checkpoint n was fetched. The records before it do not lead there, so it is saved at
-    /// once. The replica says nothing that relies on it before <see cref="InputKind.StateSaved"/>.</summary>
+    /// <summary>
+    /// The state at the stable checkpoint n was fetched. The records before it do not lead there, so it is saved at
+    /// once. The replica says nothing that relies on it before <see cref="InputKind.StateSaved"/>.
+    /// </summary>
     StateFetched,
 
-    /// <summary>The checkpoint at n with digest d is stable, and the window begins behind it. The record has its certificate.</summary>
+    /// <summary>
+    /// The checkpoint at n with digest d is stable, and the window begins behind it. The record has its certificate.
+    /// </summary>
     Certificate,
 
-    /// <summary>This replica gave up all views before v. It works on in its view until q replicas have given that up.</summary>
+    /// <summary>
+    /// This replica gave up all views before v. It works on in its view until q replicas have given that up.
+    /// </summary>
     ViewsGivenUp,
 
-    /// <summary>This replica's state at n had the digest d, and a quorum certified another one. The journal sets a copy of itself aside before it writes
-    /// this record, because the state is replaced next.</summary>
+    /// <summary>
+    /// This replica's state at n had the digest d, and a quorum certified another one. The journal sets a copy of
+    /// itself aside before it writes this record, because the state is replaced next.
+    /// </summary>
     StateDiverged,
 }
 
@@ -47,9 +62,17 @@ internal enum JournalRecordKind : byte
 /// <param name="View">v; <see cref="View.Initial"/> for a checkpoint.</param>
 /// <param name="Sequence">n.</param>
 /// <param name="Digest">d.</param>
-/// <param name="Subject">What the record has beside these numbers, by <see cref="JournalRecordKind"/>. A <see cref="PrePrepare"/> for PrePrepared,
-/// and for a Committed whose batch no earlier record has. The <see cref="ViewChange"/> for ViewLeft. The <see cref="NewView"/> for ViewEntered. The
-/// <see cref="StableCheckpoint"/> for Certificate. The <see cref="StateSnapshot"/> for StableState and StateFetched. The <see cref="KnownIncarnations"/>
-/// for Incarnations. Otherwise null.</param>
+/// <param name="Subject">
+/// What the record has beside these numbers, by <see cref="JournalRecordKind"/>. A <see cref="PrePrepare"/> for
+/// PrePrepared, and for a Committed whose batch no earlier record has. The <see cref="ViewChange"/> for ViewLeft. The
+/// <see cref="NewView"/> for ViewEntered. The <see cref="StableCheckpoint"/> for Certificate. The
+/// <see cref="StateSnapshot"/> for StableState and StateFetched. The <see cref="KnownIncarnations"/> for Incarnations.
+/// Otherwise null.
+/// </param>
 internal readonly record struct JournalRecord(
-    JournalRecordKind Kind, View View, SequenceNumber Sequence, Digest Digest, object? Subject);
+    JournalRecordKind Kind,
+    View View,
+    SequenceNumber Sequence,
+    Digest Digest,
+    object? Subject
+);

@@ -27,56 +27,90 @@ internal enum ProtocolEventKind : byte
     /// <summary>An input was ignored; <see cref="ProtocolEvent.Amount"/> is the <see cref="IgnoreReason"/>.</summary>
     Ignored,
 
-    /// <summary>A request was refused because too many are waiting; <see cref="ProtocolEvent.Amount"/> is how many.</summary>
+    /// <summary>
+    /// A request was refused because too many are waiting; <see cref="ProtocolEvent.Amount"/> is how many.
+    /// </summary>
     RefusedBusy,
 
-    /// <summary>Missing messages were resent to <see cref="ProtocolEvent.About"/>; <see cref="ProtocolEvent.Amount"/> is how many.</summary>
+    /// <summary>
+    /// Missing messages were resent to <see cref="ProtocolEvent.About"/>; <see cref="ProtocolEvent.Amount"/> is how
+    /// many.
+    /// </summary>
     Resent,
 
-    /// <summary>This replica begins to fetch the state at n: its peers dropped log that it still needs, or its own state is wrong.</summary>
+    /// <summary>
+    /// This replica begins to fetch the state at n: its peers dropped log that it still needs, or its own state is
+    /// wrong.
+    /// </summary>
     TransferStarted,
 
-    /// <summary>The state at n was fetched; <see cref="ProtocolEvent.Amount"/> is how many bytes were transferred.</summary>
+    /// <summary>
+    /// The state at n was fetched; <see cref="ProtocolEvent.Amount"/> is how many bytes were transferred.
+    /// </summary>
     TransferCompleted,
 
-    /// <summary>A donor did not answer in time, sent something wrong, or no longer has the state. Others are asked for its chunks.</summary>
+    /// <summary>
+    /// A donor did not answer in time, sent something wrong, or no longer has the state. Others are asked for its
+    /// chunks.
+    /// </summary>
     DonorDropped,
 
     /// <summary>This replica's state differs from what q replicas certified.</summary>
     StateDiverged,
 
-    /// <summary>This replica suspects the view; <see cref="ProtocolEvent.Amount"/> is the <see cref="SuspicionCause"/>.</summary>
+    /// <summary>
+    /// This replica suspects the view; <see cref="ProtocolEvent.Amount"/> is the <see cref="SuspicionCause"/>.
+    /// </summary>
     Suspected,
 
     /// <summary>This replica left the view before v.</summary>
     ViewChangeStarted,
 
-    /// <summary>View v is active here; n is the base checkpoint, <see cref="ProtocolEvent.Amount"/> is how many choices it came with.</summary>
+    /// <summary>
+    /// View v is active here; n is the base checkpoint, <see cref="ProtocolEvent.Amount"/> is how many choices it came
+    /// with.
+    /// </summary>
     ViewEntered,
 
     /// <summary>This replica asked <see cref="ProtocolEvent.About"/> for a batch that it lacks.</summary>
     BatchFetched,
 
-    /// <summary>This replica is a learner: it began without its journal. It follows the others, and is silent.</summary>
+    /// <summary>
+    /// This replica is a learner: it began without its journal. It follows the others, and is silent.
+    /// </summary>
     RecoveryStarted,
 
     /// <summary>The learner knows that it cannot have spoken beyond n. Beyond that it will take part again.</summary>
     RecoveryBounded,
 
-    /// <summary>The learner takes part, beyond n; <see cref="ProtocolEvent.Amount"/> is the <see cref="IncarnationStage"/>: Original if it never spoke before.</summary>
+    /// <summary>
+    /// The learner takes part, beyond n; <see cref="ProtocolEvent.Amount"/> is the <see cref="IncarnationStage"/>:
+    /// Original if it never spoke before.
+    /// </summary>
     RecoveryCompleted,
 
-    /// <summary>This replica's state was wrong at n. <see cref="ProtocolEvent.Detail"/> names entries that differ from the state that it fetched instead.</summary>
+    /// <summary>
+    /// This replica's state was wrong at n. <see cref="ProtocolEvent.Detail"/> names entries that differ from the state
+    /// that it fetched instead.
+    /// </summary>
     DifferenceFound,
 
-    /// <summary>The replicas have so many different states at n that q equal ones are impossible. More than f are faulty, or the service is not deterministic.</summary>
+    /// <summary>
+    /// The replicas have so many different states at n that q equal ones are impossible. More than f are faulty, or the
+    /// service is not deterministic.
+    /// </summary>
     StatesDiffer,
 
-    /// <summary>This replica has given up view v and all before it. It goes on working in its view until q have done so.
-    /// <see cref="ProtocolEvent.Amount"/> is its own <see cref="SuspicionCause"/>, if it has one.</summary>
+    /// <summary>
+    /// This replica has given up view v and all before it. It goes on working in its view until q have done so.
+    /// <see cref="ProtocolEvent.Amount"/> is its own <see cref="SuspicionCause"/>, if it has one.
+    /// </summary>
     ViewGivenUp,
 
-    /// <summary>The batch at n put off <see cref="ProtocolEvent.Amount"/> requests. <see cref="ProtocolEvent.Detail"/> names a client of them.</summary>
+    /// <summary>
+    /// The batch at n put off <see cref="ProtocolEvent.Amount"/> requests. <see cref="ProtocolEvent.Detail"/> names a
+    /// client of them.
+    /// </summary>
     Deferred,
 }
 
@@ -98,7 +132,10 @@ internal enum SuspicionCause : byte
     /// <summary>The new view did not begin, or made no progress, in time.</summary>
     NewViewOverdue,
 
-    /// <summary>A learner could take part again, but so many have given up this view that it may have left it before it lost its journal.</summary>
+    /// <summary>
+    /// A learner could take part again, but so many have given up this view that it may have left it before it lost its
+    /// journal.
+    /// </summary>
     MayHaveLeft,
 
     /// <summary>The primary has given up its own view, usually because it is shutting down.</summary>
@@ -176,4 +213,12 @@ internal enum IgnoreReason : byte
 /// <param name="Batch">The batch, with <see cref="ProtocolEventKind.Proposed"/>, PrePrepared and Executed.</param>
 /// <param name="Detail">More text, if the kind has any.</param>
 internal readonly record struct ProtocolEvent(
-    ProtocolEventKind Kind, View View, SequenceNumber Sequence, Digest Digest, ReplicaId About, long Amount, Batch? Batch, string? Detail = null);
+    ProtocolEventKind Kind,
+    View View,
+    SequenceNumber Sequence,
+    Digest Digest,
+    ReplicaId About,
+    long Amount,
+    Batch? Batch,
+    string? Detail = null
+);

@@ -1,12 +1,16 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Everything about the protocol that can be configured. All replicas of a cluster must have the same options.</summary>
+/// <summary>
+/// Everything about the protocol that can be configured. All replicas of a cluster must have the same options.
+/// </summary>
 public sealed record ProtocolOptions
 {
     /// <summary>n and its thresholds.</summary>
     public required ClusterSize Cluster { get; init; }
 
-    /// <summary>How the messages that never serve as evidence are authenticated. The machines of the core do not use this.</summary>
+    /// <summary>
+    /// How the messages that never serve as evidence are authenticated. The machines of the core do not use this.
+    /// </summary>
     /// <value><see cref="AuthenticationMode.Signatures"/> by default.</value>
     public AuthenticationMode Authentication { get; init; }
 
@@ -15,159 +19,243 @@ public sealed record ProtocolOptions
     public int CheckpointInterval { get; init; } = 128;
 
     /// <summary>L: how far the high watermark is above the low one.</summary>
-    /// <value>256 by default. At least 2K, so that the primary need not pause while a checkpoint becomes stable.</value>
+    /// <value>
+    /// 256 by default. At least 2K, so that the primary need not pause while a checkpoint becomes stable.
+    /// </value>
     public int LogWindow { get; init; } = 256;
 
     /// <summary>The most requests in one batch.</summary>
     /// <value>512 by default; 1 or more.</value>
-    public int BatchMax { get; init; } = 512;
+    public int MaxBatchSize { get; init; } = 512;
 
     /// <summary>The most bytes in one batch. A single request always fits.</summary>
-    /// <value>1 MiB by default; at least <see cref="RequestBytesMax"/>.</value>
-    public int BatchBytesMax { get; init; } = 1 << 20;
+    /// <value>1 MiB by default; at least <see cref="MaxRequestBytes"/>.</value>
+    public int MaxBatchBytes { get; init; } = 1 << 20;
 
-    /// <summary>How long the primary waits, at most, for a batch to fill. It waits that long only while the requests of many clients stream in.</summary>
+    /// <summary>
+    /// How long the primary waits, at most, for a batch to fill. It waits that long only while the requests of many
+    /// clients stream in.
+    /// </summary>
     /// <value>25 ms by default; 0 .. 1 s.</value>
-    public TimeSpan BatchDelayMax { get; init; } = TimeSpan.FromMilliseconds(25);
+    public TimeSpan MaxBatchDelay { get; init; } = TimeSpan.FromMilliseconds(25);
 
-    /// <summary>How many proposals may be outstanding (proposed and not yet executed) before the primary waits.</summary>
+    /// <summary>
+    /// How many proposals may be outstanding (proposed and not yet executed) before the primary waits.
+    /// </summary>
     /// <value>4 by default; 1 .. L.</value>
     public int Pipeline { get; init; } = 4;
 
-    /// <summary>The most sessions at a time. One client may have a quarter of them. A client's session lasts two minutes.</summary>
+    /// <summary>
+    /// The most sessions at a time. One client may have a quarter of them. A client's session lasts two minutes.
+    /// </summary>
     /// <remarks>Beyond that, requests that need a new session wait until an old one expires.</remarks>
     /// <value>32,768 by default; 1 to 1,000,000.</value>
-    public int SessionsMax { get; init; } = 32_768;
+    public int MaxSessions { get; init; } = 32_768;
 
     /// <summary>W: how many requests of one session may be in flight, and how many results are kept.</summary>
     /// <value>64 by default; 1 .. 1024.</value>
     public int SessionWindow { get; init; } = 64;
 
     /// <summary>The most bytes of results kept for one session. Beyond this, the oldest are dropped.</summary>
-    /// <value>256 KiB by default. At least <see cref="ResultBytesMax"/>, and at most 256 MiB, because a session is sent as one chunk of the state.</value>
-    public int SessionReplyBytesMax { get; init; } = 256 << 10;
+    /// <value>
+    /// 256 KiB by default. At least <see cref="MaxResultBytes"/>, and at most 256 MiB, because a session is sent as one
+    /// chunk of the state.
+    /// </value>
+    public int MaxSessionReplyBytes { get; init; } = 256 << 10;
 
     /// <summary>B: the most operations in one request.</summary>
     /// <value>1024 by default.</value>
-    public int OperationsMax { get; init; } = 1024;
+    public int MaxOperationsPerRequest { get; init; } = 1024;
 
     /// <summary>The most bytes of one request's envelope.</summary>
     /// <value>256 KiB by default.</value>
-    public int RequestBytesMax { get; init; } = 256 << 10;
+    public int MaxRequestBytes { get; init; } = 256 << 10;
 
     /// <summary>The most bytes of all results of one request together.</summary>
     /// <value>128 KiB by default.</value>
-    public int ResultBytesMax { get; init; } = 128 << 10;
+    public int MaxResultBytes { get; init; } = 128 << 10;
 
     /// <summary>How many requests may wait at one replica before it answers Busy.</summary>
     /// <value>4096 by default.</value>
-    public int PendingMax { get; init; } = 4096;
+    public int MaxPendingRequests { get; init; } = 4096;
 
     /// <summary>The most bytes of requests that may wait at one replica before it answers Busy.</summary>
-    /// <value>64 MiB by default; at least <see cref="RequestBytesMax"/>.</value>
-    public int PendingBytesMax { get; init; } = 64 << 20;
+    /// <value>64 MiB by default; at least <see cref="MaxRequestBytes"/>.</value>
+    public int MaxPendingBytes { get; init; } = 64 << 20;
 
     /// <summary>How long a Busy answer tells the client to wait.</summary>
     /// <value>50 ms by default.</value>
     public TimeSpan BusyRetryAfter { get; init; } = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>How long a replica lets a request wait, with nothing at all being executed, before it suspects the primary.</summary>
+    /// <summary>
+    /// How long a replica lets a request wait, with nothing at all being executed, before it suspects the primary.
+    /// </summary>
     /// <value>2 s by default.</value>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long a replica with open work waits for progress before it tells the others where it stands.</summary>
+    /// <summary>
+    /// How long a replica with open work waits for progress before it tells the others where it stands.
+    /// </summary>
     /// <value>250 ms by default.</value>
     public TimeSpan StatusInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How often an idle replica tells the others where it stands. One that missed the last messages learns of it this way.</summary>
+    /// <summary>
+    /// How often an idle replica tells the others where it stands. One that missed the last messages learns of it this
+    /// way.
+    /// </summary>
     /// <value>1 s by default; at least <see cref="StatusInterval"/>.</value>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long a backup hears nothing at all from the primary, while a request waits, before it suspects it. A primary speaks three
-    /// times as often. Every view without progress doubles it.</summary>
+    /// <summary>
+    /// How long a backup hears nothing at all from the primary, while a request waits, before it suspects it. A primary
+    /// speaks three times as often. Every view without progress doubles it.
+    /// </summary>
     /// <value>750 ms by default; 30 ms to 1 h.</value>
     public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(750);
 
-    /// <summary>T: once q replicas are in a view, how long a replica waits for its NEW-VIEW and the first progress in it. Every view without
-    /// progress doubles it, up to <see cref="ViewChangeTimeoutMax"/>. Progress resets it.</summary>
+    /// <summary>
+    /// T: once q replicas are in a view, how long a replica waits for its NEW-VIEW and the first progress in it. Every
+    /// view without progress doubles it, up to <see cref="MaxViewChangeTimeout"/>. Progress resets it.
+    /// </summary>
     /// <value>2 s by default.</value>
     public TimeSpan ViewChangeTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>The longest T. After any outage, the cluster commits again within twice this time once the network works.</summary>
+    /// <summary>
+    /// The longest T. After any outage, the cluster commits again within twice this time once the network works.
+    /// </summary>
     /// <value>30 s by default; at least <see cref="ViewChangeTimeout"/>.</value>
-    public TimeSpan ViewChangeTimeoutMax { get; init; } = TimeSpan.FromSeconds(30);
+    public TimeSpan MaxViewChangeTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>How long a primary leads a busy cluster before the next replica takes over (ADR 0042).</summary>
-    /// <remarks>A slow or censoring primary does harm for no longer than this. A pause of this length begins the term
-    /// again, so an idle cluster keeps its primary. Use at least 100 times what a message between replicas takes.</remarks>
+    /// <remarks>
+    /// A slow or censoring primary does harm for no longer than this. A pause of this length begins the term again, so
+    /// an idle cluster keeps its primary. Use at least 100 times what a message between replicas takes.
+    /// </remarks>
     /// <value>5 s by default; 100 ms to 1 day.</value>
     public TimeSpan PrimaryTerm { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>How far a proposed timestamp may be from a backup's clock, in either direction.</summary>
     /// <value>30 s by default.</value>
-    public TimeSpan TimestampSkewMax { get; init; } = TimeSpan.FromSeconds(30);
+    public TimeSpan MaxTimestampSkew { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>No setting, but part of the protocol. Only the simulator lowers it, so that its small requests reach it.</summary>
-    internal int ClientWorkMax { get; init; } = Work.OfClientInBatch;
+    /// <summary>
+    /// No setting, but part of the protocol. Only the simulator lowers it, so that its small requests reach it.
+    /// </summary>
+    internal int MaxClientWork { get; init; } = Work.OfClientInBatch;
 
-    /// <summary>How far ahead of the agreed time a session may expire. It is part of the protocol. Only the simulator lowers it.</summary>
+    /// <summary>
+    /// How far ahead of the agreed time a session may expire. It is part of the protocol. Only the simulator lowers it.
+    /// </summary>
     internal TimeSpan MaxSessionLifetime { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>Lists every contradiction in these options, as sentences for the person who set them. Empty if there is none.</summary>
+    /// <summary>
+    /// Lists every contradiction in these options, as sentences for the person who set them. Empty if there is none.
+    /// </summary>
     internal IReadOnlyList<string> Problems()
     {
         var problems = new List<string>();
-        Require(Enum.IsDefined(Authentication), $"Authentication ({Authentication}) must be one of {string.Join(", ", Enum.GetNames<AuthenticationMode>())}.");
-        Require(CheckpointInterval is >= 1 and <= 65_536, $"CheckpointInterval ({CheckpointInterval}) must be 1 to 65536.");
+        Require(
+            Enum.IsDefined(Authentication),
+            $"Authentication ({Authentication}) must be one of {string.Join(", ", Enum.GetNames<AuthenticationMode>())}."
+        );
+        Require(
+            CheckpointInterval is >= 1 and <= 65_536,
+            $"CheckpointInterval ({CheckpointInterval}) must be 1 to 65536."
+        );
         Require(
             LogWindow >= 2L * CheckpointInterval && LogWindow <= 16_384,
-            $"LogWindow ({LogWindow}) must be at least twice CheckpointInterval ({CheckpointInterval}), and at most 16384.");
-        Require(BatchMax is >= 1 and <= 65_535, $"BatchMax ({BatchMax}) must be 1 to 65535.");
-        Require(BatchDelayMax >= TimeSpan.Zero && BatchDelayMax <= TimeSpan.FromSeconds(1), $"BatchDelayMax ({BatchDelayMax}) must be 0 to 1 s.");
+            $"LogWindow ({LogWindow}) must be at least twice CheckpointInterval ({CheckpointInterval}), and at most 16384."
+        );
+        Require(MaxBatchSize is >= 1 and <= 65_535, $"MaxBatchSize ({MaxBatchSize}) must be 1 to 65535.");
+        Require(
+            MaxBatchDelay >= TimeSpan.Zero && MaxBatchDelay <= TimeSpan.FromSeconds(1),
+            $"MaxBatchDelay ({MaxBatchDelay}) must be 0 to 1 s."
+        );
         Require(Pipeline >= 1 && Pipeline <= LogWindow, $"Pipeline ({Pipeline}) must be 1 to LogWindow ({LogWindow}).");
-        Require(SessionsMax is >= 1 and <= 1_000_000, $"SessionsMax ({SessionsMax}) must be 1 to 1000000.");
+        Require(MaxSessions is >= 1 and <= 1_000_000, $"MaxSessions ({MaxSessions}) must be 1 to 1000000.");
         Require(SessionWindow is >= 1 and <= 1024, $"SessionWindow ({SessionWindow}) must be 1 to 1024.");
-        Require(OperationsMax is >= 1 and <= 65_535, $"OperationsMax ({OperationsMax}) must be 1 to 65535.");
-        Require(RequestBytesMax is >= 1024 and <= (64 << 20), $"RequestBytesMax ({RequestBytesMax}) must be 1024 to 67108864.");
-        Require(ResultBytesMax is >= 1024 and <= (64 << 20), $"ResultBytesMax ({ResultBytesMax}) must be 1024 to 67108864.");
         Require(
-            BatchBytesMax >= RequestBytesMax && BatchBytesMax <= (128 << 20),
-            $"BatchBytesMax ({BatchBytesMax}) must be at least RequestBytesMax ({RequestBytesMax}), and at most 134217728.");
-        var resultBytesMin = OperationResults.BytesMin(Math.Clamp(OperationsMax, 1, 65_535));
+            MaxOperationsPerRequest is >= 1 and <= 65_535,
+            $"MaxOperationsPerRequest ({MaxOperationsPerRequest}) must be 1 to 65535."
+        );
         Require(
-            ResultBytesMax >= resultBytesMin,
-            $"ResultBytesMax ({ResultBytesMax}) must be at least {resultBytesMin} for OperationsMax ({OperationsMax}).");
+            MaxRequestBytes is >= 1024 and <= (64 << 20),
+            $"MaxRequestBytes ({MaxRequestBytes}) must be 1024 to 67108864."
+        );
         Require(
-            SessionReplyBytesMax >= ResultBytesMax && SessionReplyBytesMax <= (256 << 20),
-            $"SessionReplyBytesMax ({SessionReplyBytesMax}) must be at least ResultBytesMax ({ResultBytesMax}), and at most 268435456.");
-        Require(PendingMax is >= 1 and <= 1_000_000, $"PendingMax ({PendingMax}) must be 1 to 1000000.");
-        Require(PendingBytesMax >= RequestBytesMax, $"PendingBytesMax ({PendingBytesMax}) must be at least RequestBytesMax ({RequestBytesMax}).");
-        Require(BusyRetryAfter > TimeSpan.Zero && BusyRetryAfter <= TimeSpan.FromMinutes(1), $"BusyRetryAfter ({BusyRetryAfter}) must be above 0 and at most 1 min.");
+            MaxResultBytes is >= 1024 and <= (64 << 20),
+            $"MaxResultBytes ({MaxResultBytes}) must be 1024 to 67108864."
+        );
         Require(
-            RequestTimeout > BatchDelayMax && RequestTimeout <= TimeSpan.FromHours(1),
-            $"RequestTimeout ({RequestTimeout}) must be above BatchDelayMax ({BatchDelayMax}), and at most 1 h.");
-        Require(StatusInterval > TimeSpan.Zero && StatusInterval <= TimeSpan.FromMinutes(1), $"StatusInterval ({StatusInterval}) must be above 0 and at most 1 min.");
+            MaxBatchBytes >= MaxRequestBytes && MaxBatchBytes <= (128 << 20),
+            $"MaxBatchBytes ({MaxBatchBytes}) must be at least MaxRequestBytes ({MaxRequestBytes}), and at most 134217728."
+        );
+        var minResultBytes = OperationResults.MinBytes(Math.Clamp(MaxOperationsPerRequest, 1, 65_535));
+        Require(
+            MaxResultBytes >= minResultBytes,
+            $"MaxResultBytes ({MaxResultBytes}) must be at least {minResultBytes} for MaxOperationsPerRequest ({MaxOperationsPerRequest})."
+        );
+        Require(
+            MaxSessionReplyBytes >= MaxResultBytes && MaxSessionReplyBytes <= (256 << 20),
+            $"MaxSessionReplyBytes ({MaxSessionReplyBytes}) must be at least MaxResultBytes ({MaxResultBytes}), and at most 268435456."
+        );
+        Require(
+            MaxPendingRequests is >= 1 and <= 1_000_000,
+            $"MaxPendingRequests ({MaxPendingRequests}) must be 1 to 1000000."
+        );
+        Require(
+            MaxPendingBytes >= MaxRequestBytes,
+            $"MaxPendingBytes ({MaxPendingBytes}) must be at least MaxRequestBytes ({MaxRequestBytes})."
+        );
+        Require(
+            BusyRetryAfter > TimeSpan.Zero && BusyRetryAfter <= TimeSpan.FromMinutes(1),
+            $"BusyRetryAfter ({BusyRetryAfter}) must be above 0 and at most 1 min."
+        );
+        Require(
+            RequestTimeout > MaxBatchDelay && RequestTimeout <= TimeSpan.FromHours(1),
+            $"RequestTimeout ({RequestTimeout}) must be above MaxBatchDelay ({MaxBatchDelay}), and at most 1 h."
+        );
+        Require(
+            StatusInterval > TimeSpan.Zero && StatusInterval <= TimeSpan.FromMinutes(1),
+            $"StatusInterval ({StatusInterval}) must be above 0 and at most 1 min."
+        );
         Require(
             HeartbeatInterval >= StatusInterval && HeartbeatInterval <= TimeSpan.FromHours(1),
-            $"HeartbeatInterval ({HeartbeatInterval}) must be at least StatusInterval ({StatusInterval}), and at most 1 h.");
+            $"HeartbeatInterval ({HeartbeatInterval}) must be at least StatusInterval ({StatusInterval}), and at most 1 h."
+        );
         Require(
-            ViewChangeTimeout > TimeSpan.Zero && ViewChangeTimeout <= ViewChangeTimeoutMax,
-            $"ViewChangeTimeout ({ViewChangeTimeout}) must be above 0, and at most ViewChangeTimeoutMax ({ViewChangeTimeoutMax}).");
-        Require(SilenceTimeout >= TimeSpan.FromMilliseconds(30) && SilenceTimeout <= TimeSpan.FromHours(1), $"SilenceTimeout ({SilenceTimeout}) must be 30 ms to 1 h.");
-        Require(ViewChangeTimeoutMax <= TimeSpan.FromHours(1), $"ViewChangeTimeoutMax ({ViewChangeTimeoutMax}) must be at most 1 h.");
-        Require(PrimaryTerm >= TimeSpan.FromMilliseconds(100) && PrimaryTerm <= TimeSpan.FromDays(1), $"PrimaryTerm ({PrimaryTerm}) must be 100 ms to 1 day.");
-        Require(TimestampSkewMax > TimeSpan.Zero, $"TimestampSkewMax ({TimestampSkewMax}) must be above 0.");
+            ViewChangeTimeout > TimeSpan.Zero && ViewChangeTimeout <= MaxViewChangeTimeout,
+            $"ViewChangeTimeout ({ViewChangeTimeout}) must be above 0, and at most MaxViewChangeTimeout ({MaxViewChangeTimeout})."
+        );
+        Require(
+            SilenceTimeout >= TimeSpan.FromMilliseconds(30) && SilenceTimeout <= TimeSpan.FromHours(1),
+            $"SilenceTimeout ({SilenceTimeout}) must be 30 ms to 1 h."
+        );
+        Require(
+            MaxViewChangeTimeout <= TimeSpan.FromHours(1),
+            $"MaxViewChangeTimeout ({MaxViewChangeTimeout}) must be at most 1 h."
+        );
+        Require(
+            PrimaryTerm >= TimeSpan.FromMilliseconds(100) && PrimaryTerm <= TimeSpan.FromDays(1),
+            $"PrimaryTerm ({PrimaryTerm}) must be 100 ms to 1 day."
+        );
+        Require(MaxTimestampSkew > TimeSpan.Zero, $"MaxTimestampSkew ({MaxTimestampSkew}) must be above 0.");
         return problems;
 
         void Require(bool holds, string problem)
         {
-            if (!holds) problems.Add(problem);
+            if (!holds)
+                problems.Add(problem);
         }
     }
 }
 
-/// <summary>How replicas authenticate the messages that never serve as evidence. The number is part of the cluster's id.</summary>
-/// <remarks>In both modes, PRE-PREPARE, CHECKPOINT, SUSPECT, VIEW-CHANGE, NEW-VIEW and the requests of clients are signed.</remarks>
+/// <summary>
+/// How replicas authenticate the messages that never serve as evidence. The number is part of the cluster's id.
+/// </summary>
+/// <remarks>
+/// In both modes, PRE-PREPARE, CHECKPOINT, SUSPECT, VIEW-CHANGE, NEW-VIEW and the requests of clients are signed.
+/// </remarks>
 public enum AuthenticationMode
 {
     /// <summary>By signatures, like everything else.</summary>

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>One replica as a state machine: inputs go in, effects come out. It routes them between its components.</summary>
+/// <summary>
+/// One replica as a state machine: inputs go in, effects come out. It routes them between its components.
+/// </summary>
 /// <remarks>
 /// The protocol is that of Castro and Liskov, "Practical Byzantine Fault Tolerance and Proactive Recovery", TOCS 2002.
 /// A replica has no thread, no clock and no I/O of its own, so the same inputs give the same effects. No input from a
@@ -24,13 +26,17 @@ internal sealed class Replica : IReplicaState
     private readonly ReplicaComponent[] _components;
 
     /// <summary>Makes a replica in view 0 with nothing executed.</summary>
-    /// <exception cref="ArgumentException">The options contradict each other, or the replica is not in the cluster.</exception>
+    /// <exception cref="ArgumentException">
+    /// The options contradict each other, or the replica is not in the cluster.
+    /// </exception>
     public Replica(ReplicaId self, ProtocolOptions options, ReplicatedState state)
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(state);
-        if (options.Problems() is [var problem, ..]) throw new ArgumentException(problem, nameof(options));
-        if (!options.Cluster.Contains(self)) throw new ArgumentException($"{self} is not one of {options.Cluster}.", nameof(self));
+        if (options.Problems() is [var problem, ..])
+            throw new ArgumentException(problem, nameof(options));
+        if (!options.Cluster.Contains(self))
+            throw new ArgumentException($"{self} is not one of {options.Cluster}.", nameof(self));
 
         _context = new(self, options, this);
         _agreement = new(_context);
@@ -73,20 +79,26 @@ internal sealed class Replica : IReplicaState
     public int Pending => _requests.Count;
 
     /// <summary>How many sequence numbers were proposed or voted on, and are not executed yet.</summary>
-    public int InFlight => (int)Math.Max(0, _agreement.Log.HighestOpen.Value - SequenceNumber.Max(LastExecuted, StableCheckpoint).Value);
+    public int InFlight =>
+        (int)Math.Max(0, _agreement.Log.HighestOpen.Value - SequenceNumber.Max(LastExecuted, StableCheckpoint).Value);
 
     public int Sessions => _executor.Sessions;
 
     public bool IsRecovering => _incarnations.IsRecovering;
 
     /// <inheritdoc cref="IncarnationTracker.IsFounder"/>
-    public bool IsFounder { get => _incarnations.IsFounder; set => _incarnations.IsFounder = value; }
+    public bool IsFounder
+    {
+        get => _incarnations.IsFounder;
+        set => _incarnations.IsFounder = value;
+    }
 
     public ReplicaCondition Condition =>
-        _checkpointer.IsDiverged ? ReplicaCondition.Diverged :
-        IsRecovering ? ReplicaCondition.Recovering :
-        !IsActive ? ReplicaCondition.ViewChanging :
-        _checkpointer.NeedsState ? ReplicaCondition.Behind : ReplicaCondition.Normal;
+        _checkpointer.IsDiverged ? ReplicaCondition.Diverged
+        : IsRecovering ? ReplicaCondition.Recovering
+        : !IsActive ? ReplicaCondition.ViewChanging
+        : _checkpointer.NeedsState ? ReplicaCondition.Behind
+        : ReplicaCondition.Normal;
 
     NewView? IReplicaState.LastNewView => _agreement.LastNewView;
 
@@ -112,13 +124,14 @@ internal sealed class Replica : IReplicaState
 
     bool IReplicaState.HasOpenWork => Array.Exists(_components, static component => component.HasOpenWork);
 
-    Status IReplicaState.Status => new(View, IsActive, StableCheckpoint, LastExecuted, _context.Self)
-    {
-        ViewsGivenUp = _pacemaker.WantedView.Number - View.Number,
-        HighestPrepared = HighestPrepared,
-        HighestOpen = _agreement.Log.HighestOpen,
-        Incarnation = _incarnations.RecoveringIncarnation,
-    };
+    Status IReplicaState.Status =>
+        new(View, IsActive, StableCheckpoint, LastExecuted, _context.Self)
+        {
+            ViewsGivenUp = _pacemaker.WantedView.Number - View.Number,
+            HighestPrepared = HighestPrepared,
+            HighestOpen = _agreement.Log.HighestOpen,
+            Incarnation = _incarnations.RecoveringIncarnation,
+        };
 
     Slot? IReplicaState.FindSlot(SequenceNumber sequence) => _agreement.Log.Find(sequence);
 
@@ -131,13 +144,17 @@ internal sealed class Replica : IReplicaState
     /// <inheritdoc cref="IncarnationTracker.Join"/>
     public void Join(long incarnation) => _incarnations.Join(incarnation);
 
-    /// <summary>Restores what was durable before a restart, so that no vote is ever cast twice differently. The host calls
-    /// it once, before <see cref="Start"/>.</summary>
+    /// <summary>
+    /// Restores what was durable before a restart, so that no vote is ever cast twice differently. The host calls it
+    /// once, before <see cref="Start"/>.
+    /// </summary>
     /// <param name="records">
     /// The journal, in order. It is read twice. It may lack the records that its newest state covers, and all but the
     /// last record of each kind that is not about a sequence number.
     /// </param>
-    /// <exception cref="ArgumentException">The journal is damaged, or was not written by this replica with these options.</exception>
+    /// <exception cref="ArgumentException">
+    /// The journal is damaged, or was not written by this replica with these options.
+    /// </exception>
     public void Recover(IEnumerable<JournalRecord> records)
     {
         ArgumentNullException.ThrowIfNull(records);
@@ -154,11 +171,22 @@ internal sealed class Replica : IReplicaState
                     replay.Add(record);
                     _agreement.Recover(record);
                     break;
-                case JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered: _viewChanger.Recover(record); break;
-                case JournalRecordKind.ViewsGivenUp: _pacemaker.Recover(record); break;
-                case JournalRecordKind.Incarnations: _incarnations.Recover(record); break;
-                case JournalRecordKind.Certificate or JournalRecordKind.StableState or JournalRecordKind.StateFetched or JournalRecordKind.StateDiverged: break;
-                default: throw new ArgumentException($"A journal has no record of kind {record.Kind}.", nameof(records));
+                case JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered:
+                    _viewChanger.Recover(record);
+                    break;
+                case JournalRecordKind.ViewsGivenUp:
+                    _pacemaker.Recover(record);
+                    break;
+                case JournalRecordKind.Incarnations:
+                    _incarnations.Recover(record);
+                    break;
+                case JournalRecordKind.Certificate
+                or JournalRecordKind.StableState
+                or JournalRecordKind.StateFetched
+                or JournalRecordKind.StateDiverged:
+                    break;
+                default:
+                    throw new ArgumentException($"A journal has no record of kind {record.Kind}.", nameof(records));
             }
         }
 
@@ -189,36 +217,49 @@ internal sealed class Replica : IReplicaState
         ArgumentNullException.ThrowIfNull(outbox);
         _context.Outbox = outbox;
         _pacemaker.OnWokenLate(_context.Clock.Advance(now));
-        if (input.Sender is { } sender && !IsValidSender(sender, input.Kind)) _context.Ignore(IgnoreReason.UnknownReplica, sender);
-        else Route(input);
+        if (input.Sender is { } sender && !IsValidSender(sender, input.Kind))
+            _context.Ignore(IgnoreReason.UnknownReplica, sender);
+        else
+            Route(input);
         RunToCompletion();
     }
 
-    /// <summary>Says where this replica stands. Its cost depends on how much of the state changed since the last time.</summary>
-    public ReplicaSnapshot Snapshot() => new(
-        _context.Self,
-        Condition,
-        View,
-        _context.Options.Cluster.PrimaryOf(View),
-        LastExecuted,
-        StableCheckpoint,
-        _executor.ComputeDigest(),
-        Pending,
-        InFlight,
-        Sessions,
-        _context.Accusations,
-        IsRecovering ? _incarnations.SilentUpTo : null);
+    /// <summary>
+    /// Says where this replica stands. Its cost depends on how much of the state changed since the last time.
+    /// </summary>
+    public ReplicaSnapshot Snapshot() =>
+        new(
+            _context.Self,
+            Condition,
+            View,
+            _context.Options.Cluster.PrimaryOf(View),
+            LastExecuted,
+            StableCheckpoint,
+            _executor.ComputeDigest(),
+            Pending,
+            InFlight,
+            Sessions,
+            _context.Accusations,
+            IsRecovering ? _incarnations.SilentUpTo : null
+        );
 
-    /// <summary>Only messages of the three phases may come from this replica itself: its leader's proposals do.</summary>
+    /// <summary>
+    /// Only messages of the three phases may come from this replica itself: its leader's proposals do.
+    /// </summary>
     private bool IsValidSender(ReplicaId sender, InputKind kind) =>
-        _context.Options.Cluster.Contains(sender) && (sender != _context.Self || kind is InputKind.PrePrepare or InputKind.Vote);
+        _context.Options.Cluster.Contains(sender)
+        && (sender != _context.Self || kind is InputKind.PrePrepare or InputKind.Vote);
 
     private void Route(in Input input)
     {
         switch (input.Kind)
         {
-            case InputKind.Request: _requests.OnRequest(input.Request, input.ForwardedBy); break;
-            case InputKind.Read: _reads.OnRead(input.Read); break;
+            case InputKind.Request:
+                _requests.OnRequest(input.Request, input.ForwardedBy);
+                break;
+            case InputKind.Read:
+                _reads.OnRead(input.Read);
+                break;
             case InputKind.PrePrepare:
                 _pacemaker.OnHeard(input.PrePrepare.Sender, input.PrePrepare.View);
                 _agreement.OnPrePrepare(input.PrePrepare);
@@ -227,32 +268,59 @@ internal sealed class Replica : IReplicaState
                 _pacemaker.OnHeard(input.Vote.Sender, input.Vote.View);
                 _agreement.OnVote(input.Vote);
                 break;
-            case InputKind.Checkpoint: _checkpointer.OnCheckpoint(input.Checkpoint); break;
-            case InputKind.StableCheckpoint: _checkpointer.OnCertificate(input.StableCheckpoint.Certificate); break;
-            case InputKind.Suspect: _pacemaker.OnSuspect(input.Suspect); break;
+            case InputKind.Checkpoint:
+                _checkpointer.OnCheckpoint(input.Checkpoint);
+                break;
+            case InputKind.StableCheckpoint:
+                _checkpointer.OnCertificate(input.StableCheckpoint.Certificate);
+                break;
+            case InputKind.Suspect:
+                _pacemaker.OnSuspect(input.Suspect);
+                break;
             case InputKind.ViewChange:
                 _pacemaker.OnHeard(input.ViewChange.Sender, input.ViewChange.View);
                 _viewChanger.OnViewChange(input.ViewChange);
                 break;
-            case InputKind.NewView: _viewChanger.OnNewView(input.NewView); break;
+            case InputKind.NewView:
+                _viewChanger.OnNewView(input.NewView);
+                break;
             case InputKind.Status:
                 _pacemaker.OnHeard(input.Status.Sender, input.Status.WantedView);
                 _incarnations.OnStatus(input.Status);
                 _batchFetcher.OnStatus(input.Status);
                 _synchronizer.OnStatus(input.Status);
                 break;
-            case InputKind.FetchBatch: _batchFetcher.OnFetchBatch(input.FetchBatch); break;
-            case InputKind.Batch:
-                if (!_viewChanger.TryTakeBatch(input.Batch)) _agreement.OnFetchedBatch(input.Batch);
+            case InputKind.FetchBatch:
+                _batchFetcher.OnFetchBatch(input.FetchBatch);
                 break;
-            case InputKind.FetchChunks: _stateTransfer.OnFetchChunks(input.FetchChunks); break;
-            case InputKind.Chunks: _stateTransfer.OnChunks(input.Chunks); break;
-            case InputKind.StateSaved: _checkpointer.OnStateSaved(input.Saved); break;
-            case InputKind.Resign: _pacemaker.Resign(); break;
-            case InputKind.Gone: _pacemaker.OnGone(input.Peer); break;
-            case InputKind.WallClock: _context.Clock.SetWallTime(input.WallTime); break;
-            case InputKind.Tick: _context.Clock.OnWoken(); break;
-            default: _context.Ignore(IgnoreReason.WrongRole, default); break;
+            case InputKind.Batch:
+                if (!_viewChanger.TryTakeBatch(input.Batch))
+                    _agreement.OnFetchedBatch(input.Batch);
+                break;
+            case InputKind.FetchChunks:
+                _stateTransfer.OnFetchChunks(input.FetchChunks);
+                break;
+            case InputKind.Chunks:
+                _stateTransfer.OnChunks(input.Chunks);
+                break;
+            case InputKind.StateSaved:
+                _checkpointer.OnStateSaved(input.Saved);
+                break;
+            case InputKind.Resign:
+                _pacemaker.Resign();
+                break;
+            case InputKind.Gone:
+                _pacemaker.OnGone(input.Peer);
+                break;
+            case InputKind.WallClock:
+                _context.Clock.SetWallTime(input.WallTime);
+                break;
+            case InputKind.Tick:
+                _context.Clock.OnWoken();
+                break;
+            default:
+                _context.Ignore(IgnoreReason.WrongRole, default);
+                break;
         }
     }
 
@@ -266,22 +334,34 @@ internal sealed class Replica : IReplicaState
                 _pacemaker.OnExecuted(executed);
                 _synchronizer.OnExecuted();
                 break;
-            case ReplicaEvent.CheckpointReached reached: _checkpointer.OnCheckpointReached(reached.Snapshot); break;
+            case ReplicaEvent.CheckpointReached reached:
+                _checkpointer.OnCheckpointReached(reached.Snapshot);
+                break;
             case ReplicaEvent.CheckpointStable:
                 _agreement.OnCheckpointStable();
                 _viewChanger.OnCheckpointStable();
                 _pacemaker.OnCheckpointStable();
                 break;
-            case ReplicaEvent.RequestEvicted evicted: _leader.OnEvicted(evicted.Id); break;
+            case ReplicaEvent.RequestEvicted evicted:
+                _leader.OnEvicted(evicted.Id);
+                break;
 
-            case ReplicaEvent.PrimaryEquivocated: _pacemaker.OnEquivocation(); break;
-            case ReplicaEvent.ViewEnded ended: _viewChanger.StartViewChange(ended.Next); break;
+            case ReplicaEvent.PrimaryEquivocated:
+                _pacemaker.OnEquivocation();
+                break;
+            case ReplicaEvent.ViewEnded ended:
+                _viewChanger.StartViewChange(ended.Next);
+                break;
             case ReplicaEvent.ViewChangeStarted:
                 _pacemaker.OnViewChangeStarted();
                 _synchronizer.OnViewChangeStarted();
                 break;
-            case ReplicaEvent.ViewChangeQuorumReached: _pacemaker.OnViewChangeQuorum(); break;
-            case ReplicaEvent.StartingCheckpointChosen chosen: _checkpointer.MakeStable(chosen.Certificate); break;
+            case ReplicaEvent.ViewChangeQuorumReached:
+                _pacemaker.OnViewChangeQuorum();
+                break;
+            case ReplicaEvent.StartingCheckpointChosen chosen:
+                _checkpointer.MakeStable(chosen.Certificate);
+                break;
             case ReplicaEvent.ViewEntered:
                 _pacemaker.OnViewEntered();
                 _leader.OnViewEntered();
@@ -294,13 +374,17 @@ internal sealed class Replica : IReplicaState
                 _leader.OnStateDiverged();
                 _stateTransfer.OnStateDiverged();
                 break;
-            case ReplicaEvent.StateUnavailable: _checkpointer.SkipToLatest(); break;
+            case ReplicaEvent.StateUnavailable:
+                _checkpointer.SkipToLatest();
+                break;
             case ReplicaEvent.StateRestored restored:
                 _checkpointer.OnStateRestored(restored.Snapshot);
                 _agreement.Resume();
                 _viewChanger.Resume();
                 break;
-            case ReplicaEvent.StateSaved: _requests.RemoveSettled(); break;
+            case ReplicaEvent.StateSaved:
+                _requests.RemoveSettled();
+                break;
 
             case ReplicaEvent.RetransmissionRequested { Status: var status }:
                 var before = _context.Outbox.Count;
@@ -318,7 +402,9 @@ internal sealed class Replica : IReplicaState
                 _leader.OnStalled();
                 break;
 
-            case ReplicaEvent.ViewForfeited: _pacemaker.GiveUpView(); break;
+            case ReplicaEvent.ViewForfeited:
+                _pacemaker.GiveUpView();
+                break;
             case ReplicaEvent.RecoveryCompleted:
                 _pacemaker.OnRecoveryCompleted();
                 _leader.Start();
@@ -329,19 +415,23 @@ internal sealed class Replica : IReplicaState
         }
     }
 
-    /// <summary>Routes events and polls the components until nothing more happens. Then asks for the next tick.</summary>
+    /// <summary>
+    /// Routes events and polls the components until nothing more happens. Then asks for the next tick.
+    /// </summary>
     private void RunToCompletion()
     {
         var events = _context.Events;
         do
         {
-            while (events.TryDequeue(out var raised)) Route(raised);
-            for (var i = 0; i < _components.Length && events.Count == 0; i++) _components[i].Poll();
-        }
-        while (events.Count > 0);
+            while (events.TryDequeue(out var raised))
+                Route(raised);
+            for (var i = 0; i < _components.Length && events.Count == 0; i++)
+                _components[i].Poll();
+        } while (events.Count > 0);
 
         var due = Instant.Never;
-        foreach (var component in _components) due = Instant.Min(due, component.NextDue);
+        foreach (var component in _components)
+            due = Instant.Min(due, component.NextDue);
         _context.Clock.WakeBy(due, _context.Outbox);
     }
 }

@@ -8,7 +8,9 @@ internal sealed class ReplicaClock(ProtocolOptions options)
     private Instant _wakeAt = Instant.Never; // by the host's clock
     private long _wallOffset; // how many microseconds the wall clock is ahead of the host's clock
 
-    /// <summary>The clock for time-outs: the host's steady clock, without the time in which the replica did not run.</summary>
+    /// <summary>
+    /// The clock for time-outs: the host's steady clock, without the time in which the replica did not run.
+    /// </summary>
     public Instant Now { get; private set; }
 
     /// <summary>The time that replicas and clients share.</summary>
@@ -20,7 +22,8 @@ internal sealed class ReplicaClock(ProtocolOptions options)
     /// <returns>How much later this is than the replica asked to be woken; zero if it is in time.</returns>
     public TimeSpan Advance(Instant hostTime)
     {
-        if (hostTime <= _hostTime) return TimeSpan.Zero;
+        if (hostTime <= _hostTime)
+            return TimeSpan.Zero;
         var expected = Instant.Max(_wakeAt, _hostTime);
         Now = Now.Plus(Instant.Min(hostTime, expected.Plus(options.StatusInterval)).Since(_hostTime));
         _hostTime = hostTime;
@@ -34,9 +37,11 @@ internal sealed class ReplicaClock(ProtocolOptions options)
     /// <summary>Asks the host for a tick at <paramref name="due"/>, unless an earlier one is coming.</summary>
     public void WakeBy(Instant due, Outbox outbox)
     {
-        if (due == Instant.Never) return;
+        if (due == Instant.Never)
+            return;
         var at = _hostTime.Plus(Instant.Max(due, Now).Since(Now));
-        if (at >= _wakeAt) return;
+        if (at >= _wakeAt)
+            return;
         _wakeAt = at;
         outbox.Add(Effect.WakeAt(at));
     }

@@ -65,10 +65,14 @@ internal abstract class ReplicaComponent(ReplicaContext context)
     /// <summary>True while this replica must say nothing that others count on.</summary>
     protected bool IsSilent => Replica.IsDiverged || Replica.IsRecovering;
 
-    /// <summary>True when this replica may reply to clients: its state is right, and no crash can take it back.</summary>
+    /// <summary>
+    /// True when this replica may reply to clients: its state is right, and no crash can take it back.
+    /// </summary>
     protected bool CanReply => !IsSilent && Replica.IsStateDurable;
 
-    /// <summary>Does what is due in the current state. It is called after each input, and again after each event.</summary>
+    /// <summary>
+    /// Does what is due in the current state. It is called after each input, and again after each event.
+    /// </summary>
     public virtual void Poll() { }
 
     protected void Emit(in Effect effect) => context.Outbox.Add(effect);
@@ -81,6 +85,11 @@ internal abstract class ReplicaComponent(ReplicaContext context)
 
     /// <summary>Reports something that happened in the current view.</summary>
     protected void Report(
-        ProtocolEventKind kind, SequenceNumber sequence, Digest digest = default, ReplicaId about = default, long amount = 0, Batch? batch = null) =>
-        Emit(Effect.Report(kind, Replica.View, sequence, digest, about, amount, batch));
+        ProtocolEventKind kind,
+        SequenceNumber sequence,
+        Digest digest = default,
+        ReplicaId about = default,
+        long amount = 0,
+        Batch? batch = null
+    ) => Emit(Effect.Report(kind, Replica.View, sequence, digest, about, amount, batch));
 }

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What one component of a replica tells the others. <see cref="Replica"/> routes it within the same step.</summary>
+/// <summary>
+/// What one component of a replica tells the others. <see cref="Replica"/> routes it within the same step.
+/// </summary>
 internal abstract record ReplicaEvent
 {
     /// <summary>The primary of the current view has signed something that no correct primary signs.</summary>
@@ -21,8 +23,11 @@ internal abstract record ReplicaEvent
     /// <summary>The view is active now.</summary>
     public sealed record ViewEntered : ReplicaEvent;
 
-    /// <summary>A batch was executed, except for its <paramref name="Deferred"/> requests, which must be ordered again.</summary>
-    public sealed record BatchExecuted(SequenceNumber Sequence, Batch Batch, IReadOnlySet<RequestId> Deferred) : ReplicaEvent;
+    /// <summary>
+    /// A batch was executed, except for its <paramref name="Deferred"/> requests, which must be ordered again.
+    /// </summary>
+    public sealed record BatchExecuted(SequenceNumber Sequence, Batch Batch, IReadOnlySet<RequestId> Deferred)
+        : ReplicaEvent;
 
     /// <summary>The batch at a multiple of K was executed.</summary>
     public sealed record CheckpointReached(StateSnapshot Snapshot) : ReplicaEvent;
@@ -51,7 +56,9 @@ internal abstract record ReplicaEvent
     /// <summary>There is open work, and nothing was executed for a status interval.</summary>
     public sealed record Stalled : ReplicaEvent;
 
-    /// <summary>A lost incarnation of this replica may have given up the current view, so this one must give it up too.</summary>
+    /// <summary>
+    /// A lost incarnation of this replica may have given up the current view, so this one must give it up too.
+    /// </summary>
     public sealed record ViewForfeited : ReplicaEvent;
 
     /// <summary>This replica was recovering, and votes from now on.</summary>

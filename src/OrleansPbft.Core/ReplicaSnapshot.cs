@@ -6,16 +6,22 @@ internal enum ReplicaCondition
     /// <summary>It takes part.</summary>
     Normal = 0,
 
-    /// <summary>It fetches its peers' state, because they dropped log that it still needs. It goes on voting meanwhile.</summary>
+    /// <summary>
+    /// It fetches its peers' state, because they dropped log that it still needs. It goes on voting meanwhile.
+    /// </summary>
     Behind,
 
-    /// <summary>Its state differs from what q replicas certified. It neither votes nor replies until the state is repaired.</summary>
+    /// <summary>
+    /// Its state differs from what q replicas certified. It neither votes nor replies until the state is repaired.
+    /// </summary>
     Diverged,
 
     /// <summary>It has left its last view, and waits for the NEW-VIEW of the one that it names.</summary>
     ViewChanging,
 
-    /// <summary>It began without its journal, and does not know what it may have said. It follows the others, and is silent.</summary>
+    /// <summary>
+    /// It began without its journal, and does not know what it may have said. It follows the others, and is silent.
+    /// </summary>
     Recovering,
 }
 
@@ -31,8 +37,10 @@ internal enum ReplicaCondition
 /// <param name="InFlight">How many sequence numbers were proposed or voted on, and are not executed yet.</param>
 /// <param name="Sessions">Open sessions.</param>
 /// <param name="Evidence">How much evidence against peers it has reported since it started.</param>
-/// <param name="SilentUpTo">For a learner: the sequence number beyond which it takes part again. Null until it knows that,
-/// and for all other replicas.</param>
+/// <param name="SilentUpTo">
+/// For a learner: the sequence number beyond which it takes part again. Null until it knows that, and for all other
+/// replicas.
+/// </param>
 internal sealed record ReplicaSnapshot(
     ReplicaId Id,
     ReplicaCondition Condition,
@@ -45,4 +53,5 @@ internal sealed record ReplicaSnapshot(
     int InFlight,
     int Sessions,
     int Evidence,
-    SequenceNumber? SilentUpTo = null);
+    SequenceNumber? SilentUpTo = null
+);

@@ -3,8 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>The clients that may send something to this replica. The replicated list decides what is executed. This one keeps others out at the door, and
-/// may be behind it for a moment.</summary>
+/// <summary>
+/// The clients that may send something to this replica. The replicated list decides what is executed. This one keeps
+/// others out at the door, and may be behind it for a moment.
+/// </summary>
 internal sealed class ClientAccess
 {
     private volatile IClientList? _list;
@@ -20,7 +22,8 @@ internal sealed class ClientAccess
     /// <summary>Allows the clients that the replicated list allows, from now on.</summary>
     public void Follow(IClientList list)
     {
-        if (_list is null) throw new InvalidOperationException("An open cluster has no list.");
+        if (_list is null)
+            throw new InvalidOperationException("An open cluster has no list.");
         _list = list;
     }
 

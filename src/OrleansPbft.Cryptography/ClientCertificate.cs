@@ -14,7 +14,9 @@ internal static class ClientCertificate
         ArgumentNullException.ThrowIfNull(keys);
         using var key = keys.ToECDsa();
         var request = new CertificateRequest($"CN=client {keys.PublicKey.ClientId}", key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
+        );
         return request.CreateSelfSigned(from, to);
     }
 }

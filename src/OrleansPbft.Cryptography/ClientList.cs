@@ -4,15 +4,21 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Reads clients as people pass them on: one on each line, with the public key in 128 hexadecimal digits, a space, and a name. Empty lines and lines that
-/// start with # are ignored.</summary>
+/// <summary>
+/// Reads clients as people pass them on: one on each line, with the public key in 128 hexadecimal digits, a space, and
+/// a name. Empty lines and lines that start with # are ignored.
+/// </summary>
 internal static class ClientList
 {
     /// <summary>The most clients a list may have.</summary>
-    public const int ClientsMax = 65_536;
+    public const int MaxClients = 65_536;
 
     /// <summary>Reads the text of a list. If a line is not valid, returns false and a sentence that says why.</summary>
-    public static bool TryParse(string text, out ImmutableArray<ListedClient> clients, [NotNullWhen(false)] out string? problem)
+    public static bool TryParse(
+        string text,
+        out ImmutableArray<ListedClient> clients,
+        [NotNullWhen(false)] out string? problem
+    )
     {
         ArgumentNullException.ThrowIfNull(text);
         clients = [];
@@ -24,10 +30,12 @@ internal static class ClientList
         {
             number++;
             var words = line.Split((char[])[' ', '\t', '\r'], StringSplitOptions.RemoveEmptyEntries);
-            if (words.Length == 0 || words[0].StartsWith('#')) continue;
+            if (words.Length == 0 || words[0].StartsWith('#'))
+                continue;
             if (words.Length != 2 || !PublicKey.TryParse(words[0], out var key) || !IClientList.IsName(words[1]))
             {
-                problem = $"Line {number} is not a public key in 128 hexadecimal digits and a name. The console's 'keys client' prints such a line.";
+                problem =
+                    $"Line {number} is not a public key in 128 hexadecimal digits and a name. The console's 'keys client' prints such a line.";
             }
             else if (!key.IsValid())
             {
@@ -37,16 +45,17 @@ internal static class ClientList
             {
                 problem = $"Line {number}: the key of {words[1]} is already on line {byKey[key]}.";
             }
-            else if (read.Count == ClientsMax)
+            else if (read.Count == MaxClients)
             {
-                problem = $"There are more than {ClientsMax} clients.";
+                problem = $"There are more than {MaxClients} clients.";
             }
             else
             {
                 read.Add(new(key, words[1]));
             }
 
-            if (problem is not null) return false;
+            if (problem is not null)
+                return false;
         }
 
         clients = read.DrainToImmutable();

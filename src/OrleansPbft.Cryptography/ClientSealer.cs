@@ -5,8 +5,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Seals the requests and reads of one client. Each is signed. In mode <see cref="AuthenticationMode.Macs"/> it
-/// also has a MAC for each replica. Thread-safe.</summary>
+/// <summary>
+/// Seals the requests and reads of one client. Each is signed. In mode <see cref="AuthenticationMode.Macs"/> it also
+/// has a MAC for each replica. Thread-safe.
+/// </summary>
 internal sealed class ClientSealer
 {
     private readonly ClusterId _cluster;
@@ -21,7 +23,13 @@ internal sealed class ClientSealer
     /// <param name="limits">The cluster's limits. What would exceed them is not sealed.</param>
     /// <param name="signatures">The process's cache of signatures, if replicas run in it, too.</param>
     /// <param name="sessions">The client's session keys in mode Macs; null in mode Signatures.</param>
-    public ClientSealer(ClusterId cluster, KeyPair keyPair, WireLimits limits, SignatureCache? signatures = null, SessionKeys? sessions = null)
+    public ClientSealer(
+        ClusterId cluster,
+        KeyPair keyPair,
+        WireLimits limits,
+        SignatureCache? signatures = null,
+        SessionKeys? sessions = null
+    )
     {
         _sessions = sessions;
         _cluster = cluster;
@@ -40,83 +48,129 @@ internal sealed class ClientSealer
     /// <summary>Seals a request of one or more operations.</summary>
     /// <param name="session">1 or more.</param>
     /// <param name="number">The request's number in the session, 1 or more.</param>
-    /// <param name="operations">The bundle, 1 to <see cref="WireLimits.OperationsMax"/> operations. They are copied.</param>
-    /// <exception cref="ArgumentException">A number is out of range, there are no or too many operations, or they are too long together.</exception>
+    /// <param name="operations">
+    /// The bundle, 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
+    /// </param>
+    /// <exception cref="ArgumentException">
+    /// A number is out of range, there are no or too many operations, or they are too long together.
+    /// </exception>
     public Request SealRequest(SessionId session, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
-        if (session.Value < 1) throw new ArgumentException($"{session} is not a session.", nameof(session));
-        if (operations.IsEmpty || operations.Length > _limits.OperationsMax)
+        if (session.Value < 1)
+            throw new ArgumentException($"{session} is not a session.", nameof(session));
+        if (operations.IsEmpty || operations.Length > _limits.MaxOperationsPerRequest)
         {
-            throw new ArgumentException($"A request has 1 to {_limits.OperationsMax} operations, not {operations.Length}.", nameof(operations));
+            throw new ArgumentException(
+                $"A request has 1 to {_limits.MaxOperationsPerRequest} operations, not {operations.Length}.",
+                nameof(operations)
+            );
         }
 
         return Seal(session, number, operations);
     }
 
-    /// <summary>Prepares a request to be sent again. Replicas answer under the session key that the request's MACs name. If that key was replaced
-    /// meanwhile, the client could not read the answer, so the MACs are made anew. The signature stays.</summary>
+    /// <summary>
+    /// Prepares a request to be sent again. Replicas answer under the session key that the request's MACs name. If that
+    /// key was replaced meanwhile, the client could not read the answer, so the MACs are made anew. The signature
+    /// stays.
+    /// </summary>
     /// <param name="request">A request that this sealer has sealed.</param>
     public Request Renew(Request request)
     {
         ArgumentNullException.ThrowIfNull(request);
-        if (_sessions is null) return request;
+        if (_sessions is null)
+            return request;
         var macs = request.Envelope.Length - AuthenticatorBytes;
-        if (_sessions.Epoch == BinaryPrimitives.ReadInt64LittleEndian(request.Envelope.Span[macs..])) return request;
+        if (_sessions.Epoch == BinaryPrimitives.ReadInt64LittleEndian(request.Envelope.Span[macs..]))
+            return request;
         var envelope = request.Envelope.ToArray(); // a copy, because the old envelope may still be on its way
-        _sessions.WriteAuthenticator(envelope.AsSpan(0, macs - EnvelopeEncoding.SignatureSealBytes), envelope.AsSpan(macs));
+        _sessions.WriteAuthenticator(
+            envelope.AsSpan(0, macs - EnvelopeEncoding.SignatureSealBytes),
+            envelope.AsSpan(macs)
+        );
         return new(request.Id, request.Operations, envelope);
     }
 
     /// <summary>Seals a read of one or more operations.</summary>
     /// <param name="number">1 or more. The client must not use it for another read.</param>
-    /// <param name="operations">The bundle, 1 to <see cref="WireLimits.OperationsMax"/> operations. They are copied.</param>
-    /// <exception cref="ArgumentException">The number is below 1, there are no or too many operations, or they are too long together.</exception>
+    /// <param name="operations">
+    /// The bundle, 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
+    /// </param>
+    /// <exception cref="ArgumentException">
+    /// The number is below 1, there are no or too many operations, or they are too long together.
+    /// </exception>
     public Read SealRead(long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
-        if (number < 1) throw new ArgumentException($"{number} is not the number of a read.", nameof(number));
-        if (operations.IsEmpty || operations.Length > _limits.OperationsMax)
+        if (number < 1)
+            throw new ArgumentException($"{number} is not the number of a read.", nameof(number));
+        if (operations.IsEmpty || operations.Length > _limits.MaxOperationsPerRequest)
         {
-            throw new ArgumentException($"A read has 1 to {_limits.OperationsMax} operations, not {operations.Length}.", nameof(operations));
+            throw new ArgumentException(
+                $"A read has 1 to {_limits.MaxOperationsPerRequest} operations, not {operations.Length}.",
+                nameof(operations)
+            );
         }
 
         var operationBytes = 0L;
-        foreach (var operation in operations) operationBytes += operation.Length;
+        foreach (var operation in operations)
+            operationBytes += operation.Length;
         var length = MessageEncoding.ReadEnvelopeBytes(operations.Length, operationBytes) + AuthenticatorBytes;
-        if (length > _limits.RequestBytesMax)
+        if (length > _limits.MaxRequestBytes)
         {
-            throw new ArgumentException($"The read takes {length} bytes; at most {_limits.RequestBytesMax} are allowed.", nameof(operations));
+            throw new ArgumentException(
+                $"The read takes {length} bytes; at most {_limits.MaxRequestBytes} are allowed.",
+                nameof(operations)
+            );
         }
 
         var envelope = new byte[length];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(
-            ref writer, _cluster, _publicKey, envelope.Length - AuthenticatorBytes - EnvelopeEncoding.SignedBytes(MessageKind.Read), MessageKind.Read);
+            ref writer,
+            _cluster,
+            _publicKey,
+            envelope.Length - AuthenticatorBytes - EnvelopeEncoding.SignedBytes(MessageKind.Read),
+            MessageKind.Read
+        );
         MessageEncoding.WriteRead(ref writer, number, operations);
         Finish(envelope, ref writer);
-        return new(Client, number, Slices(envelope, operations, MessageEncoding.ReadBodyBytesMin), envelope);
+        return new(Client, number, Slices(envelope, operations, MessageEncoding.MinReadBodyBytes), envelope);
     }
 
     private Request Seal(SessionId session, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
-        if (number is < 1 or > WireLimits.NumberMax)
+        if (number is < 1 or > WireLimits.MaxNumber)
         {
             throw new ArgumentException($"{number} is not the number of a request.", nameof(number));
         }
 
         var operationBytes = 0L;
-        foreach (var operation in operations) operationBytes += operation.Length;
+        foreach (var operation in operations)
+            operationBytes += operation.Length;
         var length = MessageEncoding.RequestEnvelopeBytes(operations.Length, operationBytes) + AuthenticatorBytes;
-        if (length > _limits.RequestBytesMax)
+        if (length > _limits.MaxRequestBytes)
         {
-            throw new ArgumentException($"The request takes {length} bytes; at most {_limits.RequestBytesMax} are allowed.", nameof(operations));
+            throw new ArgumentException(
+                $"The request takes {length} bytes; at most {_limits.MaxRequestBytes} are allowed.",
+                nameof(operations)
+            );
         }
 
         var envelope = new byte[length];
         var writer = new WireWriter(envelope);
-        EnvelopeEncoding.WriteHeader(ref writer, _cluster, _publicKey, envelope.Length - AuthenticatorBytes - EnvelopeEncoding.SignedBytes(MessageKind.Request));
+        EnvelopeEncoding.WriteHeader(
+            ref writer,
+            _cluster,
+            _publicKey,
+            envelope.Length - AuthenticatorBytes - EnvelopeEncoding.SignedBytes(MessageKind.Request)
+        );
         MessageEncoding.WriteRequest(ref writer, session, number, operations);
         Finish(envelope, ref writer);
-        return new(new(Client, session, number), Slices(envelope, operations, MessageEncoding.RequestBodyBytesMin), envelope);
+        return new(
+            new(Client, session, number),
+            Slices(envelope, operations, MessageEncoding.MinRequestBodyBytes),
+            envelope
+        );
     }
 
     private void Finish(Span<byte> envelope, ref WireWriter writer)
@@ -126,10 +180,14 @@ internal sealed class ClientSealer
         _sessions?.WriteAuthenticator(signed, envelope[writer.Position..]);
     }
 
-    private static ImmutableArray<ReadOnlyMemory<byte>> Slices(byte[] envelope, ReadOnlySpan<ReadOnlyMemory<byte>> operations, int bodyBytesMin)
+    private static ImmutableArray<ReadOnlyMemory<byte>> Slices(
+        byte[] envelope,
+        ReadOnlySpan<ReadOnlyMemory<byte>> operations,
+        int minBodyBytes
+    )
     {
         var slices = new ReadOnlyMemory<byte>[operations.Length];
-        var position = EnvelopeEncoding.HeaderBytes(MessageKind.Request) + bodyBytesMin;
+        var position = EnvelopeEncoding.HeaderBytes(MessageKind.Request) + minBodyBytes;
         for (var i = 0; i < slices.Length; i++)
         {
             position += MessageEncoding.OperationHeaderBytes;

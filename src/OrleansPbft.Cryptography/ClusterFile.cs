@@ -6,33 +6,49 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Describes a federation: the replicas' keys and addresses, the service, and the options that all must share. It is a public JSON file that
-/// the organisations exchange.</summary>
+/// <summary>
+/// Describes a federation: the replicas' keys and addresses, the service, and the options that all must share. It is a
+/// public JSON file that the organisations exchange.
+/// </summary>
 /// <remarks>
-/// The cluster's id is computed from the keys, the services, the options and the first clients. So a file in which one of these was changed is refused, and
-/// replicas whose files differ in them belong to different clusters. Addresses are not part of the id. They may
-/// change, and changing them lets nobody pass for a replica. The file has no fingerprints of certificates: each replica makes its
-/// certificate with its own key, which is in the file (ADR 0010).
+/// The cluster's id is computed from the keys, the services, the options and the first clients. So a file in which one
+/// of these was changed is refused, and replicas whose files differ in them belong to different clusters. Addresses are
+/// not part of the id. They may change, and changing them lets nobody pass for a replica. The file has no fingerprints
+/// of certificates: each replica makes its certificate with its own key, which is in the file (ADR 0010).
 /// </remarks>
 internal sealed class ClusterFile
 {
     private const int Version = 1;
-    private const int ServiceLengthMax = 256;
-    private const int FileBytesMax = 1 << 20;
+    private const int MaxServiceLength = 256;
+    private const int MaxFileBytes = 1 << 20;
 
     /// <summary>Describes a federation.</summary>
     /// <param name="keys">The public key of each replica, in the order of their ids.</param>
     /// <param name="addresses">Where each replica listens, in the same order.</param>
     /// <param name="service">The name of the replicated service.</param>
-    /// <param name="options">Only the cluster's parameters are used (<see cref="ClusterParameters"/>). The rest is ignored.</param>
-    /// <param name="clients">The clients that may use the cluster from the start, and may allow others. None if all are served.</param>
+    /// <param name="options">
+    /// Only the cluster's parameters are used (<see cref="ClusterParameters"/>). The rest is ignored.
+    /// </param>
+    /// <param name="clients">
+    /// The clients that may use the cluster from the start, and may allow others. None if all are served.
+    /// </param>
     /// <exception cref="ArgumentException">This does not describe a cluster. The message says why.</exception>
     public ClusterFile(
-        ImmutableArray<PublicKey> keys, ImmutableArray<ReplicaAddress> addresses, string service, ProtocolOptions options, params ImmutableArray<ListedClient> clients)
+        ImmutableArray<PublicKey> keys,
+        ImmutableArray<ReplicaAddress> addresses,
+        string service,
+        ProtocolOptions options,
+        params ImmutableArray<ListedClient> clients
+    )
     {
         ArgumentNullException.ThrowIfNull(options);
-        if (FindProblem(keys.AsSpan(), addresses.AsSpan(), service, options) is { } problem) throw new ArgumentException(problem, nameof(keys));
-        Options = ClusterParameters.OptionsOf(new(keys.Length), ClusterParameters.ValuesOf(options).AsSpan(), options.Authentication);
+        if (FindProblem(keys.AsSpan(), addresses.AsSpan(), service, options) is { } problem)
+            throw new ArgumentException(problem, nameof(keys));
+        Options = ClusterParameters.OptionsOf(
+            new(keys.Length),
+            ClusterParameters.ValuesOf(options).AsSpan(),
+            options.Authentication
+        );
         Membership = new(keys, ClusterParameters.DigestOf(service, Options, clients.AsSpan()));
         Addresses = addresses;
         Service = service;
@@ -51,13 +67,17 @@ internal sealed class ClusterFile
     /// <summary>The names of all services, with the list of clients if there is one.</summary>
     public string AllServices => IClientList.AddTo(Service, isListed: !Clients.IsEmpty);
 
-    /// <summary>n and the cluster's parameters. All other options have their defaults, which mean nothing here.</summary>
+    /// <summary>
+    /// n and the cluster's parameters. All other options have their defaults, which mean nothing here.
+    /// </summary>
     public ProtocolOptions Options { get; }
 
     /// <summary>Which clients are served.</summary>
     public AccessMode Access => Clients.IsEmpty ? AccessMode.Open : AccessMode.Listed;
 
-    /// <summary>The clients that may use the cluster from the start, and may allow others. None if all are served.</summary>
+    /// <summary>
+    /// The clients that may use the cluster from the start, and may allow others. None if all are served.
+    /// </summary>
     public ImmutableArray<ListedClient> Clients { get; }
 
     /// <summary>Writes the text of the file.</summary>
@@ -72,8 +92,21 @@ internal sealed class ClusterFile
             Access = Access.ToString(),
             Clients = Clients.IsEmpty ? null : [.. Clients.Select(static client => client.ToString())],
             Authentication = Options.Authentication.ToString(),
-            Options = ClusterParameters.Names.Select((name, i) => KeyValuePair.Create(name, values[i])).ToDictionary(StringComparer.Ordinal),
-            Replicas = [.. Membership.Replicas.Select((key, id) => new ClusterFileReplica { Id = id, Address = Addresses[id].ToString(), PublicKey = key.ToString() })],
+            Options = ClusterParameters
+                .Names.Select((name, i) => KeyValuePair.Create(name, values[i]))
+                .ToDictionary(StringComparer.Ordinal),
+            Replicas =
+            [
+                .. Membership.Replicas.Select(
+                    (key, id) =>
+                        new ClusterFileReplica
+                        {
+                            Id = id,
+                            Address = Addresses[id].ToString(),
+                            PublicKey = key.ToString(),
+                        }
+                ),
+            ],
         };
         return JsonSerializer.Serialize(content, ClusterFileJson.Default.ClusterFileContent) + "\n";
     }
@@ -84,13 +117,22 @@ internal sealed class ClusterFile
     public static ClusterFile Load(string path)
     {
         using var stream = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read);
-        if (stream.Length > FileBytesMax) throw new InvalidDataException($"The file {path} is too long to be a cluster file.");
+        if (stream.Length > MaxFileBytes)
+            throw new InvalidDataException($"The file {path} is too long to be a cluster file.");
         using var reader = new StreamReader(stream);
-        return TryParse(reader.ReadToEnd(), out var file, out var problem) ? file : throw new InvalidDataException($"{path}: {problem}");
+        return TryParse(reader.ReadToEnd(), out var file, out var problem)
+            ? file
+            : throw new InvalidDataException($"{path}: {problem}");
     }
 
-    /// <summary>Reads the text that <see cref="ToJson"/> writes. If it is not valid, returns false and a sentence that says why.</summary>
-    public static bool TryParse(string json, [NotNullWhen(true)] out ClusterFile? file, [NotNullWhen(false)] out string? problem)
+    /// <summary>
+    /// Reads the text that <see cref="ToJson"/> writes. If it is not valid, returns false and a sentence that says why.
+    /// </summary>
+    public static bool TryParse(
+        string json,
+        [NotNullWhen(true)] out ClusterFile? file,
+        [NotNullWhen(false)] out string? problem
+    )
     {
         file = null;
         ClusterFileContent? content;
@@ -117,16 +159,20 @@ internal sealed class ClusterFile
     private static string? Read(ClusterFileContent content, out ClusterFile? file)
     {
         file = null;
-        if (content.Version != Version) return $"The cluster file has version {content.Version}; this program reads version {Version}.";
+        if (content.Version != Version)
+            return $"The cluster file has version {content.Version}; this program reads version {Version}.";
         var n = content.Replicas.Length;
         var keys = new PublicKey[n];
         var addresses = new ReplicaAddress[n];
         for (var i = 0; i < n; i++)
         {
             var replica = content.Replicas[i];
-            if (replica is null || replica.Id != i) return $"The replicas must be listed in the order of their ids: place {i} is not replica {i}.";
-            if (!PublicKey.TryParse(replica.PublicKey, out keys[i])) return $"The key of replica {i} is not 128 hexadecimal digits.";
-            if (!ReplicaAddress.TryParse(replica.Address, out addresses[i])) return $"The address of replica {i} ('{replica.Address}') must be host:port, e.g. example.org:7000.";
+            if (replica is null || replica.Id != i)
+                return $"The replicas must be listed in the order of their ids: place {i} is not replica {i}.";
+            if (!PublicKey.TryParse(replica.PublicKey, out keys[i]))
+                return $"The key of replica {i} is not 128 hexadecimal digits.";
+            if (!ReplicaAddress.TryParse(replica.Address, out addresses[i]))
+                return $"The address of replica {i} ('{replica.Address}') must be host:port, e.g. example.org:7000.";
         }
 
         if (!Enum.TryParse<AccessMode>(content.Access, ignoreCase: true, out var access) || !Enum.IsDefined(access))
@@ -135,12 +181,16 @@ internal sealed class ClusterFile
         }
 
         var mode = content.Authentication ?? nameof(AuthenticationMode.Signatures);
-        if (!Enum.TryParse<AuthenticationMode>(mode, ignoreCase: true, out var authentication) || !Enum.IsDefined(authentication))
+        if (
+            !Enum.TryParse<AuthenticationMode>(mode, ignoreCase: true, out var authentication)
+            || !Enum.IsDefined(authentication)
+        )
         {
             return $"The mode of authentication ('{content.Authentication}') must be one of {string.Join(", ", Enum.GetNames<AuthenticationMode>())}.";
         }
 
-        if (!ClientList.TryParse(string.Join('\n', content.Clients ?? []), out var clients, out var wrongClient)) return $"The clients in the cluster file: {wrongClient}";
+        if (!ClientList.TryParse(string.Join('\n', content.Clients ?? []), out var clients, out var wrongClient))
+            return $"The clients in the cluster file: {wrongClient}";
         if (clients.IsEmpty != (access == AccessMode.Open))
         {
             return access == AccessMode.Open
@@ -152,17 +202,21 @@ internal sealed class ClusterFile
         var values = new int[ClusterParameters.Names.Length];
         foreach (var name in content.Options.Keys)
         {
-            if (!ClusterParameters.Names.Contains(name)) return $"'{name}' is not an option of a cluster file. The options are {string.Join(", ", ClusterParameters.Names)}.";
+            if (!ClusterParameters.Names.Contains(name))
+                return $"'{name}' is not an option of a cluster file. The options are {string.Join(", ", ClusterParameters.Names)}.";
         }
 
         for (var i = 0; i < values.Length; i++)
         {
-            if (!content.Options.TryGetValue(ClusterParameters.Names[i], out values[i])) return $"The option {ClusterParameters.Names[i]} is missing in the cluster file.";
+            if (!content.Options.TryGetValue(ClusterParameters.Names[i], out values[i]))
+                return $"The option {ClusterParameters.Names[i]} is missing in the cluster file.";
         }
 
-        if (Membership.FindProblem(keys) is { } wrongKeys) return wrongKeys;
+        if (Membership.FindProblem(keys) is { } wrongKeys)
+            return wrongKeys;
         var options = ClusterParameters.OptionsOf(new(n), values, authentication);
-        if (FindProblem(keys, addresses, content.Service, options) is { } problem) return problem;
+        if (FindProblem(keys, addresses, content.Service, options) is { } problem)
+            return problem;
         var read = new ClusterFile([.. keys], [.. addresses], content.Service, options, clients);
         if (read.Membership.Id.ToString() != content.Id)
         {
@@ -173,16 +227,25 @@ internal sealed class ClusterFile
         return null;
     }
 
-    private static string? FindProblem(ReadOnlySpan<PublicKey> keys, ReadOnlySpan<ReplicaAddress> addresses, string service, ProtocolOptions options)
+    private static string? FindProblem(
+        ReadOnlySpan<PublicKey> keys,
+        ReadOnlySpan<ReplicaAddress> addresses,
+        string service,
+        ProtocolOptions options
+    )
     {
-        if (Membership.FindProblem(keys) is { } problem) return problem;
-        if (addresses.Length != keys.Length) return $"There are {keys.Length} keys, but {addresses.Length} addresses.";
+        if (Membership.FindProblem(keys) is { } problem)
+            return problem;
+        if (addresses.Length != keys.Length)
+            return $"There are {keys.Length} keys, but {addresses.Length} addresses.";
         for (var i = 0; i < addresses.Length; i++)
         {
-            if (addresses[..i].Contains(addresses[i])) return $"Replica {i} has the same address as another ({addresses[i]}).";
+            if (addresses[..i].Contains(addresses[i]))
+                return $"Replica {i} has the same address as another ({addresses[i]}).";
         }
 
-        if (service.Length is 0 or > ServiceLengthMax || service.Any(char.IsControl)) return $"The service's name must have 1 to {ServiceLengthMax} characters.";
+        if (service.Length is 0 or > MaxServiceLength || service.Any(char.IsControl))
+            return $"The service's name must have 1 to {MaxServiceLength} characters.";
         return options.Problems() is { Count: > 0 } problems ? string.Join(' ', problems) : null;
     }
 }
@@ -223,6 +286,7 @@ internal sealed class ClusterFileReplica
     UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
     RespectNullableAnnotations = true,
     RespectRequiredConstructorParameters = true,
-    AllowDuplicateProperties = false)]
+    AllowDuplicateProperties = false
+)]
 [JsonSerializable(typeof(ClusterFileContent))]
 internal sealed partial class ClusterFileJson : JsonSerializerContext;

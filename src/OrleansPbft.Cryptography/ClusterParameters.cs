@@ -4,18 +4,28 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>What all replicas of a cluster must agree on, besides their keys. It is part of the cluster's id, so replicas that differ in it belong to
-/// different clusters.</summary>
+/// <summary>
+/// What all replicas of a cluster must agree on, besides their keys. It is part of the cluster's id, so replicas that
+/// differ in it belong to different clusters.
+/// </summary>
 /// <remarks>Time-outs are not part of it. They may differ without harm to safety.</remarks>
 internal static class ClusterParameters
 {
-    /// <summary>The names of the options that decide what replicas execute and accept, as in <see cref="ProtocolOptions"/>.</summary>
+    /// <summary>
+    /// The names of the options that decide what replicas execute and accept, as in <see cref="ProtocolOptions"/>.
+    /// </summary>
     public static ImmutableArray<string> Names { get; } =
     [
-        nameof(ProtocolOptions.CheckpointInterval), nameof(ProtocolOptions.LogWindow),
-        nameof(ProtocolOptions.BatchMax), nameof(ProtocolOptions.BatchBytesMax),
-        nameof(ProtocolOptions.SessionsMax), nameof(ProtocolOptions.SessionWindow), nameof(ProtocolOptions.SessionReplyBytesMax),
-        nameof(ProtocolOptions.OperationsMax), nameof(ProtocolOptions.RequestBytesMax), nameof(ProtocolOptions.ResultBytesMax),
+        nameof(ProtocolOptions.CheckpointInterval),
+        nameof(ProtocolOptions.LogWindow),
+        nameof(ProtocolOptions.MaxBatchSize),
+        nameof(ProtocolOptions.MaxBatchBytes),
+        nameof(ProtocolOptions.MaxSessions),
+        nameof(ProtocolOptions.SessionWindow),
+        nameof(ProtocolOptions.MaxSessionReplyBytes),
+        nameof(ProtocolOptions.MaxOperationsPerRequest),
+        nameof(ProtocolOptions.MaxRequestBytes),
+        nameof(ProtocolOptions.MaxResultBytes),
     ];
 
     private static ReadOnlySpan<byte> Domain => "OrleansPbft/1 parameters\0"u8;
@@ -26,55 +36,77 @@ internal static class ClusterParameters
         ArgumentNullException.ThrowIfNull(options);
         return
         [
-            options.CheckpointInterval, options.LogWindow,
-            options.BatchMax, options.BatchBytesMax,
-            options.SessionsMax, options.SessionWindow, options.SessionReplyBytesMax,
-            options.OperationsMax, options.RequestBytesMax, options.ResultBytesMax,
+            options.CheckpointInterval,
+            options.LogWindow,
+            options.MaxBatchSize,
+            options.MaxBatchBytes,
+            options.MaxSessions,
+            options.SessionWindow,
+            options.MaxSessionReplyBytes,
+            options.MaxOperationsPerRequest,
+            options.MaxRequestBytes,
+            options.MaxResultBytes,
         ];
     }
 
-    /// <summary>Makes options with these values, in the order of <see cref="Names"/>. All other options have their defaults.</summary>
+    /// <summary>
+    /// Makes options with these values, in the order of <see cref="Names"/>. All other options have their defaults.
+    /// </summary>
     /// <exception cref="ArgumentException">The number of values is wrong.</exception>
-    public static ProtocolOptions OptionsOf(ClusterSize cluster, ReadOnlySpan<int> values, AuthenticationMode authentication = AuthenticationMode.Signatures)
+    public static ProtocolOptions OptionsOf(
+        ClusterSize cluster,
+        ReadOnlySpan<int> values,
+        AuthenticationMode authentication = AuthenticationMode.Signatures
+    )
     {
-        if (values.Length != Names.Length) throw new ArgumentException($"There are {Names.Length} parameters, not {values.Length}.", nameof(values));
+        if (values.Length != Names.Length)
+            throw new ArgumentException($"There are {Names.Length} parameters, not {values.Length}.", nameof(values));
         return new()
         {
             Cluster = cluster,
             Authentication = authentication,
             CheckpointInterval = values[0],
             LogWindow = values[1],
-            BatchMax = values[2],
-            BatchBytesMax = values[3],
-            SessionsMax = values[4],
+            MaxBatchSize = values[2],
+            MaxBatchBytes = values[3],
+            MaxSessions = values[4],
             SessionWindow = values[5],
-            SessionReplyBytesMax = values[6],
-            OperationsMax = values[7],
-            RequestBytesMax = values[8],
-            ResultBytesMax = values[9],
+            MaxSessionReplyBytes = values[6],
+            MaxOperationsPerRequest = values[7],
+            MaxRequestBytes = values[8],
+            MaxResultBytes = values[9],
         };
     }
 
-    /// <summary>The digest that <see cref="Membership"/> takes. It covers the service's name, the options in <see cref="Names"/>, and the mode of
-    /// authentication.</summary>
+    /// <summary>
+    /// The digest that <see cref="Membership"/> takes. It covers the service's name, the options in
+    /// <see cref="Names"/>, and the mode of authentication.
+    /// </summary>
     /// <param name="service">The names of the services.</param>
     /// <param name="options">The cluster's options.</param>
     /// <param name="clients">The clients with which the list of a cluster begins; none if all are served.</param>
-    /// <remarks>Mode Signatures adds nothing to it, so clusters that are older than the choice keep their ids.</remarks>
+    /// <remarks>
+    /// Mode Signatures adds nothing to it, so clusters that are older than the choice keep their ids.
+    /// </remarks>
     public static Digest DigestOf(string service, ProtocolOptions options, params ReadOnlySpan<ListedClient> clients)
     {
         var text = new StringBuilder(service);
-        foreach (var client in clients) text.Append('\n').Append(client);
+        foreach (var client in clients)
+            text.Append('\n').Append(client);
         var name = Encoding.UTF8.GetBytes(text.ToString());
         var values = ValuesOf(options);
         var hasMode = options.Authentication != AuthenticationMode.Signatures;
-        var bytes = new byte[Domain.Length + sizeof(uint) + name.Length + ((values.Length + (hasMode ? 1 : 0)) * sizeof(long))];
+        var bytes = new byte[
+            Domain.Length + sizeof(uint) + name.Length + ((values.Length + (hasMode ? 1 : 0)) * sizeof(long))
+        ];
         var writer = new WireWriter(bytes);
         writer.WriteBytes(Domain);
         writer.WriteLength(name.Length);
         writer.WriteBytes(name);
-        foreach (var value in values) writer.WriteInt64(value);
-        if (hasMode) writer.WriteInt64((long)options.Authentication);
+        foreach (var value in values)
+            writer.WriteInt64(value);
+        if (hasMode)
+            writer.WriteInt64((long)options.Authentication);
         return Digest.Of(bytes);
     }
 }

@@ -11,8 +11,29 @@ internal static class CryptographyMetrics
 
     private static readonly Meter Meter = new("OrleansPbft");
     private static readonly Histogram<double> Durations = Meter.CreateHistogram(
-        "pbft.crypto.duration", "s", "Duration of signing, verifying a signature, and computing a MAC, by operation. One MAC in 64 is measured.", tags: null,
-        advice: new InstrumentAdvice<double> { HistogramBucketBoundaries = [1e-6, 2.5e-6, 5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 2.5e-3, 1e-2] });
+        "pbft.crypto.duration",
+        "s",
+        "Duration of signing, verifying a signature, and computing a MAC, by operation. One MAC in 64 is measured.",
+        tags: null,
+        advice: new InstrumentAdvice<double>
+        {
+            HistogramBucketBoundaries =
+            [
+                1e-6,
+                2.5e-6,
+                5e-6,
+                1e-5,
+                2.5e-5,
+                5e-5,
+                1e-4,
+                2.5e-4,
+                5e-4,
+                1e-3,
+                2.5e-3,
+                1e-2,
+            ],
+        }
+    );
 
     private static readonly KeyValuePair<string, object?> Signing = new("pbft.crypto.operation", "sign");
     private static readonly KeyValuePair<string, object?> Verifying = new("pbft.crypto.operation", "verify");
@@ -35,6 +56,7 @@ internal static class CryptographyMetrics
 
     private static void End(long began, in KeyValuePair<string, object?> operation)
     {
-        if (began != 0) Durations.Record(Stopwatch.GetElapsedTime(began).TotalSeconds, operation);
+        if (began != 0)
+            Durations.Record(Stopwatch.GetElapsedTime(began).TotalSeconds, operation);
     }
 }

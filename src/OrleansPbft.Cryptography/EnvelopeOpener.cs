@@ -3,25 +3,35 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Turns received bytes into inputs with a proven sender, or says why not. Thread-safe. Never throws.</summary>
+/// <summary>
+/// Turns received bytes into inputs with a proven sender, or says why not. Thread-safe. Never throws.
+/// </summary>
 /// <remarks>
-/// Cheap checks come first: lengths, cluster and sender, then the signature or the MAC, then the contents. The results refer to the received bytes,
-/// which must not change afterwards.
+/// Cheap checks come first: lengths, cluster and sender, then the signature or the MAC, then the contents. The results
+/// refer to the received bytes, which must not change afterwards.
 /// </remarks>
 /// <param name="membership">The cluster whose replicas are trusted.</param>
 /// <param name="options">Has the limits and the mode of authentication.</param>
 /// <param name="verifier">Shared by all openers of a process.</param>
 /// <param name="access">The clients that are allowed; by default all.</param>
-/// <param name="sessions">The session keys of the replica or client that opens, in mode Macs. Without them no MAC can be checked.</param>
+/// <param name="sessions">
+/// The session keys of the replica or client that opens, in mode Macs. Without them no MAC can be checked.
+/// </param>
 internal sealed class EnvelopeOpener(
-    Membership membership, ProtocolOptions options, SignatureVerifier verifier, ClientAccess? access = null, SessionKeys? sessions = null)
-    : IEnvelopeOpener
+    Membership membership,
+    ProtocolOptions options,
+    SignatureVerifier verifier,
+    ClientAccess? access = null,
+    SessionKeys? sessions = null
+) : IEnvelopeOpener
 {
-    private const int ClientsMax = 4096;
+    private const int MaxClients = 4096;
 
     private readonly ClientAccess _access = access ?? ClientAccess.Open;
     private readonly bool _allowsMacs = options.Authentication == AuthenticationMode.Macs;
-    private readonly GenerationalMap<PublicKey, ClientId> _clients = new(ClientsMax); // saves half the hashing for a known request
+
+    // Saves half the hashing for a known request.
+    private readonly GenerationalMap<PublicKey, ClientId> _clients = new(MaxClients);
 
     /// <summary>What has to prove that a request comes from its client.</summary>
     private enum Proof : byte
@@ -30,10 +40,14 @@ internal sealed class EnvelopeOpener(
         /// the request with only a MAC.</summary>
         Signature = 0,
 
-        /// <summary>This replica's MAC, or else the signature. For reads, and for requests that a primary proposes.</summary>
+        /// <summary>
+        /// This replica's MAC, or else the signature. For reads, and for requests that a primary proposes.
+        /// </summary>
         MacOrSignature,
 
-        /// <summary>Nothing. For a batch that this replica asked for: f + 1 replicas named it, so a correct one has checked it.</summary>
+        /// <summary>
+        /// Nothing. For a batch that this replica asked for: f + 1 replicas named it, so a correct one has checked it.
+        /// </summary>
         None,
     }
 
@@ -53,15 +67,19 @@ internal sealed class EnvelopeOpener(
     {
         ArgumentNullException.ThrowIfNull(inputs);
         var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
         switch (frame.Kind)
         {
-            case MessageKind.SessionKey: return TryTakeSessionKey(frame);
-            case MessageKind.Pack: return TryOpenPack(frame, inputs);
+            case MessageKind.SessionKey:
+                return TryTakeSessionKey(frame);
+            case MessageKind.Pack:
+                return TryOpenPack(frame, inputs);
         }
 
         reason = TryOpen(frame, out var input);
-        if (reason == RejectReason.None) inputs.Add(input);
+        if (reason == RejectReason.None)
+            inputs.Add(input);
         return reason;
     }
 
@@ -70,20 +88,29 @@ internal sealed class EnvelopeOpener(
     {
         input = default;
         var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
-        if (reason != RejectReason.None) return reason;
-        return frame.Kind is MessageKind.Pack or MessageKind.SessionKey ? RejectReason.UnknownKind : TryOpen(frame, out input);
+        if (reason != RejectReason.None)
+            return reason;
+        return frame.Kind is MessageKind.Pack or MessageKind.SessionKey
+            ? RejectReason.UnknownKind
+            : TryOpen(frame, out input);
     }
 
-    /// <summary>Opens an envelope for a port that passes it on. It must be a valid REQUEST, READ or SESSION-KEY of a proven client.</summary>
+    /// <summary>
+    /// Opens an envelope for a port that passes it on. It must be a valid REQUEST, READ or SESSION-KEY of a proven
+    /// client.
+    /// </summary>
     /// <param name="envelope">The envelope. It must not change afterwards, because the message refers to it.</param>
     /// <param name="client">Gets who sealed it.</param>
-    /// <param name="message">Gets the REQUEST or READ, so that the replica need not open it again; null for a SESSION-KEY.</param>
+    /// <param name="message">
+    /// Gets the REQUEST or READ, so that the replica need not open it again; null for a SESSION-KEY.
+    /// </param>
     public RejectReason TryOpenOfClient(ReadOnlyMemory<byte> envelope, out ClientId client, out IClientMessage? message)
     {
         client = default;
         message = null;
         var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
         switch (frame.Kind)
         {
             case MessageKind.Request:
@@ -95,7 +122,8 @@ internal sealed class EnvelopeOpener(
                 message = read;
                 break;
             case MessageKind.SessionKey when _allowsMacs:
-                if (!KeyAnnouncement.TryRead(frame.Body, out _)) return RejectReason.Malformed;
+                if (!KeyAnnouncement.TryRead(frame.Body, out _))
+                    return RejectReason.Malformed;
                 return VerifyClient(frame, _access, Proof.Signature, out client, out _);
             case MessageKind.SessionKey:
                 return RejectReason.WrongMode;
@@ -103,7 +131,8 @@ internal sealed class EnvelopeOpener(
                 return RejectReason.WrongSender;
         }
 
-        if (message is not null) client = message.Client;
+        if (message is not null)
+            client = message.Client;
         return reason;
     }
 
@@ -113,84 +142,119 @@ internal sealed class EnvelopeOpener(
         if (frame.Kind == MessageKind.Request)
         {
             var refused = TryOpenRequest(frame, _access, Proof.Signature, out var request);
-            if (refused == RejectReason.None) input = Input.Of(request!);
+            if (refused == RejectReason.None)
+                input = Input.Of(request!);
             return refused;
         }
 
         if (frame.Kind == MessageKind.Read)
         {
             var refused = TryOpenRead(frame, Proof.MacOrSignature, out var read);
-            if (refused == RejectReason.None) input = Input.Of(read!);
+            if (refused == RejectReason.None)
+                input = Input.Of(read!);
             return refused;
         }
 
         var reason = VerifyReplica(frame);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
         return frame.Kind switch
         {
             MessageKind.PrePrepare => TryOpenProposal(frame, out input),
             MessageKind.Batch => TryOpenFetchedBatch(frame, out input),
-            var kind when ProofEncoding.Handles(kind) => ProofEncoding.TryRead(frame, Limits, IsSignedByReplica, out input),
+            var kind when ProofEncoding.Handles(kind) => ProofEncoding.TryRead(
+                frame,
+                Limits,
+                IsSignedByReplica,
+                out input
+            ),
             _ => MessageEncoding.TryRead(frame, Limits, out input),
         };
     }
 
-    /// <summary>Opens all messages of a PACK, or none. The body is count (u16) ‖ count × (kind (u8) ‖ length (u32) ‖ body).</summary>
+    /// <summary>
+    /// Opens all messages of a PACK, or none. The body is count (u16) ‖ count × (kind (u8) ‖ length (u32) ‖ body).
+    /// </summary>
     private RejectReason TryOpenPack(in EnvelopeFrame frame, ICollection<Input> inputs)
     {
-        if (frame.SealType != SealType.Mac) return RejectReason.SealNotAllowed; // signed messages are never packed
+        if (frame.SealType != SealType.Mac)
+            return RejectReason.SealNotAllowed; // signed messages are never packed
         var reason = VerifyReplica(frame);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
         var reader = new WireReader(frame.Body);
-        if (!reader.TryReadUInt16(out var count) || count < 2) return RejectReason.Malformed; // a single message is never packed
-        if (count > EnvelopeEncoding.PackMessagesMax) return RejectReason.TooLarge;
+        // A single message is never packed.
+        if (!reader.TryReadUInt16(out var count) || count < 2)
+            return RejectReason.Malformed;
+        if (count > EnvelopeEncoding.MaxPackMessages)
+            return RejectReason.TooLarge;
         var opened = new Input[count];
         for (var i = 0; i < opened.Length; i++)
         {
-            if (!reader.TryReadByte(out var kind) || !EnvelopeEncoding.IsPacked((MessageKind)kind) || !reader.TryReadLength(out var length)) return RejectReason.Malformed;
-            if (length > (uint)MessageEncoding.BodyBytesMax((MessageKind)kind, Limits)) return RejectReason.TooLarge;
-            if (!reader.TryReadBytes(length, out var body)) return RejectReason.Malformed;
+            if (
+                !reader.TryReadByte(out var kind)
+                || !EnvelopeEncoding.IsPacked((MessageKind)kind)
+                || !reader.TryReadLength(out var length)
+            )
+                return RejectReason.Malformed;
+            if (length > (uint)MessageEncoding.MaxBodyBytes((MessageKind)kind, Limits))
+                return RejectReason.TooLarge;
+            if (!reader.TryReadBytes(length, out var body))
+                return RejectReason.Malformed;
             reason = MessageEncoding.TryRead(frame.InPack((MessageKind)kind, body), Limits, out opened[i]);
-            if (reason != RejectReason.None) return reason;
+            if (reason != RejectReason.None)
+                return reason;
         }
 
-        if (reader.Remaining > 0) return RejectReason.Malformed;
-        foreach (ref readonly var input in opened.AsSpan()) inputs.Add(input);
+        if (reader.Remaining > 0)
+            return RejectReason.Malformed;
+        foreach (ref readonly var input in opened.AsSpan())
+            inputs.Add(input);
         return RejectReason.None;
     }
 
     /// <summary>Takes another party's session key. The signature is verified only if the key is new.</summary>
     private RejectReason TryTakeSessionKey(in EnvelopeFrame frame)
     {
-        if (sessions is null || !_allowsMacs) return RejectReason.WrongMode;
-        if (frame.Cluster != membership.Id) return RejectReason.WrongCluster;
-        if (frame.SealType != SealType.Signature) return RejectReason.NoSignature;
-        if (!KeyAnnouncement.TryRead(frame.Body, out var announced)) return RejectReason.Malformed;
+        if (sessions is null || !_allowsMacs)
+            return RejectReason.WrongMode;
+        if (frame.Cluster != membership.Id)
+            return RejectReason.WrongCluster;
+        if (frame.SealType != SealType.Signature)
+            return RejectReason.NoSignature;
+        if (!KeyAnnouncement.TryRead(frame.Body, out var announced))
+            return RejectReason.Malformed;
         PublicKey key;
         SessionParty from;
         if (frame.IsFromClient)
         {
             key = new(frame.ClientKey.Span);
             from = SessionParty.Of(key.ClientId);
-            if (!_access.Allows(from.Client)) return RejectReason.ClientNotAllowed;
+            if (!_access.Allows(from.Client))
+                return RejectReason.ClientNotAllowed;
         }
         else
         {
-            if (!membership.TryGetKey(frame.Replica, out key)) return RejectReason.SenderNotInCluster;
+            if (!membership.TryGetKey(frame.Replica, out key))
+                return RejectReason.SenderNotInCluster;
             from = SessionParty.Of(frame.Replica);
         }
 
         var reason = sessions.Consider(from, announced, out var isNew);
-        if (reason != RejectReason.None || !isNew) return reason;
+        if (reason != RejectReason.None || !isNew)
+            return reason;
         reason = verifier.Verify(SigningHash.OfEnvelope(frame.Signed.Span), key, frame.Signature.Span);
         return reason == RejectReason.None ? sessions.Take(from, announced, frame.Envelope.Span) : reason;
     }
 
     private RejectReason VerifyReplica(in EnvelopeFrame frame)
     {
-        if (frame.Cluster != membership.Id) return RejectReason.WrongCluster;
-        if (frame.IsFromClient) return RejectReason.WrongSender;
-        if (!membership.TryGetKey(frame.Replica, out var key)) return RejectReason.SenderNotInCluster;
+        if (frame.Cluster != membership.Id)
+            return RejectReason.WrongCluster;
+        if (frame.IsFromClient)
+            return RejectReason.WrongSender;
+        if (!membership.TryGetKey(frame.Replica, out var key))
+            return RejectReason.SenderNotInCluster;
         switch (frame.SealType)
         {
             case SealType.Signature:
@@ -198,7 +262,11 @@ internal sealed class EnvelopeOpener(
             case SealType.BatchSignature:
                 var leaf = SigningHash.OfLeaf(frame.Signed.Span);
                 var root = MerkleTree.RootOf(leaf, frame.LeafIndex, frame.LeafCount, frame.Path.Span);
-                return verifier.Verify(SigningHash.OfBatch(frame.Cluster, frame.Replica, frame.LeafCount, root), key, frame.Signature.Span);
+                return verifier.Verify(
+                    SigningHash.OfBatch(frame.Cluster, frame.Replica, frame.LeafCount, root),
+                    key,
+                    frame.Signature.Span
+                );
             case SealType.Mac when !_allowsMacs:
                 return RejectReason.WrongMode;
             case SealType.Mac:
@@ -212,43 +280,70 @@ internal sealed class EnvelopeOpener(
     {
         request = null;
         var reason = VerifyClient(frame, allowed, proof, out var client, out var keyEpoch);
-        return reason == RejectReason.None ? MessageEncoding.TryReadRequest(frame, Limits, client, out request, keyEpoch) : reason;
+        return reason == RejectReason.None
+            ? MessageEncoding.TryReadRequest(frame, Limits, client, out request, keyEpoch)
+            : reason;
     }
 
     private RejectReason TryOpenRead(in EnvelopeFrame frame, Proof proof, out Read? read)
     {
         read = null;
         var reason = VerifyClient(frame, _access, proof, out var client, out var keyEpoch);
-        return reason == RejectReason.None ? MessageEncoding.TryReadRead(frame, Limits, client, out read, keyEpoch) : reason;
+        return reason == RejectReason.None
+            ? MessageEncoding.TryReadRead(frame, Limits, client, out read, keyEpoch)
+            : reason;
     }
 
-    /// <summary>Finds out which client sealed an envelope. <paramref name="keyEpoch"/> is the epoch of the client's session key if the envelope has a
-    /// good MAC for this replica, else 0.</summary>
-    private RejectReason VerifyClient(in EnvelopeFrame frame, ClientAccess allowed, Proof proof, out ClientId client, out long keyEpoch)
+    /// <summary>
+    /// Finds out which client sealed an envelope. <paramref name="keyEpoch"/> is the epoch of the client's session key
+    /// if the envelope has a good MAC for this replica, else 0.
+    /// </summary>
+    private RejectReason VerifyClient(
+        in EnvelopeFrame frame,
+        ClientAccess allowed,
+        Proof proof,
+        out ClientId client,
+        out long keyEpoch
+    )
     {
         client = default;
         keyEpoch = 0;
-        if (frame.Cluster != membership.Id) return RejectReason.WrongCluster;
-        if (!frame.IsFromClient) return RejectReason.WrongSender;
+        if (frame.Cluster != membership.Id)
+            return RejectReason.WrongCluster;
+        if (!frame.IsFromClient)
+            return RejectReason.WrongSender;
         var key = new PublicKey(frame.ClientKey.Span);
         var isKnown = _clients.TryGet(key, out client);
-        if (!isKnown) client = key.ClientId;
-        if (!allowed.Allows(client)) return RejectReason.ClientNotAllowed;
+        if (!isKnown)
+            client = key.ClientId;
+        if (!allowed.Allows(client))
+            return RejectReason.ClientNotAllowed;
         var hasMacs = frame.SealType == SealType.SignatureAndMacs;
-        if (hasMacs && !_allowsMacs) return RejectReason.WrongMode;
-        if (hasMacs && frame.Macs.Length != Limits.Replicas * EnvelopeEncoding.MacBytes) return RejectReason.Malformed;
-        if (!hasMacs && frame.SealType != SealType.Signature) return RejectReason.NoSignature;
-        if (proof == Proof.None) return RejectReason.None;
+        if (hasMacs && !_allowsMacs)
+            return RejectReason.WrongMode;
+        if (hasMacs && frame.Macs.Length != Limits.Replicas * EnvelopeEncoding.MacBytes)
+            return RejectReason.Malformed;
+        if (!hasMacs && frame.SealType != SealType.Signature)
+            return RejectReason.NoSignature;
+        if (proof == Proof.None)
+            return RejectReason.None;
 
-        // The MAC is checked in any case. A good one shows that the client has a session with this replica, so the reply can have a MAC, too.
+        // The MAC is checked in any case. A good one shows that the client has a session with this replica, so the
+        // reply can have a MAC, too.
         var macs = hasMacs && sessions is { Self.IsClient: false } ? sessions : null;
         var isMacGood = macs is not null && macs.VerifyAuthenticator(frame, client);
-        if (isMacGood) keyEpoch = frame.SenderEpoch;
-        if (isMacGood && proof == Proof.MacOrSignature) return RejectReason.None;
+        if (isMacGood)
+            keyEpoch = frame.SenderEpoch;
+        if (isMacGood && proof == Proof.MacOrSignature)
+            return RejectReason.None;
         var reason = verifier.Verify(SigningHash.OfEnvelope(frame.Signed.Span), key, frame.Signature.Span);
-        if (reason != RejectReason.None) return reason;
-        if (!isKnown) _clients.Set(key, client); // only keys with a good signature, so that invented ones displace nobody
-        if (!isMacGood) macs?.Remind(SessionParty.Of(client));
+        if (reason != RejectReason.None)
+            return reason;
+        // Only keys with a good signature, so that invented ones displace nobody.
+        if (!isKnown)
+            _clients.Set(key, client);
+        if (!isMacGood)
+            macs?.Remind(SessionParty.Of(client));
         return RejectReason.None;
     }
 
@@ -256,9 +351,16 @@ internal sealed class EnvelopeOpener(
     {
         input = default;
         var reason = MessageEncoding.TryReadProposal(frame, out var view, out var sequence, out var digest);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
         reason = TryOpenBatch(frame, digest, Proof.MacOrSignature, out var batch, out var isUnauthenticated);
-        if (reason == RejectReason.None) input = Input.Of(new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope) { IsUnauthenticated = isUnauthenticated });
+        if (reason == RejectReason.None)
+            input = Input.Of(
+                new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope)
+                {
+                    IsUnauthenticated = isUnauthenticated,
+                }
+            );
         return reason;
     }
 
@@ -266,37 +368,56 @@ internal sealed class EnvelopeOpener(
     {
         input = default;
         var reason = MessageEncoding.TryReadBatchName(frame, out var sequence, out var digest);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
 
-        // With MACs, that replica may have been convinced by MACs that only it can check. Nothing here could prove the requests then. The digest has
-        // to do, which the machine compares with what it asked for.
+        // With MACs, that replica may have been convinced by MACs that only it can check. Nothing here could prove the
+        // requests then. The digest has to do, which the machine compares with what it asked for.
         reason = TryOpenBatch(frame, digest, _allowsMacs ? Proof.None : Proof.Signature, out var batch, out _);
-        if (reason == RejectReason.None) input = Input.Of(new FetchedBatch(sequence, batch!, frame.Replica));
+        if (reason == RejectReason.None)
+            input = Input.Of(new FetchedBatch(sequence, batch!, frame.Replica));
         return reason;
     }
 
-    /// <summary>Opens a batch, whoever its clients are. The replicated list may have changed since this replica last executed, so it decides at the execution.</summary>
-    private RejectReason TryOpenBatch(in EnvelopeFrame frame, in Digest digest, Proof proof, out Batch? batch, out bool isUnauthenticated)
+    /// <summary>
+    /// Opens a batch, whoever its clients are. The replicated list may have changed since this replica last executed,
+    /// so it decides at the execution.
+    /// </summary>
+    private RejectReason TryOpenBatch(
+        in EnvelopeFrame frame,
+        in Digest digest,
+        Proof proof,
+        out Batch? batch,
+        out bool isUnauthenticated
+    )
     {
         batch = null;
         isUnauthenticated = false;
-        if (BatchEncoding.DigestOf(frame.Payload.Span) != digest) return RejectReason.DigestMismatch;
+        if (BatchEncoding.DigestOf(frame.Payload.Span) != digest)
+            return RejectReason.DigestMismatch;
         var reason = BatchEncoding.TryRead(frame.Payload, Limits, out var timestamp, out var envelopes);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
 
         var requests = envelopes.IsEmpty ? [] : new Request[envelopes.Length];
         for (var i = 0; i < requests.Length; i++)
         {
-            if (EnvelopeFrame.TryRead(envelopes[i], Limits, out var nested) != RejectReason.None || nested.Kind != MessageKind.Request) return RejectReason.BadRequestInBatch;
+            if (
+                EnvelopeFrame.TryRead(envelopes[i], Limits, out var nested) != RejectReason.None
+                || nested.Kind != MessageKind.Request
+            )
+                return RejectReason.BadRequestInBatch;
             reason = TryOpenRequest(nested, ClientAccess.Open, proof, out var request);
             if (reason == RejectReason.BadSignature && _allowsMacs)
             {
-                // Its MACs may still convince other replicas. So the batch is kept, without a vote, in case q of them commit it.
+                // Its MACs may still convince other replicas. So the batch is kept, without a vote, in case q of them
+                // commit it.
                 isUnauthenticated = true;
                 reason = TryOpenRequest(nested, ClientAccess.Open, Proof.None, out request);
             }
 
-            if (reason != RejectReason.None) return RejectReason.BadRequestInBatch;
+            if (reason != RejectReason.None)
+                return RejectReason.BadRequestInBatch;
             requests[i] = request!;
         }
 
@@ -304,5 +425,6 @@ internal sealed class EnvelopeOpener(
         return RejectReason.None;
     }
 
-    private bool IsSignedByReplica(in EnvelopeFrame nested) => nested.SealType == SealType.Signature && VerifyReplica(nested) == RejectReason.None;
+    private bool IsSignedByReplica(in EnvelopeFrame nested) =>
+        nested.SealType == SealType.Signature && VerifyReplica(nested) == RejectReason.None;
 }

@@ -11,7 +11,9 @@ internal sealed class EnvelopeSigner(KeyPair keyPair, SignatureCache? signatures
         signatures?.Add(hash, keyPair.PublicKey, signature);
     }
 
-    /// <summary>Signs what was written of an envelope, and adds the signature. The type differs if MACs follow.</summary>
+    /// <summary>
+    /// Signs what was written of an envelope, and adds the signature. The type differs if MACs follow.
+    /// </summary>
     public void Sign(ReadOnlySpan<byte> envelope, ref WireWriter writer, SealType type = SealType.Signature)
     {
         Span<byte> signature = stackalloc byte[EnvelopeEncoding.SignatureBytes];

@@ -4,8 +4,10 @@ using Microsoft.Win32.SafeHandles;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>Flushes files and directories to the disk, and reports every failure.</summary>
-/// <remarks>Use this in place of <c>RandomAccess.FlushToDisk</c> and <c>FileStream.Flush(true)</c>. In .NET 10.0.12 on Linux, those return normally when
-/// <c>fsync</c> fails.</remarks>
+/// <remarks>
+/// Use this in place of <c>RandomAccess.FlushToDisk</c> and <c>FileStream.Flush(true)</c>. In .NET 10.0.12 on Linux,
+/// those return normally when <c>fsync</c> fails.
+/// </remarks>
 internal static partial class FileSync
 {
     private const int FullSync = 51; // F_FULLFSYNC: on macOS, fsync leaves the data in the drive's cache
@@ -17,21 +19,29 @@ internal static partial class FileSync
     public static void Flush(SafeFileHandle file, string path)
     {
         // fdatasync includes the length, and leaves out the file's times. That is several times faster than fsync.
-        if (OperatingSystem.IsWindows()) RandomAccess.FlushToDisk(file);
-        else if ((OperatingSystem.IsMacOS() ? Control(file, FullSync) : FlushData(file)) != 0) throw Failure(path, "flush");
+        if (OperatingSystem.IsWindows())
+            RandomAccess.FlushToDisk(file);
+        else if ((OperatingSystem.IsMacOS() ? Control(file, FullSync) : FlushData(file)) != 0)
+            throw Failure(path, "flush");
     }
 
     /// <summary>Makes the names in a directory durable. The base library opens no directories.</summary>
-    /// <remarks>Windows has no such call. There, NTFS writes changes of names to its own log in order, and a journal needs no more than that order.</remarks>
+    /// <remarks>
+    /// Windows has no such call. There, NTFS writes changes of names to its own log in order, and a journal needs no
+    /// more than that order.
+    /// </remarks>
     /// <exception cref="IOException">It failed.</exception>
     public static void FlushDirectory(string path)
     {
-        if (OperatingSystem.IsWindows()) return;
+        if (OperatingSystem.IsWindows())
+            return;
         var descriptor = Open(path, 0); // O_RDONLY
-        if (descriptor < 0) throw Failure(path, "open");
+        if (descriptor < 0)
+            throw Failure(path, "open");
         try
         {
-            if (FlushAll(descriptor) != 0) throw Failure(path, "flush");
+            if (FlushAll(descriptor) != 0)
+                throw Failure(path, "flush");
         }
         finally
         {

@@ -3,8 +3,10 @@ using System.Diagnostics.CodeAnalysis;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>A bounded map that forgets roughly what was not used for the longest time. Thread-safe.</summary>
-/// <remarks>It has two generations, and drops the older one as a whole. An entry that is found in the old generation moves to the young one, so
-/// whatever is in use stays. There are never more entries than the capacity.</remarks>
+/// <remarks>
+/// It has two generations, and drops the older one as a whole. An entry that is found in the old generation moves to
+/// the young one, so whatever is in use stays. There are never more entries than the capacity.
+/// </remarks>
 internal sealed class GenerationalMap<TKey, TValue>(int capacity, Action<TValue>? dropped = null)
     where TKey : notnull
 {
@@ -17,7 +19,8 @@ internal sealed class GenerationalMap<TKey, TValue>(int capacity, Action<TValue>
     {
         get
         {
-            lock (_lock) return _young.Count + _old.Count;
+            lock (_lock)
+                return _young.Count + _old.Count;
         }
     }
 
@@ -26,8 +29,10 @@ internal sealed class GenerationalMap<TKey, TValue>(int capacity, Action<TValue>
     {
         lock (_lock)
         {
-            if (_young.TryGetValue(key, out value)) return true;
-            if (!_old.Remove(key, out value)) return false;
+            if (_young.TryGetValue(key, out value))
+                return true;
+            if (!_old.Remove(key, out value))
+                return false;
             AddYoung(key, value);
             return true;
         }
@@ -38,7 +43,8 @@ internal sealed class GenerationalMap<TKey, TValue>(int capacity, Action<TValue>
     {
         lock (_lock)
         {
-            if (_old.Remove(key, out var replaced) || _young.Remove(key, out replaced)) dropped?.Invoke(replaced);
+            if (_old.Remove(key, out var replaced) || _young.Remove(key, out replaced))
+                dropped?.Invoke(replaced);
             AddYoung(key, value);
         }
     }
@@ -49,7 +55,8 @@ internal sealed class GenerationalMap<TKey, TValue>(int capacity, Action<TValue>
         {
             if (dropped is not null)
             {
-                foreach (var forgotten in _old.Values) dropped(forgotten);
+                foreach (var forgotten in _old.Values)
+                    dropped(forgotten);
             }
 
             _old.Clear();

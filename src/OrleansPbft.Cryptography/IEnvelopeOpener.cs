@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Turns received bytes into inputs. Processes use <see cref="EnvelopeOpener"/>, most simulations a cheaper implementation.</summary>
+/// <summary>
+/// Turns received bytes into inputs. Processes use <see cref="EnvelopeOpener"/>, most simulations a cheaper
+/// implementation.
+/// </summary>
 internal interface IEnvelopeOpener
 {
     /// <summary>How large anything on the wire may be.</summary>

@@ -11,7 +11,9 @@ internal interface IEnvelopeSink
     /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>
     void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent);
 
-    /// <summary>Gives the sender its own proposal, which its replica needs not open: this process has made it.</summary>
+    /// <summary>
+    /// Gives the sender its own proposal, which its replica needs not open: this process has made it.
+    /// </summary>
     /// <param name="proposal">The proposal, with its envelope.</param>
     /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>
     void ToSelf(PrePrepare proposal, string? traceParent) => ToReplica(proposal.Sender, proposal.Envelope, traceParent);

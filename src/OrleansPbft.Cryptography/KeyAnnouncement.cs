@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>The body of a SESSION-KEY: epoch (i64) ‖ key (64 bytes) ‖ to (16 bytes) ‖ asks (u8). The seal names the sender.</summary>
+/// <summary>
+/// The body of a SESSION-KEY: epoch (i64) ‖ key (64 bytes) ‖ to (16 bytes) ‖ asks (u8). The seal names the sender.
+/// </summary>
 /// <param name="Epoch">1 or more. Of one sender's keys, the one with the higher epoch is newer.</param>
 /// <param name="Key">The public half of a key that is used only for this session.</param>
 /// <param name="To">The client that a replica answers; zero for all replicas.</param>
@@ -14,11 +16,16 @@ internal readonly record struct KeyAnnouncement(long Epoch, PublicKey Key, Clien
     {
         announcement = default;
         var reader = new WireReader(body);
-        if (!reader.TryReadInt64(out var epoch) || epoch is < 1 or > WireLimits.NumberMax
+        if (
+            !reader.TryReadInt64(out var epoch)
+            || epoch is < 1 or > WireLimits.MaxNumber
             || !reader.TryReadBytes(PublicKey.Bytes, out var key)
             || !reader.TryReadIdentifier(out var to)
-            || !reader.TryReadByte(out var asks) || asks > 1
-            || reader.Remaining > 0) return false;
+            || !reader.TryReadByte(out var asks)
+            || asks > 1
+            || reader.Remaining > 0
+        )
+            return false;
         announcement = new(epoch, new(key.Span), new(to), asks == 1);
         return true;
     }

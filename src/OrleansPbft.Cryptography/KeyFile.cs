@@ -9,17 +9,28 @@ public static class KeyFile
 {
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode Others =
-        UnixFileMode.GroupRead | UnixFileMode.GroupWrite | UnixFileMode.GroupExecute
-        | UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.OtherExecute;
+        UnixFileMode.GroupRead
+        | UnixFileMode.GroupWrite
+        | UnixFileMode.GroupExecute
+        | UnixFileMode.OtherRead
+        | UnixFileMode.OtherWrite
+        | UnixFileMode.OtherExecute;
 
-    private const int FileBytesMax = 16 << 10;
+    private const int MaxFileBytes = 16 << 10;
 
-    /// <summary>Writes a new file with mode 0600, and returns once it is on disk: without its key, a replica cannot use its journal.</summary>
-    /// <exception cref="IOException">The file exists, because a key is never overwritten, or it cannot be written.</exception>
+    /// <summary>
+    /// Writes a new file with mode 0600, and returns once it is on disk: without its key, a replica cannot use its
+    /// journal.
+    /// </summary>
+    /// <exception cref="IOException">
+    /// The file exists, because a key is never overwritten, or it cannot be written.
+    /// </exception>
     public static void Save(string path, KeyPair keyPair)
     {
         var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows()) options.UnixCreateMode = OwnerOnly; // from the start, not only once the secret is in it
+        // From the start, not only once the secret is in it.
+        if (!OperatingSystem.IsWindows())
+            options.UnixCreateMode = OwnerOnly;
         using var file = new FileStream(path, options);
         file.Write(Encoding.ASCII.GetBytes(keyPair.ToPem()));
         file.Flush();
@@ -27,18 +38,23 @@ public static class KeyFile
     }
 
     /// <summary>Reads a key file.</summary>
-    /// <exception cref="CryptographicException">Others than the owner can read or change the file, or it is not a P-256 private key. The message says
-    /// which, and what to do.</exception>
+    /// <exception cref="CryptographicException">
+    /// Others than the owner can read or change the file, or it is not a P-256 private key. The message says which, and
+    /// what to do.
+    /// </exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static KeyPair Load(string path)
     {
         using var stream = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read);
         if (!OperatingSystem.IsWindows() && (File.GetUnixFileMode(stream.SafeFileHandle) & Others) != 0)
         {
-            throw new CryptographicException($"The key file {path} can be read or changed by others than its owner. Make it private: chmod 600 {path}");
+            throw new CryptographicException(
+                $"The key file {path} can be read or changed by others than its owner. Make it private: chmod 600 {path}"
+            );
         }
 
-        if (stream.Length > FileBytesMax) throw new CryptographicException($"The file {path} is too long to be a key file.");
+        if (stream.Length > MaxFileBytes)
+            throw new CryptographicException($"The file {path} is too long to be a key file.");
 
         using var reader = new StreamReader(stream);
         try

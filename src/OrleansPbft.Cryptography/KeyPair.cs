@@ -27,7 +27,10 @@ public sealed class KeyPair : IDisposable
     /// <summary>Makes a new key pair.</summary>
     public static KeyPair Create() => new(ECDsa.Create(ECCurve.NamedCurves.nistP256));
 
-    /// <summary>Makes the key pair with a given secret. For simulations and test vectors only: whoever can guess the secret has the key.</summary>
+    /// <summary>
+    /// Makes the key pair with a given secret. For simulations and test vectors only: whoever can guess the secret has
+    /// the key.
+    /// </summary>
     /// <exception cref="CryptographicException">The secret is 0, or not below the order of the curve.</exception>
     internal static KeyPair FromSecret(ReadOnlySpan<byte> secret)
     {
@@ -44,7 +47,8 @@ public sealed class KeyPair : IDisposable
         {
             key.ImportFromPem(pem);
             var curve = key.ExportParameters(includePrivateParameters: true).Curve; // throws for a public key
-            if (curve.Oid.Value != ECCurve.NamedCurves.nistP256.Oid.Value) throw new CryptographicException("The key is not on the curve P-256.");
+            if (curve.Oid.Value != ECCurve.NamedCurves.nistP256.Oid.Value)
+                throw new CryptographicException("The key is not on the curve P-256.");
             return new(key);
         }
         catch (ArgumentException e)

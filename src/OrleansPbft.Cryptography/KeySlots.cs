@@ -2,7 +2,9 @@ namespace OrleansPbft.Cryptography;
 
 /// <summary>Keeps a few imported copies of one key. Each copy serves one thread at a time, because .NET does
 /// not promise that its key objects are thread-safe.</summary>
-/// <remarks>It works without locks. When all copies are in use, one more is imported, and disposed afterwards.</remarks>
+/// <remarks>
+/// It works without locks. When all copies are in use, one more is imported, and disposed afterwards.
+/// </remarks>
 /// <param name="import">Makes a copy.</param>
 /// <param name="kept">How many copies are kept.</param>
 internal sealed class KeySlots<TKey>(Func<TKey> import, int kept) : IDisposable
@@ -16,7 +18,8 @@ internal sealed class KeySlots<TKey>(Func<TKey> import, int kept) : IDisposable
     {
         for (var i = 0; i < _idle.Length; i++)
         {
-            if (_idle[i] is not null && Interlocked.Exchange(ref _idle[i], null) is { } key) return key;
+            if (_idle[i] is not null && Interlocked.Exchange(ref _idle[i], null) is { } key)
+                return key;
         }
 
         return import();
@@ -27,8 +30,10 @@ internal sealed class KeySlots<TKey>(Func<TKey> import, int kept) : IDisposable
     {
         for (var i = 0; i < _idle.Length; i++)
         {
-            if (_idle[i] is not null || Interlocked.CompareExchange(ref _idle[i], key, null) is not null) continue;
-            if (_disposed) DisposeIdle(); // disposed while this copy was in use
+            if (_idle[i] is not null || Interlocked.CompareExchange(ref _idle[i], key, null) is not null)
+                continue;
+            if (_disposed)
+                DisposeIdle(); // disposed while this copy was in use
             return;
         }
 
@@ -44,6 +49,7 @@ internal sealed class KeySlots<TKey>(Func<TKey> import, int kept) : IDisposable
 
     private void DisposeIdle()
     {
-        for (var i = 0; i < _idle.Length; i++) Interlocked.Exchange(ref _idle[i], null)?.Dispose();
+        for (var i = 0; i < _idle.Length; i++)
+            Interlocked.Exchange(ref _idle[i], null)?.Dispose();
     }
 }

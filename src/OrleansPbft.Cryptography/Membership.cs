@@ -3,17 +3,22 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>The public keys of a cluster's n replicas, in the order of their ids. The cluster's id is computed from them.</summary>
+/// <summary>
+/// The public keys of a cluster's n replicas, in the order of their ids. The cluster's id is computed from them.
+/// </summary>
 internal sealed class Membership
 {
     /// <summary>Describes a cluster.</summary>
     /// <param name="replicas">The public key of each replica, in the order of their ids.</param>
-    /// <param name="parameters">A digest of everything else that all replicas must agree on, such as the service. Zero for nothing.</param>
+    /// <param name="parameters">
+    /// A digest of everything else that all replicas must agree on, such as the service. Zero for nothing.
+    /// </param>
     /// <exception cref="ArgumentException">A cluster cannot have this number of keys, a key is not on
     /// the curve, or two replicas have the same key.</exception>
     public Membership(ImmutableArray<PublicKey> replicas, Digest parameters = default)
     {
-        if (FindProblem(replicas.AsSpan()) is { } problem) throw new ArgumentException(problem, nameof(replicas));
+        if (FindProblem(replicas.AsSpan()) is { } problem)
+            throw new ArgumentException(problem, nameof(replicas));
         Cluster = new(replicas.Length);
         Replicas = replicas;
         Parameters = parameters;
@@ -50,18 +55,23 @@ internal sealed class Membership
         return index >= 0;
     }
 
-    /// <summary>Says why these keys cannot be those of a cluster, as a sentence for the person who gave them. Null if they can.</summary>
+    /// <summary>
+    /// Says why these keys cannot be those of a cluster, as a sentence for the person who gave them. Null if they can.
+    /// </summary>
     public static string? FindProblem(ReadOnlySpan<PublicKey> replicas)
     {
-        if (replicas.Length != 1 && replicas.Length is < 4 or > ClusterSize.ReplicasMax)
+        if (replicas.Length != 1 && replicas.Length is < 4 or > ClusterSize.MaxReplicas)
         {
-            return $"A cluster has 4 to {ClusterSize.ReplicasMax} replicas, or 1 for development, but there are {replicas.Length} keys.";
+            return $"A cluster has 4 to {ClusterSize.MaxReplicas} replicas, or 1 for development, but there are {replicas.Length} keys.";
         }
 
         for (var i = 0; i < replicas.Length; i++)
         {
-            if (replicas[..i].Contains(replicas[i])) return $"Replica {i} has the same key as another: each must hold its own."; // otherwise one holder would have two votes
-            if (!replicas[i].IsValid()) return $"The key of replica {i} is not a P-256 public key.";
+            // Otherwise one holder would have two votes.
+            if (replicas[..i].Contains(replicas[i]))
+                return $"Replica {i} has the same key as another: each must hold its own.";
+            if (!replicas[i].IsValid())
+                return $"The key of replica {i} is not a P-256 public key.";
         }
 
         return null;

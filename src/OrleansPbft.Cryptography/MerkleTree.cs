@@ -17,7 +17,8 @@ internal sealed class MerkleTree
             var level = new Digest[(below.Length + 1) / 2];
             for (var i = 0; i < level.Length; i++)
             {
-                level[i] = (2 * i) + 1 < below.Length ? SigningHash.OfNode(below[2 * i], below[(2 * i) + 1]) : below[2 * i];
+                level[i] =
+                    (2 * i) + 1 < below.Length ? SigningHash.OfNode(below[2 * i], below[(2 * i) + 1]) : below[2 * i];
             }
 
             levels.Add(level);
@@ -34,19 +35,23 @@ internal sealed class MerkleTree
         foreach (var level in _levels)
         {
             var sibling = index ^ 1;
-            if (sibling < level.Length) writer.WriteDigest(level[sibling]);
+            if (sibling < level.Length)
+                writer.WriteDigest(level[sibling]);
             index >>= 1;
         }
     }
 
-    /// <summary>Computes the root from a leaf and its path. The path must have <see cref="EnvelopeEncoding.PathLength"/> hashes, which reading the
-    /// frame has checked.</summary>
+    /// <summary>
+    /// Computes the root from a leaf and its path. The path must have <see cref="EnvelopeEncoding.PathLength"/> hashes,
+    /// which reading the frame has checked.
+    /// </summary>
     public static Digest RootOf(Digest leaf, int index, int count, ReadOnlySpan<byte> path)
     {
         var node = leaf;
         for (; count > 1; index >>= 1, count = (count + 1) >> 1)
         {
-            if ((index ^ 1) >= count) continue;
+            if ((index ^ 1) >= count)
+                continue;
             var sibling = new Digest(path[..Digest.Bytes]);
             path = path[Digest.Bytes..];
             node = (index & 1) == 0 ? SigningHash.OfNode(node, sibling) : SigningHash.OfNode(sibling, node);

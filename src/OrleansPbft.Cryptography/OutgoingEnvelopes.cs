@@ -2,24 +2,36 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Seals everything that a correct replica sends, in the cluster's mode of authentication. One caller at a time.</summary>
+/// <summary>
+/// Seals everything that a correct replica sends, in the cluster's mode of authentication. One caller at a time.
+/// </summary>
 /// <remarks>
-/// In mode Signatures, an envelope is sealed once for all its receivers, and leaves at once. In mode Macs, messages that never serve as evidence wait
-/// until <see cref="Flush()"/>. Then those for one receiver leave in one envelope, under one MAC. Each receiver gets all messages in the order in
-/// which they were sent. A receiver without a session gets signatures.
+/// In mode Signatures, an envelope is sealed once for all its receivers, and leaves at once. In mode Macs, messages
+/// that never serve as evidence wait until <see cref="Flush()"/>. Then those for one receiver leave in one envelope,
+/// under one MAC. Each receiver gets all messages in the order in which they were sent. A receiver without a session
+/// gets signatures.
 /// </remarks>
 /// <param name="sealer">Signs the envelopes.</param>
 /// <param name="cluster">How many replicas there are.</param>
 /// <param name="sessions">The replica's session keys in mode Macs; null in mode Signatures.</param>
 /// <param name="sink">Sends the envelopes.</param>
-internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluster, SessionKeys? sessions, IEnvelopeSink sink) : IOutgoingEnvelopes
+internal sealed class OutgoingEnvelopes(
+    ReplicaSealer sealer,
+    ClusterSize cluster,
+    SessionKeys? sessions,
+    IEnvelopeSink sink
+) : IOutgoingEnvelopes
 {
     // The most packs that are kept for reuse. A pack gathers the replies to one client.
-    private const int IdlePacksMax = 64;
+    private const int MaxIdlePacks = 64;
 
     private readonly OutgoingPack?[] _packs = new OutgoingPack?[cluster.Replicas];
-    private readonly Dictionary<(ClientId Client, long Epoch), OutgoingPack> _toClients = []; // one for each program: several may share a client's key, but not its session key
-    private readonly List<(ClientId Client, long Epoch)> _clients = []; // the keys of _toClients, in the order of their first reply
+
+    // One for each program: several may share a client's key, but not its session key.
+    private readonly Dictionary<(ClientId Client, long Epoch), OutgoingPack> _toClients = [];
+
+    // The keys of _toClients, in the order of their first reply.
+    private readonly List<(ClientId Client, long Epoch)> _clients = [];
     private readonly Stack<OutgoingPack> _idle = new();
     private readonly List<Reply> _signedReplies = [];
     private readonly List<ReadReply> _signedReads = [];
@@ -29,8 +41,10 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
     /// <exception cref="ArgumentException">It is from another replica.</exception>
     public void Send(ReplicaSet to, in Effect effect, string? traceParent = null)
     {
-        if (effect.IsVote) Send(to, effect.Vote);
-        else Send(to, effect.Message, traceParent);
+        if (effect.IsVote)
+            Send(to, effect.Vote);
+        else
+            Send(to, effect.Message, traceParent);
     }
 
     /// <summary>Sends a PREPARE or a COMMIT to each of <paramref name="to"/>.</summary>
@@ -46,7 +60,8 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
             withoutSession = Gather(to, (MessageKind)vote.Phase, _scratch.AsSpan(0, writer.Position));
         }
 
-        if (withoutSession.Count > 0) SendSigned(withoutSession, sealer.Seal(vote), traceParent: null);
+        if (withoutSession.Count > 0)
+            SendSigned(withoutSession, sealer.Seal(vote), traceParent: null);
     }
 
     /// <summary>Sends a message to each of <paramref name="to"/>.</summary>
@@ -61,10 +76,13 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
             var writer = new WireWriter(Scratch(message.BodyBytes));
             message.WriteBody(ref writer);
             var body = _scratch.AsSpan(0, writer.Position);
-            withoutSession = EnvelopeEncoding.IsPacked(message.Kind) ? Gather(to, message.Kind, body) : SendWithPayload(to, message, body);
+            withoutSession = EnvelopeEncoding.IsPacked(message.Kind)
+                ? Gather(to, message.Kind, body)
+                : SendWithPayload(to, message, body);
         }
 
-        if (withoutSession.Count == 0) return;
+        if (withoutSession.Count == 0)
+            return;
         var envelope = sealer.Seal(message);
         if (message is PrePrepare own && to.Contains(own.Sender))
         {
@@ -82,7 +100,10 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
         sink.ToReplica(to, envelope, traceParent);
     }
 
-    /// <summary>Sends replies to clients. Each client that asked under a MAC is answered under a MAC. All others share one signature.</summary>
+    /// <summary>
+    /// Sends replies to clients. Each client that asked under a MAC is answered under a MAC. All others share one
+    /// signature.
+    /// </summary>
     /// <exception cref="ArgumentException">A reply is from another replica.</exception>
     public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
     {
@@ -103,7 +124,13 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
 
             var writer = new WireWriter(Scratch(reply.BodyBytes));
             MessageEncoding.WriteReply(ref writer, reply);
-            Add(pack, SessionParty.Of(reply.Request.Client), reply.KeyEpoch, MessageKind.Reply, _scratch.AsSpan(0, writer.Position));
+            Add(
+                pack,
+                SessionParty.Of(reply.Request.Client),
+                reply.KeyEpoch,
+                MessageKind.Reply,
+                _scratch.AsSpan(0, writer.Position)
+            );
         }
 
         foreach (var read in reads)
@@ -115,26 +142,39 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
                 continue;
             }
 
-            var writer = new WireWriter(Scratch(MessageEncoding.ReadReplyBodyBytesMin + read.Results.Length));
+            var writer = new WireWriter(Scratch(MessageEncoding.MinReadReplyBodyBytes + read.Results.Length));
             MessageEncoding.WriteReadReply(ref writer, read);
-            Add(pack, SessionParty.Of(read.Client), read.KeyEpoch, MessageKind.ReadReply, _scratch.AsSpan(0, writer.Position));
+            Add(
+                pack,
+                SessionParty.Of(read.Client),
+                read.KeyEpoch,
+                MessageKind.ReadReply,
+                _scratch.AsSpan(0, writer.Position)
+            );
         }
 
         FlushClients();
-        SendSigned(System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_signedReplies), System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_signedReads));
+        SendSigned(
+            System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_signedReplies),
+            System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_signedReads)
+        );
         _signedReplies.Clear();
         _signedReads.Clear();
     }
 
-    /// <summary>Sends the messages that wait for their MAC. Call this when no more are at hand that could share it.</summary>
+    /// <summary>
+    /// Sends the messages that wait for their MAC. Call this when no more are at hand that could share it.
+    /// </summary>
     public void Flush()
     {
-        for (var i = 0; i < _packs.Length; i++) Flush(new ReplicaId(i));
+        for (var i = 0; i < _packs.Length; i++)
+            Flush(new ReplicaId(i));
     }
 
     private void Flush(ReplicaId to)
     {
-        if (_packs[to.Index] is not { Count: > 0 } pack) return;
+        if (_packs[to.Index] is not { Count: > 0 } pack)
+            return;
         Flush(pack, SessionParty.Of(to), epoch: 0);
     }
 
@@ -144,7 +184,8 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
         {
             var pack = _toClients[asker];
             Flush(pack, SessionParty.Of(asker.Client), asker.Epoch);
-            if (_idle.Count < IdlePacksMax) _idle.Push(pack);
+            if (_idle.Count < MaxIdlePacks)
+                _idle.Push(pack);
         }
 
         _clients.Clear();
@@ -153,9 +194,12 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
 
     private OutgoingPack? PackFor(ClientId client, long epoch)
     {
-        if (epoch == 0) return null;
-        if (_toClients.TryGetValue((client, epoch), out var known)) return known;
-        if (!sessions!.Knows(client, epoch)) return null;
+        if (epoch == 0)
+            return null;
+        if (_toClients.TryGetValue((client, epoch), out var known))
+            return known;
+        if (!sessions!.Knows(client, epoch))
+            return null;
         var pack = _idle.TryPop(out var idle) ? idle : new();
         _toClients.Add((client, epoch), pack);
         _clients.Add((client, epoch));
@@ -164,27 +208,32 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
 
     private void Add(OutgoingPack pack, in SessionParty to, long epoch, MessageKind kind, ReadOnlySpan<byte> body)
     {
-        if (!pack.HasRoom(body.Length)) Flush(pack, to, epoch);
+        if (!pack.HasRoom(body.Length))
+            Flush(pack, to, epoch);
         pack.Add(kind, body);
     }
 
     private void Flush(OutgoingPack pack, in SessionParty to, long epoch)
     {
-        if (pack.Count == 0) return;
+        if (pack.Count == 0)
+            return;
         var kind = pack.Count == 1 ? pack.FirstKind : MessageKind.Pack;
         var body = pack.Count == 1 ? pack.FirstBody : pack.Body;
         var envelope = new byte[EnvelopeEncoding.HeaderBytes(kind) + body.Length + EnvelopeEncoding.MacSealBytes];
         var writer = sealer.Start(envelope, kind, body.Length);
         writer.WriteBytes(body);
-        if (sessions!.TrySeal(to, epoch, envelope.AsSpan(0, writer.Position), envelope.AsSpan(writer.Position))) Send(to, envelope);
-        else SignEach(pack, to);
+        if (sessions!.TrySeal(to, epoch, envelope.AsSpan(0, writer.Position), envelope.AsSpan(writer.Position)))
+            Send(to, envelope);
+        else
+            SignEach(pack, to);
         pack.Clear();
     }
 
     /// <summary>Signs each message, because the session ended after they were added.</summary>
     private void SignEach(OutgoingPack pack, in SessionParty to)
     {
-        foreach (var (kind, body) in pack.Messages) Send(to, sealer.Seal(kind, body.Span));
+        foreach (var (kind, body) in pack.Messages)
+            Send(to, sealer.Seal(kind, body.Span));
     }
 
     /// <summary>Adds a message to what waits for each receiver. Returns the receivers without a session.</summary>
@@ -193,8 +242,10 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
         var withoutSession = ReplicaSet.Empty;
         foreach (var replica in to)
         {
-            if (sessions!.Knows(replica)) Add(_packs[replica.Index] ??= new(), SessionParty.Of(replica), epoch: 0, kind, body);
-            else withoutSession = withoutSession.With(replica);
+            if (sessions!.Knows(replica))
+                Add(_packs[replica.Index] ??= new(), SessionParty.Of(replica), epoch: 0, kind, body);
+            else
+                withoutSession = withoutSession.With(replica);
         }
 
         return withoutSession;
@@ -207,11 +258,24 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
         {
             Flush(replica);
             var payload = message.Payload;
-            var envelope = new byte[EnvelopeEncoding.HeaderBytes(message.Kind) + body.Length + EnvelopeEncoding.MacSealBytes + sizeof(uint) + payload.Length];
+            var envelope = new byte[
+                EnvelopeEncoding.HeaderBytes(message.Kind)
+                    + body.Length
+                    + EnvelopeEncoding.MacSealBytes
+                    + sizeof(uint)
+                    + payload.Length
+            ];
             var writer = sealer.Start(envelope, message.Kind, body.Length);
             writer.WriteBytes(body);
             var signed = writer.Position;
-            if (!sessions!.TrySeal(SessionParty.Of(replica), epoch: 0, envelope.AsSpan(0, signed), envelope.AsSpan(signed, EnvelopeEncoding.MacSealBytes)))
+            if (
+                !sessions!.TrySeal(
+                    SessionParty.Of(replica),
+                    epoch: 0,
+                    envelope.AsSpan(0, signed),
+                    envelope.AsSpan(signed, EnvelopeEncoding.MacSealBytes)
+                )
+            )
             {
                 withoutSession = withoutSession.With(replica);
                 continue;
@@ -240,19 +304,25 @@ internal sealed class OutgoingEnvelopes(ReplicaSealer sealer, ClusterSize cluste
         var envelopes = sealer.SealReplies(replies, reads);
         for (var i = 0; i < envelopes.Length; i++)
         {
-            sink.ToClient(i < replies.Length ? replies[i].Request.Client : reads[i - replies.Length].Client, envelopes[i]);
+            sink.ToClient(
+                i < replies.Length ? replies[i].Request.Client : reads[i - replies.Length].Client,
+                envelopes[i]
+            );
         }
     }
 
     private void Send(in SessionParty to, byte[] envelope)
     {
-        if (to.IsClient) sink.ToClient(to.Client, envelope);
-        else sink.ToReplica(to.Replica, envelope, traceParent: null);
+        if (to.IsClient)
+            sink.ToClient(to.Client, envelope);
+        else
+            sink.ToReplica(to.Replica, envelope, traceParent: null);
     }
 
     private Span<byte> Scratch(int bytes)
     {
-        if (_scratch.Length < bytes) _scratch = new byte[Math.Max(bytes, 2 * _scratch.Length)];
+        if (_scratch.Length < bytes)
+            _scratch = new byte[Math.Max(bytes, 2 * _scratch.Length)];
         return _scratch;
     }
 }

@@ -3,13 +3,17 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Gathers messages for one receiver until they leave under one MAC. They are written as the body of a PACK. Not thread-safe.</summary>
+/// <summary>
+/// Gathers messages for one receiver until they leave under one MAC. They are written as the body of a PACK. Not
+/// thread-safe.
+/// </summary>
 internal sealed class OutgoingPack
 {
     // A buffer that grew beyond this is not reused.
-    private const int KeptBytesMax = 64 << 10;
+    private const int MaxKeptBytes = 64 << 10;
 
-    private const int EntryBytes = EnvelopeEncoding.PackHeaderBytes + EnvelopeEncoding.PackEntryHeaderBytes; // before the body of the first message
+    // Before the body of the first message.
+    private const int EntryBytes = EnvelopeEncoding.PackHeaderBytes + EnvelopeEncoding.PackEntryHeaderBytes;
 
     private byte[] _body = new byte[512];
     private int _length = EnvelopeEncoding.PackHeaderBytes;
@@ -38,23 +42,34 @@ internal sealed class OutgoingPack
     {
         get
         {
-            for (var position = EnvelopeEncoding.PackHeaderBytes; position < _length;)
+            for (var position = EnvelopeEncoding.PackHeaderBytes; position < _length; )
             {
                 var bytes = (int)BinaryPrimitives.ReadUInt32LittleEndian(_body.AsSpan(position + 1));
-                yield return ((MessageKind)_body[position], _body.AsMemory(position + EnvelopeEncoding.PackEntryHeaderBytes, bytes));
+                yield return (
+                    (MessageKind)_body[position],
+                    _body.AsMemory(position + EnvelopeEncoding.PackEntryHeaderBytes, bytes)
+                );
                 position += EnvelopeEncoding.PackEntryHeaderBytes + bytes;
             }
         }
     }
 
-    /// <summary>True if one more message may share the MAC. The first always fits, however long it is, because it can be sent alone.</summary>
+    /// <summary>
+    /// True if one more message may share the MAC. The first always fits, however long it is, because it can be sent
+    /// alone.
+    /// </summary>
     public bool HasRoom(int bodyBytes) =>
-        Count == 0 || (Count < EnvelopeEncoding.PackMessagesMax && _length + EnvelopeEncoding.PackEntryHeaderBytes + bodyBytes <= EnvelopeEncoding.PackBodyBytesMax);
+        Count == 0
+        || (
+            Count < EnvelopeEncoding.MaxPackMessages
+            && _length + EnvelopeEncoding.PackEntryHeaderBytes + bodyBytes <= EnvelopeEncoding.MaxPackBodyBytes
+        );
 
     public void Add(MessageKind kind, ReadOnlySpan<byte> body)
     {
         var length = _length + EnvelopeEncoding.PackEntryHeaderBytes + body.Length;
-        if (length > _body.Length) Array.Resize(ref _body, Math.Max(length, 2 * _body.Length));
+        if (length > _body.Length)
+            Array.Resize(ref _body, Math.Max(length, 2 * _body.Length));
         var writer = new WireWriter(_body.AsSpan(_length));
         writer.WriteByte((byte)kind);
         writer.WriteLength(body.Length);
@@ -65,7 +80,8 @@ internal sealed class OutgoingPack
 
     public void Clear()
     {
-        if (_body.Length > KeptBytesMax) _body = new byte[512];
+        if (_body.Length > MaxKeptBytes)
+            _body = new byte[512];
         _length = EnvelopeEncoding.PackHeaderBytes;
         Count = 0;
     }

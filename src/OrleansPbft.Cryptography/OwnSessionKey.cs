@@ -2,7 +2,9 @@ using System.Security.Cryptography;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>A session key of this side, with the keys that were derived from it. Disposing it zeroes them all. Not thread-safe.</summary>
+/// <summary>
+/// A session key of this side, with the keys that were derived from it. Disposing it zeroes them all. Not thread-safe.
+/// </summary>
 internal sealed class OwnSessionKey : IDisposable
 {
     private readonly ECDiffieHellman _secret;
@@ -40,20 +42,23 @@ internal sealed class OwnSessionKey : IDisposable
     public int Pairs => _pairs.Count;
 
     /// <summary>Finds the pair of keys with another party's key, if it was derived already.</summary>
-    public bool TryFind(in SessionParty party, long epoch, out PairKeys? keys) => _pairs.TryGetValue((party, epoch), out keys);
+    public bool TryFind(in SessionParty party, long epoch, out PairKeys? keys) =>
+        _pairs.TryGetValue((party, epoch), out keys);
 
     public void Keep(in SessionParty party, long epoch, PairKeys keys) => _pairs.Add((party, epoch), keys);
 
     /// <summary>Zeroes and drops the pair of keys with another party's key.</summary>
     public void Forget(in SessionParty party, long epoch)
     {
-        if (_pairs.Remove((party, epoch), out var keys)) keys.Zero();
+        if (_pairs.Remove((party, epoch), out var keys))
+            keys.Zero();
     }
 
     /// <summary>Computes the Diffie-Hellman secret with another party's key. The caller must zero it.</summary>
     public byte[] Agree(in PublicKey other)
     {
-        using var theirs = other.TryImportForAgreement() ?? throw new CryptographicException("An accepted session key is not on the curve.");
+        using var theirs = other.TryImportForAgreement()
+            ?? throw new CryptographicException("An accepted session key is not on the curve.");
         using var point = theirs.PublicKey;
         return _secret.DeriveRawSecretAgreement(point);
     }
@@ -61,7 +66,8 @@ internal sealed class OwnSessionKey : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        foreach (var keys in _pairs.Values) keys.Zero();
+        foreach (var keys in _pairs.Values)
+            keys.Zero();
         _pairs.Clear();
         _secret.Dispose();
     }

@@ -8,20 +8,32 @@ internal sealed class PairKeys
 {
     private const int KeyBytes = 32;
 
-    /// <summary>Derives the keys with HKDF-SHA256 from the Diffie-Hellman secret. They are bound to the cluster, to both parties and to both
-    /// announcements.</summary>
-    public PairKeys(ClusterId cluster, in SessionParty self, OwnSessionKey own, in SessionParty peer, PeerSessionKey theirs)
+    /// <summary>
+    /// Derives the keys with HKDF-SHA256 from the Diffie-Hellman secret. They are bound to the cluster, to both parties
+    /// and to both announcements.
+    /// </summary>
+    public PairKeys(
+        ClusterId cluster,
+        in SessionParty self,
+        OwnSessionKey own,
+        in SessionParty peer,
+        PeerSessionKey theirs
+    )
     {
         var selfIsFirst = self.IsBefore(peer);
-        Span<byte> info = stackalloc byte[Tag.Length + ClusterId.Bytes + (2 * (SessionParty.Bytes + sizeof(long) + PublicKey.Bytes))];
+        Span<byte> info =
+            stackalloc byte[Tag.Length + ClusterId.Bytes + (2 * (SessionParty.Bytes + sizeof(long) + PublicKey.Bytes))];
         var writer = new WireWriter(info);
         writer.WriteBytes(Tag);
         writer.WriteIdentifier(cluster.Value);
-        if (selfIsFirst) Write(ref writer, self, own.Epoch, own.PublicKey);
+        if (selfIsFirst)
+            Write(ref writer, self, own.Epoch, own.PublicKey);
         Write(ref writer, peer, theirs.Epoch, theirs.PublicKey);
-        if (!selfIsFirst) Write(ref writer, self, own.Epoch, own.PublicKey);
+        if (!selfIsFirst)
+            Write(ref writer, self, own.Epoch, own.PublicKey);
         var secret = own.Agree(theirs.PublicKey);
-        var keys = GC.AllocateUninitializedArray<byte>(2 * KeyBytes, pinned: true); // pinned, so that the garbage collector leaves no copies behind
+        // Pinned, so that the garbage collector leaves no copies behind.
+        var keys = GC.AllocateUninitializedArray<byte>(2 * KeyBytes, pinned: true);
         HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, keys, salt: [], info);
         CryptographicOperations.ZeroMemory(secret);
         var ofFirst = new SessionMacKey(keys.AsMemory(0, KeyBytes));

@@ -5,7 +5,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>A P-256 public key: its coordinates X ‖ Y, big-endian, 64 bytes. Compared by value. It need not be a point of the curve.</summary>
+/// <summary>
+/// A P-256 public key: its coordinates X ‖ Y, big-endian, 64 bytes. Compared by value. It need not be a point of the
+/// curve.
+/// </summary>
 public readonly struct PublicKey : IEquatable<PublicKey>
 {
     /// <summary>Length in bytes.</summary>
@@ -23,13 +26,43 @@ public readonly struct PublicKey : IEquatable<PublicKey>
         _coordinates = Vector512.Create(bytes);
     }
 
-    // The prime of the field of P-256. A coordinate that is not below it would be a second encoding of the same key. OpenSSL refuses that, but other
-    // platforms do not promise to.
+    // The prime of the field of P-256. A coordinate that is not below it would be a second encoding of the same key.
+    // OpenSSL refuses that, but other platforms do not promise to.
     private static ReadOnlySpan<byte> FieldPrime =>
-    [
-        0xFF, 0xFF, 0xFF, 0xFF, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
-        0x00, 0x00, 0x00, 0x00, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF,
-    ];
+        [
+            0xFF,
+            0xFF,
+            0xFF,
+            0xFF,
+            0x00,
+            0x00,
+            0x00,
+            0x01,
+            0x00,
+            0x00,
+            0x00,
+            0x00,
+            0x00,
+            0x00,
+            0x00,
+            0x00,
+            0x00,
+            0x00,
+            0x00,
+            0x00,
+            0xFF,
+            0xFF,
+            0xFF,
+            0xFF,
+            0xFF,
+            0xFF,
+            0xFF,
+            0xFF,
+            0xFF,
+            0xFF,
+            0xFF,
+            0xFF,
+        ];
 
     /// <summary>The id of the client with this key.</summary>
     public ClientId ClientId
@@ -50,13 +83,17 @@ public readonly struct PublicKey : IEquatable<PublicKey>
     public static bool TryParse([NotNullWhen(true)] string? text, out PublicKey key)
     {
         Span<byte> bytes = stackalloc byte[Bytes];
-        var ok = text?.Length == 2 * Bytes && Convert.FromHexString(text, bytes, out _, out _) == System.Buffers.OperationStatus.Done;
+        var ok =
+            text?.Length == 2 * Bytes
+            && Convert.FromHexString(text, bytes, out _, out _) == System.Buffers.OperationStatus.Done;
         key = ok ? new(bytes) : default;
         return ok;
     }
 
     /// <summary>Writes the 64 bytes.</summary>
-    /// <exception cref="ArgumentOutOfRangeException"><paramref name="destination"/> is shorter than 64 bytes.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// <paramref name="destination"/> is shorter than 64 bytes.
+    /// </exception>
     internal void CopyTo(Span<byte> destination) => _coordinates.CopyTo(destination);
 
     /// <summary>True if this is a point of the curve in its only valid encoding, so that it can
@@ -101,10 +138,17 @@ public readonly struct PublicKey : IEquatable<PublicKey>
         CopyTo(bytes);
         var x = bytes[..CoordinateBytes];
         var y = bytes[CoordinateBytes..];
-        if (x.AsSpan().SequenceCompareTo(FieldPrime) >= 0 || y.AsSpan().SequenceCompareTo(FieldPrime) >= 0) return null;
+        if (x.AsSpan().SequenceCompareTo(FieldPrime) >= 0 || y.AsSpan().SequenceCompareTo(FieldPrime) >= 0)
+            return null;
         try
         {
-            return create(new ECParameters { Curve = ECCurve.NamedCurves.nistP256, Q = new() { X = x, Y = y } });
+            return create(
+                new ECParameters
+                {
+                    Curve = ECCurve.NamedCurves.nistP256,
+                    Q = new() { X = x, Y = y },
+                }
+            );
         }
         catch (CryptographicException)
         {

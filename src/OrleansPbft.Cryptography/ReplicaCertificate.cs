@@ -13,7 +13,7 @@ internal static class ReplicaCertificate
 {
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
     private const string ClientAuthentication = "1.3.6.1.5.5.7.3.2";
-    private const int FileBytesMax = 64 << 10;
+    private const int MaxFileBytes = 64 << 10;
 
     /// <summary>Makes a certificate.</summary>
     /// <param name="keys">The replica's keys.</param>
@@ -21,14 +21,35 @@ internal static class ReplicaCertificate
     /// <param name="cluster">The cluster's id, also for people.</param>
     /// <param name="from">The start of its validity.</param>
     /// <param name="to">The end of its validity.</param>
-    public static X509Certificate2 Create(KeyPair keys, ReplicaId replica, ClusterId cluster, DateTimeOffset from, DateTimeOffset to)
+    public static X509Certificate2 Create(
+        KeyPair keys,
+        ReplicaId replica,
+        ClusterId cluster,
+        DateTimeOffset from,
+        DateTimeOffset to
+    )
     {
         ArgumentNullException.ThrowIfNull(keys);
         using var key = keys.ToECDsa();
-        var request = new CertificateRequest($"CN=replica {replica.Index}, O=OrleansPbft {cluster}", key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: false, hasPathLengthConstraint: false, 0, critical: true));
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
-        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new(ServerAuthentication), new(ClientAuthentication)], critical: false));
+        var request = new CertificateRequest(
+            $"CN=replica {replica.Index}, O=OrleansPbft {cluster}",
+            key,
+            HashAlgorithmName.SHA256
+        );
+        request.CertificateExtensions.Add(
+            new X509BasicConstraintsExtension(
+                certificateAuthority: false,
+                hasPathLengthConstraint: false,
+                0,
+                critical: true
+            )
+        );
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
+        );
+        request.CertificateExtensions.Add(
+            new X509EnhancedKeyUsageExtension([new(ServerAuthentication), new(ClientAuthentication)], critical: false)
+        );
         return request.CreateSelfSigned(from, to);
     }
 
@@ -41,12 +62,22 @@ internal static class ReplicaCertificate
     {
         ArgumentNullException.ThrowIfNull(certificate);
         var written = replaces ? path + ".new" : path;
-        using (var writer = new StreamWriter(written, new FileStreamOptions { Mode = replaces ? FileMode.Create : FileMode.CreateNew, Access = FileAccess.Write }))
+        using (
+            var writer = new StreamWriter(
+                written,
+                new FileStreamOptions
+                {
+                    Mode = replaces ? FileMode.Create : FileMode.CreateNew,
+                    Access = FileAccess.Write,
+                }
+            )
+        )
         {
             writer.Write(certificate.ExportCertificatePem() + "\n");
         }
 
-        if (replaces) File.Move(written, path, overwrite: true); // so that there is always a complete file
+        if (replaces)
+            File.Move(written, path, overwrite: true); // so that there is always a complete file
     }
 
     /// <summary>Reads a certificate, without a private key.</summary>
@@ -55,7 +86,8 @@ internal static class ReplicaCertificate
     public static X509Certificate2 Load(string path)
     {
         using var stream = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read);
-        if (stream.Length > FileBytesMax) throw new CryptographicException($"The file {path} is too long to be a certificate.");
+        if (stream.Length > MaxFileBytes)
+            throw new CryptographicException($"The file {path} is too long to be a certificate.");
         using var reader = new StreamReader(stream);
         try
         {
@@ -73,7 +105,8 @@ internal static class ReplicaCertificate
     {
         ArgumentNullException.ThrowIfNull(certificate);
         ArgumentNullException.ThrowIfNull(keys);
-        if (!TryReadKey(certificate, out var key) || key != keys.PublicKey) throw new ArgumentException("The certificate was made with another key.", nameof(certificate));
+        if (!TryReadKey(certificate, out var key) || key != keys.PublicKey)
+            throw new ArgumentException("The certificate was made with another key.", nameof(certificate));
         using var secret = keys.ToECDsa();
         return certificate.CopyWithPrivateKey(secret);
     }
@@ -86,9 +119,11 @@ internal static class ReplicaCertificate
         try
         {
             using var ecdsa = certificate.GetECDsaPublicKey();
-            if (ecdsa is null) return false;
+            if (ecdsa is null)
+                return false;
             var parameters = ecdsa.ExportParameters(includePrivateParameters: false);
-            if (parameters.Curve.Oid?.Value != ECCurve.NamedCurves.nistP256.Oid.Value) return false;
+            if (parameters.Curve.Oid?.Value != ECCurve.NamedCurves.nistP256.Oid.Value)
+                return false;
             key = new([.. parameters.Q.X!, .. parameters.Q.Y!]);
             return true;
         }
@@ -99,14 +134,20 @@ internal static class ReplicaCertificate
     }
 
     /// <summary>Checks whether a certificate proves that the other side has the key <paramref name="pin"/>.</summary>
-    /// <param name="certificate">The certificate that the other side showed; null if none. TLS has checked that it holds the key.</param>
+    /// <param name="certificate">
+    /// The certificate that the other side showed; null if none. TLS has checked that it holds the key.
+    /// </param>
     /// <param name="pin">The replica's key in the cluster file.</param>
     /// <param name="now">The time by this machine's clock.</param>
     public static CertificateProblem FindProblem(X509Certificate2? certificate, in PublicKey pin, DateTimeOffset now)
     {
-        if (certificate is null) return CertificateProblem.Missing;
-        if (!TryReadKey(certificate, out var key) || key != pin) return CertificateProblem.WrongKey; // first, because a stranger's dates do not matter
-        if (now < certificate.NotBefore) return CertificateProblem.NotYetValid;
+        if (certificate is null)
+            return CertificateProblem.Missing;
+        // First, because a stranger's dates do not matter.
+        if (!TryReadKey(certificate, out var key) || key != pin)
+            return CertificateProblem.WrongKey;
+        if (now < certificate.NotBefore)
+            return CertificateProblem.NotYetValid;
         return now > certificate.NotAfter ? CertificateProblem.Expired : CertificateProblem.None;
     }
 
@@ -115,18 +156,25 @@ internal static class ReplicaCertificate
     /// <param name="certificate">The certificate; null if there is none.</param>
     /// <param name="holder">Who has it, for example <c>replica 2</c>.</param>
     /// <param name="pin">The key in the cluster file.</param>
-    public static string Describe(CertificateProblem problem, X509Certificate2? certificate, string holder, in PublicKey pin) => problem switch
-    {
-        CertificateProblem.Missing => $"{holder} showed no certificate.",
-        CertificateProblem.WrongKey =>
-            $"The certificate of {holder} has the key {(TryReadKey(certificate!, out var key) ? key.Fingerprint : "of another kind")}, "
-            + $"but the cluster file has {pin.Fingerprint}. Another machine answers, or one side has an old cluster file.",
-        CertificateProblem.NotYetValid =>
-            $"The certificate of {holder} is valid from {Utc(certificate!.NotBefore)}, which is later than now. Is this machine's clock right?",
-        CertificateProblem.Expired =>
-            $"The certificate of {holder} expired at {Utc(certificate!.NotAfter)}. Renew it there with 'keys renew', then restart that silo. Is this machine's clock right?",
-        _ => $"The certificate of {holder} is good.",
-    };
+    public static string Describe(
+        CertificateProblem problem,
+        X509Certificate2? certificate,
+        string holder,
+        in PublicKey pin
+    ) =>
+        problem switch
+        {
+            CertificateProblem.Missing => $"{holder} showed no certificate.",
+            CertificateProblem.WrongKey =>
+                $"The certificate of {holder} has the key {(TryReadKey(certificate!, out var key) ? key.Fingerprint : "of another kind")}, "
+                    + $"but the cluster file has {pin.Fingerprint}. Another machine answers, or one side has an old cluster file.",
+            CertificateProblem.NotYetValid =>
+                $"The certificate of {holder} is valid from {Utc(certificate!.NotBefore)}, which is later than now. Is this machine's clock right?",
+            CertificateProblem.Expired =>
+                $"The certificate of {holder} expired at {Utc(certificate!.NotAfter)}. Renew it there with 'keys renew', then restart that silo. Is this machine's clock right?",
+            _ => $"The certificate of {holder} is good.",
+        };
 
-    private static string Utc(DateTime time) => time.ToUniversalTime().ToString("yyyy-MM-dd HH:mm:ss'Z'", CultureInfo.InvariantCulture);
+    private static string Utc(DateTime time) =>
+        time.ToUniversalTime().ToString("yyyy-MM-dd HH:mm:ss'Z'", CultureInfo.InvariantCulture);
 }

@@ -7,7 +7,12 @@ namespace OrleansPbft.Cryptography;
 /// <param name="replica">The replica that sends them.</param>
 /// <param name="keyPair">The replica's keys. The sealer does not dispose them.</param>
 /// <param name="signatures">The process's cache of signatures, so that it need not verify its own.</param>
-internal sealed class ReplicaSealer(ClusterId cluster, ReplicaId replica, KeyPair keyPair, SignatureCache? signatures = null)
+internal sealed class ReplicaSealer(
+    ClusterId cluster,
+    ReplicaId replica,
+    KeyPair keyPair,
+    SignatureCache? signatures = null
+)
 {
     private readonly EnvelopeSigner _signer = new(keyPair, signatures);
 
@@ -22,14 +27,18 @@ internal sealed class ReplicaSealer(ClusterId cluster, ReplicaId replica, KeyPai
     public byte[] Seal(in Vote vote)
     {
         RequireOwn(vote.Sender);
-        var envelope = new byte[EnvelopeEncoding.SignedBytes((MessageKind)vote.Phase) + MessageEncoding.ProposalBodyBytes];
+        var envelope = new byte[
+            EnvelopeEncoding.SignedBytes((MessageKind)vote.Phase) + MessageEncoding.ProposalBodyBytes
+        ];
         var writer = Start(envelope, (MessageKind)vote.Phase, MessageEncoding.ProposalBodyBytes);
         MessageEncoding.WriteProposal(ref writer, vote.View, vote.Sequence, vote.Digest);
         _signer.Sign(envelope, ref writer);
         return envelope;
     }
 
-    /// <summary>Seals a message to peers. Its payload follows the seal. The replica's own messages within it are sealed first.</summary>
+    /// <summary>
+    /// Seals a message to peers. Its payload follows the seal. The replica's own messages within it are sealed first.
+    /// </summary>
     /// <exception cref="ArgumentException">It is from another replica.</exception>
     public byte[] Seal(IPeerMessage message)
     {
@@ -38,17 +47,25 @@ internal sealed class ReplicaSealer(ClusterId cluster, ReplicaId replica, KeyPai
         message = message.SignNested(Seal);
         var payload = message.Payload;
         var bodyBytes = message.BodyBytes;
-        var envelope = new byte[EnvelopeEncoding.SignedBytes(message.Kind) + bodyBytes + (EnvelopeFrame.HasPayload(message.Kind) ? sizeof(uint) + payload.Length : 0)];
+        var envelope = new byte[
+            EnvelopeEncoding.SignedBytes(message.Kind)
+                + bodyBytes
+                + (EnvelopeFrame.HasPayload(message.Kind) ? sizeof(uint) + payload.Length : 0)
+        ];
         var writer = Start(envelope, message.Kind, bodyBytes);
         message.WriteBody(ref writer);
         _signer.Sign(envelope, ref writer);
-        if (!EnvelopeFrame.HasPayload(message.Kind)) return envelope;
+        if (!EnvelopeFrame.HasPayload(message.Kind))
+            return envelope;
         writer.WriteLength(payload.Length);
         writer.WriteBytes(payload.Span);
         return envelope;
     }
 
-    /// <summary>Signs a message whose body is already written. It was meant to get a MAC, but there is no session with the receiver.</summary>
+    /// <summary>
+    /// Signs a message whose body is already written. It was meant to get a MAC, but there is no session with the
+    /// receiver.
+    /// </summary>
     internal byte[] Seal(MessageKind kind, ReadOnlySpan<byte> body)
     {
         var envelope = new byte[EnvelopeEncoding.SignedBytes(kind) + body.Length];
@@ -75,7 +92,10 @@ internal sealed class ReplicaSealer(ClusterId cluster, ReplicaId replica, KeyPai
     /// <exception cref="ArgumentException">A reply is from another replica.</exception>
     public byte[][] SealReplies(ReadOnlySpan<Reply> replies) => SealReplies(replies, []);
 
-    /// <summary>Seals replies to requests and to reads, all under one signature. The envelopes are in the same order, those for reads last.</summary>
+    /// <summary>
+    /// Seals replies to requests and to reads, all under one signature. The envelopes are in the same order, those for
+    /// reads last.
+    /// </summary>
     /// <remarks>A single reply gets a plain signature. More than 65,535 replies get several signatures.</remarks>
     /// <exception cref="ArgumentException">A reply is from another replica.</exception>
     public byte[][] SealReplies(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
@@ -84,17 +104,22 @@ internal sealed class ReplicaSealer(ClusterId cluster, ReplicaId replica, KeyPai
         var signedBytes = new int[envelopes.Length];
         for (var i = 0; i < envelopes.Length; i++)
         {
-            var inGroup = i % EnvelopeEncoding.BatchSealLeavesMax;
-            var leaves = Math.Min(EnvelopeEncoding.BatchSealLeavesMax, envelopes.Length - i + inGroup);
-            var sealBytes = leaves == 1 ? 0 : EnvelopeEncoding.BatchSealHeaderBytes + (EnvelopeEncoding.PathLength(inGroup, leaves) * Digest.Bytes);
-            envelopes[i] = i < replies.Length
-                ? Write(replies[i], sealBytes, out signedBytes[i])
-                : Write(reads[i - replies.Length], sealBytes, out signedBytes[i]);
+            var inGroup = i % EnvelopeEncoding.MaxBatchSealLeaves;
+            var leaves = Math.Min(EnvelopeEncoding.MaxBatchSealLeaves, envelopes.Length - i + inGroup);
+            var sealBytes =
+                leaves == 1
+                    ? 0
+                    : EnvelopeEncoding.BatchSealHeaderBytes
+                        + (EnvelopeEncoding.PathLength(inGroup, leaves) * Digest.Bytes);
+            envelopes[i] =
+                i < replies.Length
+                    ? Write(replies[i], sealBytes, out signedBytes[i])
+                    : Write(reads[i - replies.Length], sealBytes, out signedBytes[i]);
         }
 
-        for (var start = 0; start < envelopes.Length; start += EnvelopeEncoding.BatchSealLeavesMax)
+        for (var start = 0; start < envelopes.Length; start += EnvelopeEncoding.MaxBatchSealLeaves)
         {
-            var count = Math.Min(EnvelopeEncoding.BatchSealLeavesMax, envelopes.Length - start);
+            var count = Math.Min(EnvelopeEncoding.MaxBatchSealLeaves, envelopes.Length - start);
             SealTogether(envelopes.AsSpan(start, count), signedBytes.AsSpan(start, count));
         }
 
@@ -115,7 +140,7 @@ internal sealed class ReplicaSealer(ClusterId cluster, ReplicaId replica, KeyPai
     private byte[] Write(ReadReply reply, int sealBytes, out int signedBytes)
     {
         RequireOwn(reply.Sender);
-        var bodyBytes = MessageEncoding.ReadReplyBodyBytesMin + reply.Results.Length;
+        var bodyBytes = MessageEncoding.MinReadReplyBodyBytes + reply.Results.Length;
         var envelope = new byte[EnvelopeEncoding.SignedBytes(MessageKind.ReadReply) + bodyBytes + sealBytes];
         var writer = Start(envelope, MessageKind.ReadReply, bodyBytes);
         MessageEncoding.WriteReadReply(ref writer, reply);
@@ -137,7 +162,8 @@ internal sealed class ReplicaSealer(ClusterId cluster, ReplicaId replica, KeyPai
         }
 
         var leaves = new Digest[envelopes.Length];
-        for (var i = 0; i < leaves.Length; i++) leaves[i] = SigningHash.OfLeaf(envelopes[i].AsSpan(0, signedBytes[i]));
+        for (var i = 0; i < leaves.Length; i++)
+            leaves[i] = SigningHash.OfLeaf(envelopes[i].AsSpan(0, signedBytes[i]));
         var tree = new MerkleTree(leaves);
         _signer.Sign(SigningHash.OfBatch(cluster, replica, leaves.Length, tree.Root), signature);
         for (var i = 0; i < leaves.Length; i++)
@@ -153,7 +179,9 @@ internal sealed class ReplicaSealer(ClusterId cluster, ReplicaId replica, KeyPai
 
     internal void RequireOwn(ReplicaId sender)
     {
-        // A correct replica seals only its own messages. Others would not accept the seal of another's message, but here the mistake is noticed.
-        if (sender != replica) throw new ArgumentException($"{replica} cannot seal a message of {sender}.", nameof(sender));
+        // A correct replica seals only its own messages. Others would not accept the seal of another's message, but
+        // here the mistake is noticed.
+        if (sender != replica)
+            throw new ArgumentException($"{replica} cannot seal a message of {sender}.", nameof(sender));
     }
 }

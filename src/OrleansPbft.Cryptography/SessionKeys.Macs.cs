@@ -16,21 +16,27 @@ internal sealed partial class SessionKeys
         {
             var counterpart = _replicas[replica.Index];
             knows = counterpart.Newest is not null;
-            if (!knows && !_isDisposed) Tell(counterpart, asks: true, evenIfJustTold: false, Now, ref said);
+            if (!knows && !_isDisposed)
+                Tell(counterpart, asks: true, evenIfJustTold: false, Now, ref said);
         }
 
         Send(said);
         return knows;
     }
 
-    /// <summary>True if the client's program with the session key of this epoch can be answered under MACs. It must have shown, by a MAC, that it
-    /// knows one of our keys.</summary>
+    /// <summary>
+    /// True if the client's program with the session key of this epoch can be answered under MACs. It must have shown,
+    /// by a MAC, that it knows one of our keys.
+    /// </summary>
     internal bool Knows(ClientId client, long epoch)
     {
-        lock (_gate) return _clients.TryGet(client, out var counterpart) && IsOurs(counterpart.Find(epoch, Now)?.Confirmed);
+        lock (_gate)
+            return _clients.TryGet(client, out var counterpart) && IsOurs(counterpart.Find(epoch, Now)?.Confirmed);
     }
 
-    /// <summary>Writes the seal with the MAC of a signed part. False if there is no session with the receiver.</summary>
+    /// <summary>
+    /// Writes the seal with the MAC of a signed part. False if there is no session with the receiver.
+    /// </summary>
     /// <param name="to">The receiver.</param>
     /// <param name="epoch">Which of a client's session keys to use. For a replica it is always the newest.</param>
     /// <param name="signed">The signed part.</param>
@@ -44,7 +50,8 @@ internal sealed partial class SessionKeys
         lock (_gate)
         {
             var now = Now;
-            if (_isDisposed) return false;
+            if (_isDisposed)
+                return false;
             Turn(now, ref said);
             if (TryChoose(to, epoch, now, out var own, out var theirs))
             {
@@ -54,7 +61,8 @@ internal sealed partial class SessionKeys
         }
 
         Send(said);
-        if (key is null) return false;
+        if (key is null)
+            return false;
         var writer = new WireWriter(seal);
         writer.WriteByte((byte)SealType.Mac);
         writer.WriteInt64(ownEpoch);
@@ -73,11 +81,13 @@ internal sealed partial class SessionKeys
         lock (_gate)
         {
             var now = Now;
-            if (!_isDisposed) Turn(now, ref said);
+            if (!_isDisposed)
+                Turn(now, ref said);
             ownEpoch = _current.Epoch;
             for (var i = 0; i < _replicas.Length; i++)
             {
-                if (_isDisposed) continue; // the client was disposed; what it still sends has its signature
+                if (_isDisposed)
+                    continue; // the client was disposed; what it still sends has its signature
                 if (_replicas[i].Newest is { } theirs)
                 {
                     keys[i] = PairOf(_current, _replicas[i].Party, theirs).Sending;
@@ -97,7 +107,8 @@ internal sealed partial class SessionKeys
         for (var i = 0; i < _replicas.Length; i++)
         {
             var mac = destination.Slice(writer.Position + (i * EnvelopeEncoding.MacBytes), EnvelopeEncoding.MacBytes);
-            if (keys[i]?.TryCompute(_replicas[i].Party, ownEpoch, epochs[i], signed, mac) is not true) mac.Clear();
+            if (keys[i]?.TryCompute(_replicas[i].Party, ownEpoch, epochs[i], signed, mac) is not true)
+                mac.Clear();
         }
     }
 
@@ -105,7 +116,8 @@ internal sealed partial class SessionKeys
     internal RejectReason Verify(in EnvelopeFrame frame)
     {
         var from = SessionParty.Of(frame.Replica);
-        if (from == _self) return RejectReason.WrongSender; // our own message to another replica, sent back to us
+        if (from == _self)
+            return RejectReason.WrongSender; // our own message to another replica, sent back to us
         var said = new Said();
         SessionMacKey? key = null;
         PeerSessionKey? theirs;
@@ -113,25 +125,30 @@ internal sealed partial class SessionKeys
         long now;
         lock (_gate)
         {
-            if (_isDisposed) return RejectReason.UnknownSessionKey;
+            if (_isDisposed)
+                return RejectReason.UnknownSessionKey;
             now = Now;
             Turn(now, ref said);
             var counterpart = _replicas[frame.Replica.Index];
             theirs = counterpart.Find(frame.SenderEpoch, now);
             own = OwnOf(frame.ReceiverEpoch);
-            if (theirs is null || own is null) Tell(counterpart, asks: true, evenIfJustTold: false, now, ref said);
-            else key = PairOf(own, from, theirs).Receiving;
+            if (theirs is null || own is null)
+                Tell(counterpart, asks: true, evenIfJustTold: false, now, ref said);
+            else
+                key = PairOf(own, from, theirs).Receiving;
         }
 
         Send(said);
-        if (theirs is null || own is null) return RejectReason.UnknownSessionKey;
+        if (theirs is null || own is null)
+            return RejectReason.UnknownSessionKey;
         if (!IsMac(key, theirs.Epoch, own.Epoch, frame.Signed.Span, frame.Macs.Span))
         {
             Remind(from); // after a restart it may have another key with the same epoch
             return RejectReason.BadMac;
         }
 
-        if (theirs.Confirmed != own) Confirm(theirs, own, now, isOfClient: false);
+        if (theirs.Confirmed != own)
+            Confirm(theirs, own, now, isOfClient: false);
         return RejectReason.None;
     }
 
@@ -139,7 +156,8 @@ internal sealed partial class SessionKeys
     internal bool VerifyAuthenticator(in EnvelopeFrame frame, ClientId client)
     {
         var mac = frame.Macs.Span.Slice((int)_self.Id * EnvelopeEncoding.MacBytes, EnvelopeEncoding.MacBytes);
-        if (!mac.ContainsAnyExcept((byte)0)) return false; // the client has no session with us yet
+        if (!mac.ContainsAnyExcept((byte)0))
+            return false; // the client has no session with us yet
         var from = SessionParty.Of(client);
         SessionMacKey? key = null;
         SessionMacKey? keyBefore = null;
@@ -149,7 +167,8 @@ internal sealed partial class SessionKeys
         var said = new Said();
         lock (_gate)
         {
-            if (_isDisposed) return false;
+            if (_isDisposed)
+                return false;
             var now = Now;
             Turn(now, ref said);
             theirs = Find(from)?.Find(frame.SenderEpoch, now);
@@ -157,19 +176,24 @@ internal sealed partial class SessionKeys
             if (theirs is not null)
             {
                 key = PairOf(current, from, theirs).Receiving;
-                if (previous is not null) keyBefore = PairOf(previous, from, theirs).Receiving;
+                if (previous is not null)
+                    keyBefore = PairOf(previous, from, theirs).Receiving;
             }
         }
 
         Send(said);
-        if (theirs is null) return false;
+        if (theirs is null)
+            return false;
         var signed = frame.Signed.Span;
-        var own = IsMac(key, theirs.Epoch, current.Epoch, signed, mac) ? current
+        var own =
+            IsMac(key, theirs.Epoch, current.Epoch, signed, mac) ? current
             : previous is not null && IsMac(keyBefore, theirs.Epoch, previous.Epoch, signed, mac) ? previous
             : null;
-        if (own is null) return false;
+        if (own is null)
+            return false;
         Confirm(theirs, own, Now, isOfClient: true);
-        if (own != current) Remind(from); // it does not know our new key yet
+        if (own != current)
+            Remind(from); // it does not know our new key yet
         return true;
     }
 
@@ -179,7 +203,8 @@ internal sealed partial class SessionKeys
         var said = new Said();
         lock (_gate)
         {
-            if (_isDisposed) return;
+            if (_isDisposed)
+                return;
             var now = Now;
             var counterpart = FindOrAdd(party);
             Tell(counterpart, asks: true, evenIfJustTold: false, now, ref said);
@@ -188,10 +213,18 @@ internal sealed partial class SessionKeys
         Send(said);
     }
 
-    private bool IsMac(SessionMacKey? key, long senderEpoch, long receiverEpoch, ReadOnlySpan<byte> signed, ReadOnlySpan<byte> mac)
+    private bool IsMac(
+        SessionMacKey? key,
+        long senderEpoch,
+        long receiverEpoch,
+        ReadOnlySpan<byte> signed,
+        ReadOnlySpan<byte> mac
+    )
     {
         Span<byte> expected = stackalloc byte[EnvelopeEncoding.MacBytes];
-        return key is not null && key.TryCompute(_self, senderEpoch, receiverEpoch, signed, expected) && CryptographicOperations.FixedTimeEquals(expected, mac);
+        return key is not null
+            && key.TryCompute(_self, senderEpoch, receiverEpoch, signed, expected)
+            && CryptographicOperations.FixedTimeEquals(expected, mac);
     }
 
     private void Confirm(PeerSessionKey theirs, OwnSessionKey own, long now, bool isOfClient)
@@ -199,19 +232,31 @@ internal sealed partial class SessionKeys
         lock (_gate)
         {
             theirs.Confirmed = own;
-            if (isOfClient && theirs.EndsAt < now + Overlap) theirs.EndsAt = now + Overlap; // another program of the client has a newer key, but this one is still in use
+            // Another program of the client has a newer key, but this one is still in use.
+            if (isOfClient && theirs.EndsAt < now + Overlap)
+                theirs.EndsAt = now + Overlap;
         }
     }
 
-    /// <summary>Chooses the two keys for a MAC. The receiver's is the client's key of that epoch, or the replica's newest. Ours is the one that the
-    /// receiver has shown to know, else the current one.</summary>
-    private bool TryChoose(in SessionParty to, long epoch, long now, [NotNullWhen(true)] out OwnSessionKey? own, [NotNullWhen(true)] out PeerSessionKey? theirs)
+    /// <summary>
+    /// Chooses the two keys for a MAC. The receiver's is the client's key of that epoch, or the replica's newest. Ours
+    /// is the one that the receiver has shown to know, else the current one.
+    /// </summary>
+    private bool TryChoose(
+        in SessionParty to,
+        long epoch,
+        long now,
+        [NotNullWhen(true)] out OwnSessionKey? own,
+        [NotNullWhen(true)] out PeerSessionKey? theirs
+    )
     {
         own = null;
         theirs = null;
-        if (Find(to) is not { } counterpart) return false;
+        if (Find(to) is not { } counterpart)
+            return false;
         theirs = to.IsClient ? counterpart.Find(epoch, now) : counterpart.Newest;
-        if (theirs is null || (to.IsClient && !IsOurs(theirs.Confirmed))) return false;
+        if (theirs is null || (to.IsClient && !IsOurs(theirs.Confirmed)))
+            return false;
         own = IsOurs(theirs.Confirmed) ? theirs.Confirmed! : _current;
         return true;
     }

@@ -4,7 +4,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>The MAC key for one direction of a session. Thread-safe.</summary>
-/// <remarks>The prepared hash is kept for the next MAC, because preparing one costs more than computing the MAC of an envelope.</remarks>
+/// <remarks>
+/// The prepared hash is kept for the next MAC, because preparing one costs more than computing the MAC of an envelope.
+/// </remarks>
 internal sealed class SessionMacKey : IDisposable
 {
     private readonly Memory<byte> _key;
@@ -16,7 +18,8 @@ internal sealed class SessionMacKey : IDisposable
     public SessionMacKey(Memory<byte> key)
     {
         _key = key;
-        _prepared = new(() => IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, _key.Span), kept: 1); // only one, because there are as many keys as parties
+        // Only one, because there are as many keys as parties.
+        _prepared = new(() => IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, _key.Span), kept: 1);
     }
 
     /// <summary>The key itself. All zero after it was disposed.</summary>
@@ -24,15 +27,23 @@ internal sealed class SessionMacKey : IDisposable
 
     private static ReadOnlySpan<byte> Tag => "OrleansPbft/1 mac\0"u8;
 
-    /// <summary>Computes the MAC of an envelope's signed part, which names cluster, kind and sender. The MAC has a tag of its own (rule A-1,
-    /// docs/reference/wire-format.md).</summary>
+    /// <summary>
+    /// Computes the MAC of an envelope's signed part, which names cluster, kind and sender. The MAC has a tag of its
+    /// own (docs/reference/wire-format.md).
+    /// </summary>
     /// <param name="receiver">The receiver.</param>
     /// <param name="senderEpoch">Which session key of the sender is used.</param>
     /// <param name="receiverEpoch">Which session key of the receiver is used.</param>
     /// <param name="signed">The signed part.</param>
     /// <param name="mac">Gets the 16 bytes of the MAC.</param>
     /// <returns>False if the key was disposed meanwhile. Then nothing is written.</returns>
-    public bool TryCompute(in SessionParty receiver, long senderEpoch, long receiverEpoch, ReadOnlySpan<byte> signed, Span<byte> mac)
+    public bool TryCompute(
+        in SessionParty receiver,
+        long senderEpoch,
+        long receiverEpoch,
+        ReadOnlySpan<byte> signed,
+        Span<byte> mac
+    )
     {
         var began = CryptographyMetrics.BeginMac();
         var hmac = _prepared.Take();

@@ -2,9 +2,9 @@ namespace OrleansPbft.Cryptography;
 
 /// <summary>What is known about one party that this side has sessions with. Not thread-safe.</summary>
 /// <param name="party">The party.</param>
-/// <param name="keysMax">How many of its session keys are kept.</param>
+/// <param name="maxKeys">How many of its session keys are kept.</param>
 /// <param name="bucket">Limits how often a new key is accepted.</param>
-internal sealed class SessionPeer(SessionParty party, int keysMax, TokenBucket bucket)
+internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket bucket)
 {
     private readonly List<PeerSessionKey> _keys = []; // the newest last
 
@@ -26,7 +26,8 @@ internal sealed class SessionPeer(SessionParty party, int keysMax, TokenBucket b
     {
         foreach (var key in _keys)
         {
-            if (key.Epoch == epoch) return key.EndsAt > now ? key : null;
+            if (key.Epoch == epoch)
+                return key.EndsAt > now ? key : null;
         }
 
         return null;
@@ -35,9 +36,15 @@ internal sealed class SessionPeer(SessionParty party, int keysMax, TokenBucket b
     /// <summary>Finds one of its keys, valid or not.</summary>
     public PeerSessionKey? Recall(long epoch) => _keys.Find(key => key.Epoch == epoch);
 
-    /// <summary>True if an unknown key would be accepted. A replica is a single program, so its new key must be newer than all others. Several
-    /// programs may use one client's key without knowing each other's epochs, so a client's new key needs only to be among the newest.</summary>
-    public bool Takes(long epoch) => _keys.Count == 0 || epoch > _keys[^1].Epoch || (party.IsClient && (_keys.Count < keysMax || epoch > _keys[0].Epoch));
+    /// <summary>
+    /// True if an unknown key would be accepted. A replica is a single program, so its new key must be newer than all
+    /// others. Several programs may use one client's key without knowing each other's epochs, so a client's new key
+    /// needs only to be among the newest.
+    /// </summary>
+    public bool Takes(long epoch) =>
+        _keys.Count == 0
+        || epoch > _keys[^1].Epoch
+        || (party.IsClient && (_keys.Count < maxKeys || epoch > _keys[0].Epoch));
 
     /// <summary>Adds a key. All older ones end soon.</summary>
     /// <returns>The key that was removed to make room; null if none was.</returns>
@@ -45,8 +52,10 @@ internal sealed class SessionPeer(SessionParty party, int keysMax, TokenBucket b
     {
         var place = _keys.FindIndex(known => known.Epoch > key.Epoch);
         _keys.Insert(place < 0 ? _keys.Count : place, key);
-        foreach (var older in _keys.Take(_keys.Count - 1)) older.EndsAt = Math.Min(older.EndsAt, olderEndAt);
-        if (_keys.Count <= keysMax) return null;
+        foreach (var older in _keys.Take(_keys.Count - 1))
+            older.EndsAt = Math.Min(older.EndsAt, olderEndAt);
+        if (_keys.Count <= maxKeys)
+            return null;
         var gone = _keys[0];
         _keys.RemoveAt(0);
         return gone;

@@ -6,8 +6,8 @@ namespace OrleansPbft.Cryptography;
 /// <summary>Remembers valid signatures, so that a process verifies each only once, whichever
 /// of its replicas asks. Thread-safe, and bounded.</summary>
 /// <remarks>
-/// This is safe because verification depends only on the hash, the key and the signature, and all three are compared in full. Invalid signatures are
-/// not remembered, so strangers cannot displace valid ones with invented ones.
+/// This is safe because verification depends only on the hash, the key and the signature, and all three are compared in
+/// full. Invalid signatures are not remembered, so strangers cannot displace valid ones with invented ones.
 /// </remarks>
 internal sealed class SignatureCache
 {
@@ -23,7 +23,8 @@ internal sealed class SignatureCache
     public SignatureCache(int capacity = DefaultCapacity)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(capacity, 2 << StripesLog2);
-        for (var i = 0; i < _stripes.Length; i++) _stripes[i] = new(capacity >> StripesLog2);
+        for (var i = 0; i < _stripes.Length; i++)
+            _stripes[i] = new(capacity >> StripesLog2);
     }
 
     /// <summary>How many signatures are remembered now.</summary>
@@ -32,7 +33,8 @@ internal sealed class SignatureCache
         get
         {
             var count = 0;
-            foreach (var stripe in _stripes) count += stripe.Count;
+            foreach (var stripe in _stripes)
+                count += stripe.Count;
             return count;
         }
     }
@@ -47,7 +49,8 @@ internal sealed class SignatureCache
     public void Add(in Digest hash, in PublicKey key, ReadOnlySpan<byte> signature) =>
         Stripe(hash).Set(hash, new(key, Vector512.Create(signature)));
 
-    private GenerationalMap<Digest, Entry> Stripe(in Digest hash) => _stripes[hash.GetHashCode() & ((1 << StripesLog2) - 1)];
+    private GenerationalMap<Digest, Entry> Stripe(in Digest hash) =>
+        _stripes[hash.GetHashCode() & ((1 << StripesLog2) - 1)];
 
     private readonly record struct Entry(PublicKey Key, Vector512<byte> Signature);
 }

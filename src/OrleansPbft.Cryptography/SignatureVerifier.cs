@@ -3,21 +3,28 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Verifies signatures for a whole process. It keeps imported keys and valid signatures, both within limits. Thread-safe.</summary>
+/// <summary>
+/// Verifies signatures for a whole process. It keeps imported keys and valid signatures, both within limits.
+/// Thread-safe.
+/// </summary>
 /// <param name="signatures">The cache of valid signatures. Sealers of the same process add theirs.</param>
-/// <param name="keysMax">How many imported keys are kept. Each takes a few KiB. Beyond that, the least recently used are dropped.</param>
-internal sealed class SignatureVerifier(SignatureCache signatures, int keysMax = SignatureVerifier.DefaultKeysMax)
+/// <param name="maxKeys">
+/// How many imported keys are kept. Each takes a few KiB. Beyond that, the least recently used are dropped.
+/// </param>
+internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys = SignatureVerifier.MaxDefaultKeys)
 {
     /// <summary>How many imported keys are kept by default.</summary>
-    public const int DefaultKeysMax = 2048;
+    public const int MaxDefaultKeys = 2048;
 
     [ThreadStatic]
     private static long _doneByThisThread;
 
-    private readonly GenerationalMap<PublicKey, KeySlots<ECDsa>> _keys = new(keysMax, slots => slots.Dispose());
+    private readonly GenerationalMap<PublicKey, KeySlots<ECDsa>> _keys = new(maxKeys, slots => slots.Dispose());
 
-    /// <summary>How many signatures the calling thread has verified so far, not counting those from the cache. To import a key counts as one more. The difference
-    /// between two readings is the cost of the work between them.</summary>
+    /// <summary>
+    /// How many signatures the calling thread has verified so far, not counting those from the cache. To import a key
+    /// counts as one more. The difference between two readings is the cost of the work between them.
+    /// </summary>
     public static long DoneByThisThread => _doneByThisThread;
 
     /// <summary>The cache of valid signatures.</summary>
@@ -26,17 +33,21 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int keysMax =
     /// <summary>How many imported keys are kept now.</summary>
     public int KeyCount => _keys.Count;
 
-    /// <summary>Verifies a signature of 64 bytes. Returns <see cref="RejectReason.None"/>, <see cref="RejectReason.BadKey"/> or
-    /// <see cref="RejectReason.BadSignature"/>.</summary>
+    /// <summary>
+    /// Verifies a signature of 64 bytes. Returns <see cref="RejectReason.None"/>, <see cref="RejectReason.BadKey"/> or
+    /// <see cref="RejectReason.BadSignature"/>.
+    /// </summary>
     /// <exception cref="ArgumentException">The signature is shorter than 64 bytes.</exception>
     public RejectReason Verify(in Digest hash, in PublicKey key, ReadOnlySpan<byte> signature)
     {
-        if (signatures.Contains(hash, key, signature)) return RejectReason.None;
+        if (signatures.Contains(hash, key, signature))
+            return RejectReason.None;
 
         if (!_keys.TryGet(key, out var slots))
         {
             _doneByThisThread++;
-            if (key.TryImport() is not { } imported) return RejectReason.BadKey;
+            if (key.TryImport() is not { } imported)
+                return RejectReason.BadKey;
             var point = key;
             slots = new(() => point.TryImport()!, Environment.ProcessorCount);
             slots.Return(imported);
@@ -51,7 +62,8 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int keysMax =
         CryptographyMetrics.OnVerified(began);
         _doneByThisThread++;
         slots.Return(ecdsa);
-        if (!ok) return RejectReason.BadSignature;
+        if (!ok)
+            return RejectReason.BadSignature;
 
         signatures.Add(hash, key, signature);
         return RejectReason.None;

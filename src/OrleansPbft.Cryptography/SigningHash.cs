@@ -3,10 +3,12 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Computes the hashes behind signatures. Each kind has a tag of its own (docs/reference/wire-format.md).</summary>
+/// <summary>
+/// Computes the hashes behind signatures. Each kind has a tag of its own (docs/reference/wire-format.md).
+/// </summary>
 internal static class SigningHash
 {
-    private const int StackBytesMax = 1024;
+    private const int MaxStackBytes = 1024;
 
     private static ReadOnlySpan<byte> SignatureTag => "OrleansPbft/1 signature\0"u8;
 
@@ -35,7 +37,8 @@ internal static class SigningHash
     /// <summary>The hash that a batch signature signs: the root, with the sender and the number of envelopes.</summary>
     public static Digest OfBatch(ClusterId cluster, ReplicaId sender, int leafCount, in Digest root)
     {
-        Span<byte> input = stackalloc byte[BatchTag.Length + ClusterId.Bytes + sizeof(byte) + sizeof(ushort) + Digest.Bytes];
+        Span<byte> input =
+            stackalloc byte[BatchTag.Length + ClusterId.Bytes + sizeof(byte) + sizeof(ushort) + Digest.Bytes];
         BatchTag.CopyTo(input);
         var writer = new WireWriter(input[BatchTag.Length..]);
         writer.WriteIdentifier(cluster.Value);
@@ -47,14 +50,16 @@ internal static class SigningHash
 
     private static Digest OfTagged(ReadOnlySpan<byte> tag, ReadOnlySpan<byte> signed)
     {
-        // One buffer and the one-shot hash. An incremental hash needs a native context, which costs several times as much as the hash of a vote.
+        // One buffer and the one-shot hash. An incremental hash needs a native context, which costs several times as
+        // much as the hash of a vote.
         var length = tag.Length + signed.Length;
-        var rented = length > StackBytesMax ? ArrayPool<byte>.Shared.Rent(length) : null;
-        var input = (rented ?? stackalloc byte[StackBytesMax])[..length];
+        var rented = length > MaxStackBytes ? ArrayPool<byte>.Shared.Rent(length) : null;
+        var input = (rented ?? stackalloc byte[MaxStackBytes])[..length];
         tag.CopyTo(input);
         signed.CopyTo(input[tag.Length..]);
         var hash = Digest.Of(input);
-        if (rented is not null) ArrayPool<byte>.Shared.Return(rented);
+        if (rented is not null)
+            ArrayPool<byte>.Shared.Return(rented);
         return hash;
     }
 }

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Limits how often something may happen: a burst at once, and a rate in the long run. Not thread-safe.</summary>
+/// <summary>
+/// Limits how often something may happen: a burst at once, and a rate in the long run. Not thread-safe.
+/// </summary>
 internal sealed class TokenBucket(int burst, double eachSecond, long ticksPerSecond)
 {
     private double _tokens = burst;
@@ -9,7 +11,8 @@ internal sealed class TokenBucket(int burst, double eachSecond, long ticksPerSec
     /// <summary>True if it may happen now.</summary>
     public bool HasRoom(long now)
     {
-        if (_at != long.MinValue) _tokens = Math.Min(burst, _tokens + (Math.Max(0, now - _at) * eachSecond / ticksPerSecond));
+        if (_at != long.MinValue)
+            _tokens = Math.Min(burst, _tokens + (Math.Max(0, now - _at) * eachSecond / ticksPerSecond));
         _at = now;
         return _tokens >= 1;
     }

@@ -6,9 +6,10 @@ namespace OrleansPbft.Faults;
 
 /// <summary>Turns the input and output of a correct replica into those of a faulty one.</summary>
 /// <remarks>
-/// <para>It decorates the host's input and output. The machines inside stay correct and do not know about it. This base class behaves correctly; each
-/// mode overrides what it does wrong. Messages that a mode does not know pass through unchanged.</para>
-/// <para>It is deterministic: the same calls and the same seed give the same envelopes. Its memory is bounded. Not thread-safe.</para>
+/// <para>It decorates the host's input and output. The machines inside stay correct and do not know about it. This base
+/// class behaves correctly; each mode overrides what it does wrong. Messages that a mode does not know pass through
+/// unchanged.</para> <para>It is deterministic: the same calls and the same seed give the same envelopes. Its memory is
+/// bounded. Not thread-safe.</para>
 /// </remarks>
 internal abstract class Behaviour
 {
@@ -58,12 +59,14 @@ internal abstract class Behaviour
         };
     }
 
-    /// <summary>Called for each envelope that comes in from a peer or a client, before anything in it is authenticated.</summary>
-    public virtual void OnReceived(ReadOnlyMemory<byte> envelope)
-    {
-    }
+    /// <summary>
+    /// Called for each envelope that comes in from a peer or a client, before anything in it is authenticated.
+    /// </summary>
+    public virtual void OnReceived(ReadOnlyMemory<byte> envelope) { }
 
-    /// <summary>True if the replica's machines, its <see cref="Replica"/> and its <see cref="Leader"/>, get to see an input.</summary>
+    /// <summary>
+    /// True if the replica's machines, its <see cref="Replica"/> and its <see cref="Leader"/>, get to see an input.
+    /// </summary>
     public virtual bool Takes(in Input input) => true;
 
     /// <summary>Adds the envelopes that leave instead of a message.</summary>
@@ -73,9 +76,12 @@ internal abstract class Behaviour
     public void Send(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
     {
         ArgumentNullException.ThrowIfNull(envelopes);
-        if (to.Contains(Context.Self)) envelopes.Add(new(Context.Self, Context.Seals.Seal(effect))); // a replica never lies to itself
+        // A replica never lies to itself.
+        if (to.Contains(Context.Self))
+            envelopes.Add(new(Context.Self, Context.Seals.Seal(effect)));
         var others = to.Without(Context.Self);
-        if (others.Count > 0) Distort(others, effect, envelopes);
+        if (others.Count > 0)
+            Distort(others, effect, envelopes);
     }
 
     /// <summary>Adds the envelopes that leave instead of another party's envelope that is passed on.</summary>
@@ -92,15 +98,18 @@ internal abstract class Behaviour
         _replies.Clear();
         foreach (var reply in replies)
         {
-            if (Distort(reply) is { } distorted) _replies.Add(distorted);
+            if (Distort(reply) is { } distorted)
+                _replies.Add(distorted);
         }
 
-        if (_replies.Count == 0) return;
+        if (_replies.Count == 0)
+            return;
         var told = CollectionsMarshal.AsSpan(_replies);
         var sealedReplies = Context.Seals.Seal(told);
         for (var i = 0; i < sealedReplies.Length; i++)
         {
-            if (OnLeaving(sealedReplies[i]) is { } leaving) envelopes.Add(new(told[i].Request.Client, leaving));
+            if (OnLeaving(sealedReplies[i]) is { } leaving)
+                envelopes.Add(new(told[i].Request.Client, leaving));
         }
 
         AddReplies(told, envelopes);
@@ -113,14 +122,17 @@ internal abstract class Behaviour
         var told = new List<ReadReply>(replies.Length);
         foreach (var reply in replies)
         {
-            if (Distort(reply) is { } distorted) told.Add(distorted);
+            if (Distort(reply) is { } distorted)
+                told.Add(distorted);
         }
 
-        if (told.Count == 0) return;
+        if (told.Count == 0)
+            return;
         var sealedReplies = Context.Seals.Seal(CollectionsMarshal.AsSpan(told));
         for (var i = 0; i < sealedReplies.Length; i++)
         {
-            if (OnLeaving(sealedReplies[i]) is { } leaving) envelopes.Add(new(told[i].Client, leaving));
+            if (OnLeaving(sealedReplies[i]) is { } leaving)
+                envelopes.Add(new(told[i].Client, leaving));
         }
     }
 
@@ -128,12 +140,16 @@ internal abstract class Behaviour
     protected virtual void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
     {
         var honest = Context.Seals.Seal(effect);
-        foreach (var peer in to) Post(peer, honest, envelopes);
+        foreach (var peer in to)
+            Post(peer, honest, envelopes);
     }
 
     /// <summary>Adds the envelopes that go to a peer instead of another party's envelope.</summary>
-    protected virtual void DistortRelay(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes) =>
-        Post(to, envelope, envelopes);
+    protected virtual void DistortRelay(
+        ReplicaId to,
+        ReadOnlyMemory<byte> envelope,
+        ICollection<PeerEnvelope> envelopes
+    ) => Post(to, envelope, envelopes);
 
     /// <summary>What a client gets instead of a reply; null for nothing.</summary>
     protected virtual Reply? Distort(Reply reply) => reply;
@@ -142,22 +158,24 @@ internal abstract class Behaviour
     protected virtual ReadReply? Distort(ReadReply reply) => reply;
 
     /// <summary>Adds envelopes that clients get in addition to the replies that were just sent.</summary>
-    protected virtual void AddReplies(ReadOnlySpan<Reply> told, ICollection<ClientEnvelope> envelopes)
-    {
-    }
+    protected virtual void AddReplies(ReadOnlySpan<Reply> told, ICollection<ClientEnvelope> envelopes) { }
 
-    /// <summary>Called last for every envelope to others. Returns the envelope, another one to send instead, or null to lose it.</summary>
+    /// <summary>
+    /// Called last for every envelope to others. Returns the envelope, another one to send instead, or null to lose it.
+    /// </summary>
     protected virtual ReadOnlyMemory<byte>? OnLeaving(ReadOnlyMemory<byte> envelope) => envelope;
 
     /// <summary>Sends an envelope, unless <see cref="OnLeaving"/> loses it.</summary>
     protected void Post(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes)
     {
         ArgumentNullException.ThrowIfNull(envelopes);
-        if (OnLeaving(envelope) is { } leaving) envelopes.Add(new(to, leaving));
+        if (OnLeaving(envelope) is { } leaving)
+            envelopes.Add(new(to, leaving));
     }
 
     /// <summary>The position of a peer among the others, counted from this replica: 1 to n - 1.</summary>
-    protected int DistanceTo(ReplicaId peer) => (peer.Index - Context.Self.Index + Context.Cluster.Replicas) % Context.Cluster.Replicas;
+    protected int DistanceTo(ReplicaId peer) =>
+        (peer.Index - Context.Self.Index + Context.Cluster.Replicas) % Context.Cluster.Replicas;
 
     /// <summary>Notes that the replica did something that a correct one does not do.</summary>
     protected void Act()

@@ -23,7 +23,8 @@ internal static class Falsehood
     /// <param name="variant">Which false results to make. Each number from 0 to 254 gives others.</param>
     public static byte[] Of(ReadOnlyMemory<byte> truth, int variant = 0)
     {
-        if (truth.IsEmpty) return [(byte)(variant + 1)];
+        if (truth.IsEmpty)
+            return [(byte)(variant + 1)];
         var bytes = truth.ToArray();
         bytes[^1] ^= (byte)(variant + 1);
         return bytes;
@@ -33,20 +34,41 @@ internal static class Falsehood
     public static ReadReply With(this ReadReply reply, ReadOnlyMemory<byte> results)
     {
         ArgumentNullException.ThrowIfNull(reply);
-        return new(reply.View, reply.Client, reply.Number, reply.Executed, reply.Prepared, reply.Status, results, reply.Sender);
+        return new(
+            reply.View,
+            reply.Client,
+            reply.Number,
+            reply.Executed,
+            reply.Prepared,
+            reply.Status,
+            results,
+            reply.Sender
+        );
     }
 
     /// <summary>Makes a reply to a read that claims another age.</summary>
     public static ReadReply At(this ReadReply reply, SequenceNumber executed, SequenceNumber prepared)
     {
         ArgumentNullException.ThrowIfNull(reply);
-        return new(reply.View, reply.Client, reply.Number, executed, prepared, reply.Status, reply.Results, reply.Sender);
+        return new(
+            reply.View,
+            reply.Client,
+            reply.Number,
+            executed,
+            prepared,
+            reply.Status,
+            reply.Results,
+            reply.Sender
+        );
     }
 
     /// <summary>Makes a reply with other results.</summary>
     public static Reply With(this Reply reply, ReadOnlyMemory<byte> results)
     {
         ArgumentNullException.ThrowIfNull(reply);
-        return new(reply.View, reply.Request, reply.Sequence, reply.Status, results, reply.Sender) { RequestDigest = reply.RequestDigest };
+        return new(reply.View, reply.Request, reply.Sequence, reply.Status, results, reply.Sender)
+        {
+            RequestDigest = reply.RequestDigest,
+        };
     }
 }

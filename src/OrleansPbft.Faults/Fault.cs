@@ -4,22 +4,31 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Faults;
 
-/// <summary>What a replica should do wrong: a mode, and its argument if it needs one. Written as <c>lie</c>, <c>drop:0.3</c> or
-/// <c>censor:&lt;client&gt;</c>.</summary>
+/// <summary>
+/// What a replica should do wrong: a mode, and its argument if it needs one. Written as <c>lie</c>, <c>drop:0.3</c> or
+/// <c>censor:&lt;client&gt;</c>.
+/// </summary>
 internal sealed record Fault
 {
     private static readonly string[] Names =
-        [.. Enum.GetValues<FaultMode>().Where(static mode => mode != FaultMode.None).Select(NameOf)];
+    [
+        .. Enum.GetValues<FaultMode>().Where(static mode => mode != FaultMode.None).Select(NameOf),
+    ];
 
     private Fault(FaultMode mode) => Mode = mode;
 
     /// <summary>How the modes are written, with their arguments.</summary>
-    public static IReadOnlyList<string> Forms { get; } = [.. Names.Select(static name => name switch
-    {
-        "censor" => "censor:<client>",
-        "drop" => "drop:<rate>",
-        _ => name,
-    })];
+    public static IReadOnlyList<string> Forms { get; } =
+    [
+        .. Names.Select(static name =>
+            name switch
+            {
+                "censor" => "censor:<client>",
+                "drop" => "drop:<rate>",
+                _ => name,
+            }
+        ),
+    ];
 
     /// <summary>The mode.</summary>
     public FaultMode Mode { get; }
@@ -32,24 +41,32 @@ internal sealed record Fault
 
     /// <summary>Makes a fault whose mode needs no argument.</summary>
     /// <exception cref="ArgumentException">The mode needs a client or a rate, or is not valid.</exception>
-    public static Fault Of(FaultMode mode) => mode is > FaultMode.None and <= FaultMode.Crash and not (FaultMode.Censor or FaultMode.Drop)
-        ? new(mode)
-        : throw new ArgumentException($"{mode} is not a mode without an argument.", nameof(mode));
+    public static Fault Of(FaultMode mode) =>
+        mode is > FaultMode.None and <= FaultMode.Crash and not (FaultMode.Censor or FaultMode.Drop)
+            ? new(mode)
+            : throw new ArgumentException($"{mode} is not a mode without an argument.", nameof(mode));
 
     /// <summary>Makes a fault that drops one client's requests.</summary>
     public static Fault Censor(ClientId client) => new(FaultMode.Censor) { Client = client };
 
     /// <summary>Makes a fault that loses a share of what the replica sends.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The rate is not from 0 to 1.</exception>
-    public static Fault Drop(double rate) => rate is >= 0 and <= 1
-        ? new(FaultMode.Drop) { Rate = rate }
-        : throw new ArgumentOutOfRangeException(nameof(rate), rate, "The rate must be from 0 to 1.");
+    public static Fault Drop(double rate) =>
+        rate is >= 0 and <= 1
+            ? new(FaultMode.Drop) { Rate = rate }
+            : throw new ArgumentOutOfRangeException(nameof(rate), rate, "The rate must be from 0 to 1.");
 
     /// <summary>Reads what <see cref="ToString"/> writes.</summary>
     /// <param name="text">The text, as people write it.</param>
     /// <param name="fault">The fault.</param>
-    /// <param name="problem">If the text is not valid, a sentence for the person who wrote it. It names the nearest mode, and all modes.</param>
-    public static bool TryParse(string? text, [NotNullWhen(true)] out Fault? fault, [NotNullWhen(false)] out string? problem)
+    /// <param name="problem">
+    /// If the text is not valid, a sentence for the person who wrote it. It names the nearest mode, and all modes.
+    /// </param>
+    public static bool TryParse(
+        string? text,
+        [NotNullWhen(true)] out Fault? fault,
+        [NotNullWhen(false)] out string? problem
+    )
     {
         text = (text ?? "").Trim();
         var colon = text.IndexOf(':', StringComparison.Ordinal);
@@ -60,43 +77,67 @@ internal sealed record Fault
         return fault is not null;
     }
 
-    /// <summary>The fault as people write it: <c>lie</c>, <c>drop:0.3</c>, or <c>censor:</c> and 32 hexadecimal digits.</summary>
-    public override string ToString() => Mode switch
-    {
-        FaultMode.Censor => $"{NameOf(Mode)}:{Client}",
-        FaultMode.Drop => string.Create(CultureInfo.InvariantCulture, $"{NameOf(Mode)}:{Rate:R}"),
-        _ => NameOf(Mode),
-    };
+    /// <summary>
+    /// The fault as people write it: <c>lie</c>, <c>drop:0.3</c>, or <c>censor:</c> and 32 hexadecimal digits.
+    /// </summary>
+    public override string ToString() =>
+        Mode switch
+        {
+            FaultMode.Censor => $"{NameOf(Mode)}:{Client}",
+            FaultMode.Drop => string.Create(CultureInfo.InvariantCulture, $"{NameOf(Mode)}:{Rate:R}"),
+            _ => NameOf(Mode),
+        };
 
     private static (Fault? Fault, string? Problem) Read(FaultMode mode, string? argument)
     {
         switch (mode)
         {
             case FaultMode.Censor:
-                return argument?.Length == 2 * ClientId.Bytes
-                    && UInt128.TryParse(argument, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var client)
+                return
+                    argument?.Length == 2 * ClientId.Bytes
+                    && UInt128.TryParse(
+                        argument,
+                        NumberStyles.AllowHexSpecifier,
+                        CultureInfo.InvariantCulture,
+                        out var client
+                    )
                     ? (Censor(new(client)), null)
                     : (null, "censor needs the client's id: censor: and 32 hexadecimal digits.");
             case FaultMode.Drop:
-                return double.TryParse(argument, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var rate) && rate <= 1
+                return
+                    double.TryParse(
+                        argument,
+                        NumberStyles.AllowDecimalPoint,
+                        CultureInfo.InvariantCulture,
+                        out var rate
+                    )
+                    && rate <= 1
                     ? (Drop(rate), null)
                     : (null, "drop needs a rate from 0 to 1, for example drop:0.3.");
             default:
-                return argument is null ? (Of(mode), null) : (null, $"{NameOf(mode)} takes no argument: leave out ':{argument}'.");
+                return argument is null
+                    ? (Of(mode), null)
+                    : (null, $"{NameOf(mode)} takes no argument: leave out ':{argument}'.");
         }
     }
 
     private static string DescribeUnknown(string name)
     {
         var nearest = name.Length == 0 ? null : Names.MinBy(known => Distance(known, name));
-        var suggestion = nearest is not null && Distance(nearest, name) <= 1 + (nearest.Length / 3) ? $" Did you mean {nearest}?" : "";
+        var suggestion =
+            nearest is not null && Distance(nearest, name) <= 1 + (nearest.Length / 3)
+                ? $" Did you mean {nearest}?"
+                : "";
         return $"'{name}' is not a fault mode.{suggestion} The modes are {string.Join(", ", Forms)}.";
     }
 
-    /// <summary>How many letters must be added, removed or changed to turn one word into the other (Levenshtein distance).</summary>
+    /// <summary>
+    /// How many letters must be added, removed or changed to turn one word into the other (Levenshtein distance).
+    /// </summary>
     private static int Distance(string known, string written)
     {
-        if (written.Length > 2 * known.Length) return written.Length; // surely not meant, and it may be very long
+        if (written.Length > 2 * known.Length)
+            return written.Length; // surely not meant, and it may be very long
         var row = Enumerable.Range(0, known.Length + 1).ToArray();
         foreach (var letter in written)
         {
@@ -112,6 +153,10 @@ internal sealed record Fault
         return row[^1];
     }
 
-    [SuppressMessage("Globalization", "CA1308:Normalize strings to uppercase", Justification = "These names are shown, and written in lower case.")]
+    [SuppressMessage(
+        "Globalization",
+        "CA1308:Normalize strings to uppercase",
+        Justification = "These names are shown, and written in lower case."
+    )]
     private static string NameOf(FaultMode mode) => mode.ToString().ToLowerInvariant();
 }

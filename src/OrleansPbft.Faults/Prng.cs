@@ -1,6 +1,9 @@
 namespace OrleansPbft.Faults;
 
-/// <summary>The random generator xoshiro256**, seeded by SplitMix64. It is our own, so that a seed gives the same run on every runtime.</summary>
+/// <summary>
+/// The random generator xoshiro256**, seeded by SplitMix64. It is our own, so that a seed gives the same run on every
+/// runtime.
+/// </summary>
 internal sealed class Prng
 {
     private ulong _a;

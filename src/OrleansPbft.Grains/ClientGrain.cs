@@ -11,13 +11,21 @@ namespace OrleansPbft.Grains;
 [StatelessWorker(1)]
 internal sealed class ClientGrain(SiloClient client) : Grain, IClientGrain
 {
-    public Task<BundleOutcome> Submit(string? service, ImmutableArray<ReadOnlyMemory<byte>> operations, string? traceParent)
+    public Task<BundleOutcome> Submit(
+        string? service,
+        ImmutableArray<ReadOnlyMemory<byte>> operations,
+        string? traceParent
+    )
     {
         using var caller = Spans.Adopt(traceParent); // the client reads it before it returns
         return Of(service).SubmitAsync(operations, CancellationToken.None);
     }
 
-    public Task<BundleOutcome> Query(string? service, ImmutableArray<ReadOnlyMemory<byte>> operations, string? traceParent)
+    public Task<BundleOutcome> Query(
+        string? service,
+        ImmutableArray<ReadOnlyMemory<byte>> operations,
+        string? traceParent
+    )
     {
         using var caller = Spans.Adopt(traceParent);
         return Of(service).QueryAsync(operations, CancellationToken.None);

@@ -21,7 +21,11 @@ internal sealed class ClusterJournals
 
     /// <summary>Describes all journals. This lists their files, but opens none.</summary>
     public JournalListDocument Describe() =>
-        new() { Durability = _options.Value.Durability.ToString(), Items = [.. _journals.Opened.Select(one => Describe(one.Replica.Index, one.Journal, one.Directory))] };
+        new()
+        {
+            Durability = _options.Value.Durability.ToString(),
+            Items = [.. _journals.Opened.Select(one => Describe(one.Replica.Index, one.Journal, one.Directory))],
+        };
 
     private JournalDocument Describe(int replica, Journal.ReplicaJournal journal, string directory)
     {
@@ -42,12 +46,15 @@ internal sealed class ClusterJournals
     private static (long Bytes, int Segments) Measure(string directory)
     {
         var folder = new DirectoryInfo(directory);
-        if (!folder.Exists) return (0, 0); // the journal is kept somewhere else than in a folder
+        if (!folder.Exists)
+            return (0, 0); // the journal is kept somewhere else than in a folder
         var (bytes, segments) = (0L, 0);
         foreach (var file in folder.EnumerateFiles())
         {
-            if (file.Exists) bytes += file.Length; // a segment may have been deleted meanwhile
-            if (file.Extension == ".segment") segments++;
+            if (file.Exists)
+                bytes += file.Length; // a segment may have been deleted meanwhile
+            if (file.Extension == ".segment")
+                segments++;
         }
 
         return (bytes, segments);

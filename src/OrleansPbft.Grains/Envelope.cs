@@ -2,8 +2,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Grains;
 
-/// <summary>Sealed bytes on their way between grains, with their origin and trace. Nothing here is authenticated yet, so nothing here is trusted.</summary>
-/// <remarks>Whoever makes one must not change <see cref="Bytes"/> afterwards: all destinations in a process share them.</remarks>
+/// <summary>
+/// Sealed bytes on their way between grains, with their origin and trace. Nothing here is authenticated yet, so nothing
+/// here is trusted.
+/// </summary>
+/// <remarks>
+/// Whoever makes one must not change <see cref="Bytes"/> afterwards: all destinations in a process share them.
+/// </remarks>
 [GenerateSerializer]
 [Immutable]
 [Alias("OrleansPbft.Envelope")]
@@ -16,7 +21,9 @@ internal readonly struct Envelope
     /// <param name="bytes">A whole envelope, as docs/reference/wire-format.md describes it.</param>
     /// <param name="origin">The id of the replica that delivered it, or <see cref="FromClients"/>.</param>
     /// <param name="traceParent">The W3C trace context that it belongs to; null for none.</param>
-    /// <param name="opened">What the bytes say, if this process has opened them for the receiving replica; else null.</param>
+    /// <param name="opened">
+    /// What the bytes say, if this process has opened them for the receiving replica; else null.
+    /// </param>
     public Envelope(ReadOnlyMemory<byte> bytes, int origin, string? traceParent = null, IMessage? opened = null)
     {
         Bytes = bytes;
@@ -29,17 +36,23 @@ internal readonly struct Envelope
     [Id(0)]
     public ReadOnlyMemory<byte> Bytes { get; init; }
 
-    /// <summary>Who delivered it, as the transport knows it: a replica's id, or <see cref="FromClients"/>. Each origin has a queue limit of its own.
-    /// Who <em>sealed</em> the envelope is in the bytes.</summary>
+    /// <summary>
+    /// Who delivered it, as the transport knows it: a replica's id, or <see cref="FromClients"/>. Each origin has a
+    /// queue limit of its own. Who <em>sealed</em> the envelope is in the bytes.
+    /// </summary>
     [Id(1)]
     public int Origin { get; init; }
 
-    /// <summary>The W3C trace context that it belongs to; null for none. It is not signed, so it is only a hint for tracing.</summary>
+    /// <summary>
+    /// The W3C trace context that it belongs to; null for none. It is not signed, so it is only a hint for tracing.
+    /// </summary>
     [Id(2)]
     public string? TraceParent { get; init; }
 
-    /// <summary>What the bytes say, if this process has opened them for the receiving replica; else null. It is never serialized, so no other process
-    /// decides what a replica believes.</summary>
+    /// <summary>
+    /// What the bytes say, if this process has opened them for the receiving replica; else null. It is never
+    /// serialized, so no other process decides what a replica believes.
+    /// </summary>
     [field: NonSerialized]
     public IMessage? Opened { get; }
 }

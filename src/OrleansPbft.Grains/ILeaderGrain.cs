@@ -2,7 +2,9 @@ using Orleans.Concurrency;
 
 namespace OrleansPbft.Grains;
 
-/// <summary>The ordering role of one replica. Its grain key is the replica's id, and only that replica calls it.</summary>
+/// <summary>
+/// The ordering role of one replica. Its grain key is the replica's id, and only that replica calls it.
+/// </summary>
 [Alias("OrleansPbft.ILeaderGrain")]
 internal interface ILeaderGrain : IGrainWithIntegerKey
 {

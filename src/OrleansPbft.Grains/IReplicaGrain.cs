@@ -5,18 +5,24 @@ using OrleansPbft.Grains.Silos;
 
 namespace OrleansPbft.Grains;
 
-/// <summary>One replica of the cluster. Its grain key is the replica's id. Every message to the replica comes through here.</summary>
+/// <summary>
+/// One replica of the cluster. Its grain key is the replica's id. Every message to the replica comes through here.
+/// </summary>
 [Alias("OrleansPbft.IReplicaGrain")]
 internal interface IReplicaGrain : IGrainWithIntegerKey
 {
     /// <summary>Delivers an envelope of a peer or a client. Never waits, never fails.</summary>
-    /// <param name="envelope">The replica opens it. If it does not prove its sender, it is dropped and counted under the reason.</param>
+    /// <param name="envelope">
+    /// The replica opens it. If it does not prove its sender, it is dropped and counted under the reason.
+    /// </param>
     [OneWay]
     [Alias("Deliver")]
     Task Deliver(Envelope envelope);
 
-    /// <summary>Delivers several envelopes that another process has for this replica, in order. It sends the next ones when this has returned, so it cannot fill the
-    /// queue of this grain.</summary>
+    /// <summary>
+    /// Delivers several envelopes that another process has for this replica, in order. It sends the next ones when this
+    /// has returned, so it cannot fill the queue of this grain.
+    /// </summary>
     /// <param name="silo">The replica of that process. Replies to the clients among the senders go back there.</param>
     /// <param name="envelopes">As for <see cref="Deliver"/>.</param>
     /// <returns>False if there is no room for more just now.</returns>
@@ -46,7 +52,9 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     /// <param name="mode">A fault such as <c>lie</c> or <c>drop:0.3</c>; null ends the fault.</param>
     /// <returns>The fault that it has now.</returns>
     /// <exception cref="ArgumentException">There is no such fault. The message lists all of them.</exception>
-    /// <exception cref="InvalidOperationException">Faults are not enabled. The message says how to enable them.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// Faults are not enabled. The message says how to enable them.
+    /// </exception>
     [Alias("SetFault")]
     Task<FaultDocument> SetFault(string? mode);
 }

@@ -5,7 +5,10 @@ using OrleansPbft.Grains.Silos;
 
 namespace OrleansPbft.Grains;
 
-/// <summary>Drives the <see cref="Core.Leader"/> of one replica while the grain is active. It decides nothing about the protocol.</summary>
+/// <summary>
+/// Drives the <see cref="Core.Leader"/> of one replica while the grain is active. It decides nothing about the
+/// protocol.
+/// </summary>
 [KeepAlive]
 [Immovable]
 [OnItsSilo]

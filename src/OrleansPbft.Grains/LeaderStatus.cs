@@ -4,7 +4,9 @@ namespace OrleansPbft.Grains;
 /// <param name="Id">The replica whose leader it is.</param>
 /// <param name="Queued">Requests that wait to be proposed.</param>
 /// <param name="Outstanding">Proposals made and not yet executed.</param>
-/// <param name="Rejected">Envelopes dropped because they did not prove their sender, or because a queue was full.</param>
+/// <param name="Rejected">
+/// Envelopes dropped because they did not prove their sender, or because a queue was full.
+/// </param>
 /// <param name="Halted">Why it halted; null while it works.</param>
 [GenerateSerializer]
 [Immutable]
@@ -14,4 +16,5 @@ internal sealed record LeaderStatus(
     [property: Id(1)] int Queued,
     [property: Id(2)] int Outstanding,
     [property: Id(3)] long Rejected,
-    [property: Id(4)] string? Halted);
+    [property: Id(4)] string? Halted
+);

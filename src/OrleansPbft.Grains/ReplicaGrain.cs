@@ -10,12 +10,17 @@ using OrleansPbft.Observation;
 
 namespace OrleansPbft.Grains;
 
-/// <summary>Delivers envelopes to the <see cref="Core.Replica"/> and drives it while the grain is active. It decides nothing about the protocol.</summary>
+/// <summary>
+/// Delivers envelopes to the <see cref="Core.Replica"/> and drives it while the grain is active. It decides nothing
+/// about the protocol.
+/// </summary>
 [KeepAlive]
 [Immovable]
 [OnItsSilo]
 [GrainDirectory(ReplicaDirectory.Name)]
-internal sealed class ReplicaGrain(MachineHosts machines, ReplicaGrains replicas, ProtocolHistory history) : Grain, IReplicaGrain
+internal sealed class ReplicaGrain(MachineHosts machines, ReplicaGrains replicas, ProtocolHistory history)
+    : Grain,
+        IReplicaGrain
 {
     // OnActivateAsync sets these before any call.
     private ReplicaHost _machine = null!;
@@ -41,7 +46,8 @@ internal sealed class ReplicaGrain(MachineHosts machines, ReplicaGrains replicas
     {
         foreach (ref readonly var envelope in envelopes.AsSpan())
         {
-            if (envelope.Origin == Envelope.FromClients) replicas.ListenAt(new(silo), envelope);
+            if (envelope.Origin == Envelope.FromClients)
+                replicas.ListenAt(new(silo), envelope);
             _machine.Deliver(envelope);
         }
 
@@ -49,9 +55,12 @@ internal sealed class ReplicaGrain(MachineHosts machines, ReplicaGrains replicas
     }
 
     public Task<ImmutableArray<UInt128>> Answer(ImmutableArray<ClientReply> replies) =>
-        Task.FromResult<ImmutableArray<UInt128>>([.. replies.Where(reply => !replicas.Answer(reply)).Select(static reply => reply.Client).Distinct()]);
+        Task.FromResult<ImmutableArray<UInt128>>([
+            .. replies.Where(reply => !replicas.Answer(reply)).Select(static reply => reply.Client).Distinct(),
+        ]);
 
-    // Not on this turn: it waits for a step of the machine, which may be sending to other grains, and Orleans holds a lock of this one during its first call.
+    // Not on this turn: it waits for a step of the machine, which may be sending to other grains, and Orleans holds a
+    // lock of this one during its first call.
     public Task<ReplicaStatusDocument> GetStatus() => Task.Run(_machine.GetStatus);
 
     public Task<TraceDocument?> GetTrace(string id) => Task.Run(() => history.Find(id));
@@ -60,7 +69,8 @@ internal sealed class ReplicaGrain(MachineHosts machines, ReplicaGrains replicas
 
     public Task<FaultDocument> SetFault(string? mode)
     {
-        if (mode is null) return Task.FromResult(_machine.SetFault(null));
+        if (mode is null)
+            return Task.FromResult(_machine.SetFault(null));
         return Fault.TryParse(mode, out var fault, out var problem)
             ? Task.FromResult(_machine.SetFault(fault))
             : throw new ArgumentException(problem);

@@ -4,7 +4,9 @@ using OrleansPbft.Faults;
 
 namespace OrleansPbft.Hosting;
 
-/// <summary>A fault of one replica while it lasts. Both machines of the replica and all their threads share it.</summary>
+/// <summary>
+/// A fault of one replica while it lasts. Both machines of the replica and all their threads share it.
+/// </summary>
 internal sealed class ActiveFault
 {
     private readonly ReplicaId _self;
@@ -23,7 +25,8 @@ internal sealed class ActiveFault
         _sink = sink;
         _behaviour = behaviour;
         IsPaused = behaviour.IsPaused;
-        if (behaviour.Delay > TimeSpan.Zero) _delays = new(behaviour.Delay, sink, time);
+        if (behaviour.Delay > TimeSpan.Zero)
+            _delays = new(behaviour.Delay, sink, time);
     }
 
     /// <summary>The fault by its name; null if it has none.</summary>
@@ -40,23 +43,28 @@ internal sealed class ActiveFault
     {
         get
         {
-            lock (_gate) return _behaviour.Acts;
+            lock (_gate)
+                return _behaviour.Acts;
         }
     }
 
     /// <summary>Notes an incoming envelope. Returns false if the replica does not get it.</summary>
     public bool Receives(in IncomingEnvelope envelope)
     {
-        if (envelope.Origin == _self.Index) return true; // from the replica's own other machine: that is no message
-        if (IsPaused) return false;
-        lock (_gate) _behaviour.OnReceived(envelope.Bytes);
+        if (envelope.Origin == _self.Index)
+            return true; // from the replica's own other machine: that is no message
+        if (IsPaused)
+            return false;
+        lock (_gate)
+            _behaviour.OnReceived(envelope.Bytes);
         return true;
     }
 
     /// <summary>Returns true when a machine gets to see an input.</summary>
     public bool Takes(in Input input)
     {
-        lock (_gate) return _behaviour.Takes(input);
+        lock (_gate)
+            return _behaviour.Takes(input);
     }
 
     /// <summary>Sends what the faulty replica sends in place of a message.</summary>
@@ -79,19 +87,26 @@ internal sealed class ActiveFault
         }
     }
 
-    /// <summary>Sends what the faulty replica sends in place of replies. Returns what became of those to requests.</summary>
+    /// <summary>
+    /// Sends what the faulty replica sends in place of replies. Returns what became of those to requests.
+    /// </summary>
     public ReplyFate Reply(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
     {
         lock (_gate)
         {
             var acts = _behaviour.Acts;
             _behaviour.Reply(replies, _toClients);
-            var fate = _toClients.Count == 0 ? ReplyFate.Withheld : _behaviour.Acts > acts ? ReplyFate.Altered : ReplyFate.Sent;
+            var fate =
+                _toClients.Count == 0 ? ReplyFate.Withheld
+                : _behaviour.Acts > acts ? ReplyFate.Altered
+                : ReplyFate.Sent;
             _behaviour.Reply(reads, _toClients);
             foreach (var (client, bytes) in _toClients)
             {
-                if (_delays is null) _sink.ToClient(client, bytes);
-                else _delays.TryAdd(client, bytes);
+                if (_delays is null)
+                    _sink.ToClient(client, bytes);
+                else
+                    _delays.TryAdd(client, bytes);
             }
 
             _toClients.Clear();
@@ -99,7 +114,10 @@ internal sealed class ActiveFault
         }
     }
 
-    /// <summary>Ends the fault. What was held back leaves at once if the replica is healed, and is lost if it gets another fault.</summary>
+    /// <summary>
+    /// Ends the fault. What was held back leaves at once if the replica is healed, and is lost if it gets another
+    /// fault.
+    /// </summary>
     public void End(bool isHealed)
     {
         _delays?.Close(isHealed);
@@ -110,8 +128,10 @@ internal sealed class ActiveFault
     {
         foreach (var (to, bytes) in _toPeers)
         {
-            if (_delays is null || to == _self) _sink.ToReplica(to, bytes, traceParent);
-            else _delays.TryAdd(to, bytes, traceParent);
+            if (_delays is null || to == _self)
+                _sink.ToReplica(to, bytes, traceParent);
+            else
+                _delays.TryAdd(to, bytes, traceParent);
         }
 
         _toPeers.Clear();

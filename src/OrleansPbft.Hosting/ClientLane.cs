@@ -3,9 +3,14 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Hosting;
 
-/// <summary>The waiting envelopes of all clients. Clients take turns, and none may have more waiting than there is room left. Not thread-safe.</summary>
-/// <remarks>The key in an envelope says which client it is from. The key is not verified here, and need not be: a client port has done that, or the
-/// envelope comes from a client grain of this process.</remarks>
+/// <summary>
+/// The waiting envelopes of all clients. Clients take turns, and none may have more waiting than there is room left.
+/// Not thread-safe.
+/// </summary>
+/// <remarks>
+/// The key in an envelope says which client it is from. The key is not verified here, and need not be: a client port
+/// has done that, or the envelope comes from a client grain of this process.
+/// </remarks>
 internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bounds)
 {
     private readonly Dictionary<UInt128, Share> _shares = [];
@@ -19,7 +24,10 @@ internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bo
             _shares.Add(client, share = new());
             _turns.Enqueue(client);
         }
-        else if (share.Waiting.Count >= Bounds.Count - Count || share.Bytes + envelope.Bytes.Length > Bounds.Bytes - Bytes)
+        else if (
+            share.Waiting.Count >= Bounds.Count - Count
+            || share.Bytes + envelope.Bytes.Length > Bounds.Bytes - Bytes
+        )
         {
             return false;
         }
@@ -32,12 +40,15 @@ internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bo
     protected override bool TryDequeue(out IncomingEnvelope envelope)
     {
         envelope = default;
-        if (!_turns.TryDequeue(out var client)) return false;
+        if (!_turns.TryDequeue(out var client))
+            return false;
         var share = _shares[client];
         envelope = share.Waiting.Dequeue();
         share.Bytes -= envelope.Bytes.Length;
-        if (share.Waiting.Count > 0) _turns.Enqueue(client);
-        else _shares.Remove(client);
+        if (share.Waiting.Count > 0)
+            _turns.Enqueue(client);
+        else
+            _shares.Remove(client);
         return true;
     }
 

@@ -3,14 +3,17 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Hosting;
 
-/// <summary>Delays everything that a slow replica sends by the same time, so the order stays. What finds no room is lost. Thread-safe.</summary>
+/// <summary>
+/// Delays everything that a slow replica sends by the same time, so the order stays. What finds no room is lost.
+/// Thread-safe.
+/// </summary>
 internal sealed class DelayQueue
 {
     /// <summary>How many envelopes may wait.</summary>
-    public const int CountMax = 65_536;
+    public const int MaxCount = 65_536;
 
     /// <summary>How many bytes of them may wait.</summary>
-    public const long BytesMax = 64 << 20;
+    public const long MaxBytes = 64 << 20;
 
     private readonly TimeSpan _delay;
     private readonly IEnvelopeSink _sink;
@@ -27,7 +30,12 @@ internal sealed class DelayQueue
         _delay = delay;
         _sink = sink;
         _time = time;
-        _timer = time.CreateTimer(static queue => ((DelayQueue)queue!).SendDue(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _timer = time.CreateTimer(
+            static queue => ((DelayQueue)queue!).SendDue(),
+            this,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
     }
 
     /// <summary>Takes an envelope for a peer; false when there is no room.</summary>
@@ -35,7 +43,8 @@ internal sealed class DelayQueue
         TryAdd(new(_time.GetTimestamp(), to, null, envelope, traceParent));
 
     /// <summary>Takes an envelope for a client; false when there is no room.</summary>
-    public bool TryAdd(ClientId to, ReadOnlyMemory<byte> envelope) => TryAdd(new(_time.GetTimestamp(), default, to, envelope, null));
+    public bool TryAdd(ClientId to, ReadOnlyMemory<byte> envelope) =>
+        TryAdd(new(_time.GetTimestamp(), default, to, envelope, null));
 
     /// <summary>Takes no more envelopes. Those that wait leave at once, in order, or are lost.</summary>
     public void Close(bool sendRest)
@@ -46,7 +55,8 @@ internal sealed class DelayQueue
             _timer.Dispose();
             while (_held.TryDequeue(out var held))
             {
-                if (sendRest) Send(held);
+                if (sendRest)
+                    Send(held);
             }
         }
     }
@@ -55,10 +65,12 @@ internal sealed class DelayQueue
     {
         lock (_gate)
         {
-            if (_closed || _held.Count >= CountMax || _bytes + held.Envelope.Length > BytesMax) return false;
+            if (_closed || _held.Count >= MaxCount || _bytes + held.Envelope.Length > MaxBytes)
+                return false;
             _bytes += held.Envelope.Length;
             _held.Enqueue(held);
-            if (!_armed) Arm(_delay);
+            if (!_armed)
+                Arm(_delay);
             return true;
         }
     }
@@ -87,15 +99,26 @@ internal sealed class DelayQueue
 
     private void Send(in Held held)
     {
-        if (held.Client is { } client) _sink.ToClient(client, held.Envelope);
-        else _sink.ToReplica(held.To, held.Envelope, held.TraceParent);
+        if (held.Client is { } client)
+            _sink.ToClient(client, held.Envelope);
+        else
+            _sink.ToReplica(held.To, held.Envelope, held.TraceParent);
     }
 
     private void Arm(TimeSpan after)
     {
         _armed = true;
-        _timer.Change(TimeSpan.FromMilliseconds(Math.Max(1, Math.Ceiling(after.TotalMilliseconds))), Timeout.InfiniteTimeSpan);
+        _timer.Change(
+            TimeSpan.FromMilliseconds(Math.Max(1, Math.Ceiling(after.TotalMilliseconds))),
+            Timeout.InfiniteTimeSpan
+        );
     }
 
-    private readonly record struct Held(long Since, ReplicaId To, ClientId? Client, ReadOnlyMemory<byte> Envelope, string? TraceParent);
+    private readonly record struct Held(
+        long Since,
+        ReplicaId To,
+        ClientId? Client,
+        ReadOnlyMemory<byte> Envelope,
+        string? TraceParent
+    );
 }

@@ -2,8 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Hosting;
 
-/// <summary>The two clocks of a host. The steady clock, which steps are told, starts at the time of day and only goes forward. The
-/// wall clock can be set.</summary>
+/// <summary>
+/// The two clocks of a host. The steady clock, which steps are told, starts at the time of day and only goes forward.
+/// The wall clock can be set.
+/// </summary>
 internal sealed class HostClock
 {
     private readonly TimeProvider _time;
@@ -24,5 +26,6 @@ internal sealed class HostClock
     public Instant WallNow => new((_time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
 
     /// <summary>Makes a timer that is not started.</summary>
-    public ITimer CreateTimer(TimerCallback callback, object state) => _time.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+    public ITimer CreateTimer(TimerCallback callback, object state) =>
+        _time.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
 }

@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Hosting;
 
-/// <summary>Connects a replica to its own leader. Nothing is lost on the way, and the order stays, unless the leader is thousands of requests behind.</summary>
+/// <summary>
+/// Connects a replica to its own leader. Nothing is lost on the way, and the order stays, unless the leader is
+/// thousands of requests behind.
+/// </summary>
 internal interface ILeaderLink
 {
     /// <summary>Delivers a request to the leader's loop.</summary>

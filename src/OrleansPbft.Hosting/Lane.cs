@@ -17,7 +17,8 @@ internal class Lane(LaneBounds bounds)
     /// <summary>Adds an envelope if there is room.</summary>
     public bool TryAdd(in IncomingEnvelope envelope)
     {
-        if (Count >= bounds.Count || Bytes + envelope.Bytes.Length > bounds.Bytes || !TryEnqueue(envelope)) return false;
+        if (Count >= bounds.Count || Bytes + envelope.Bytes.Length > bounds.Bytes || !TryEnqueue(envelope))
+            return false;
         Count++;
         Bytes += envelope.Bytes.Length;
         return true;
@@ -26,7 +27,8 @@ internal class Lane(LaneBounds bounds)
     /// <summary>Takes the next envelope. Returns false if none waits.</summary>
     public bool TryTake(out IncomingEnvelope envelope)
     {
-        if (!TryDequeue(out envelope)) return false;
+        if (!TryDequeue(out envelope))
+            return false;
         Count--;
         Bytes -= envelope.Bytes.Length;
         return true;
@@ -54,7 +56,9 @@ internal enum LaneOrigin : byte
     /// <summary>This replica itself. It needs everything that it says to itself.</summary>
     Own,
 
-    /// <summary>One peer, which may be faulty. Its envelopes are opened no faster than a correct peer can have something to say.</summary>
+    /// <summary>
+    /// One peer, which may be faulty. Its envelopes are opened no faster than a correct peer can have something to say.
+    /// </summary>
     Peer,
 
     /// <summary>Any number of clients, which share the lane evenly.</summary>

@@ -5,8 +5,7 @@ namespace OrleansPbft.Hosting;
 /// <summary>The loop of a <see cref="Leader"/>. Its proposals go to every replica, its own included.</summary>
 /// <param name="machine">The leader.</param>
 /// <param name="context">What the loop gets from its host.</param>
-internal sealed class LeaderLoop(Leader machine, LoopContext context)
-    : MachineLoop(context, BoundLanes(context))
+internal sealed class LeaderLoop(Leader machine, LoopContext context) : MachineLoop(context, BoundLanes(context))
 {
     private readonly ILoopObserver _observer = context.Observer;
 
@@ -41,11 +40,13 @@ internal sealed class LeaderLoop(Leader machine, LoopContext context)
                 machine.Step(now, LeaderInput.Of(arrival.Input.Request), outbox);
                 break;
             default:
-                _observer.OnRejected(arrival.Origin, RejectReason.WrongSender); // authentic, but nothing that a leader can order
+                // Authentic, but nothing that a leader can order.
+                _observer.OnRejected(arrival.Origin, RejectReason.WrongSender);
                 break;
         }
     }
 
     // The replica hands over every request that waits there, and some of them twice.
-    private static LaneBounds[] BoundLanes(LoopContext context) => [new(2 * context.Options.PendingMax, 2L * context.Options.PendingBytesMax)];
+    private static LaneBounds[] BoundLanes(LoopContext context) =>
+        [new(2 * context.Options.MaxPendingRequests, 2L * context.Options.MaxPendingBytes)];
 }

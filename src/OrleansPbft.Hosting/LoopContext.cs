@@ -28,15 +28,20 @@ internal sealed record LoopContext
 
     public required ILoopObserver Observer { get; init; }
 
-    /// <summary>Has <see cref="MachineLoop.Tick"/> called at an instant or soon after. A newer instant replaces the older ones.</summary>
+    /// <summary>
+    /// Has <see cref="MachineLoop.Tick"/> called at an instant or soon after. A newer instant replaces the older ones.
+    /// </summary>
     public required Action<Instant> WakeAt { get; init; }
 
     /// <summary>Runs the work of pipelines, by default on the thread pool.</summary>
-    public Action<IThreadPoolWorkItem> Run { get; init; } = static work => ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
+    public Action<IThreadPoolWorkItem> Run { get; init; } =
+        static work => ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
 
     /// <summary>Called when there is something to do. A silo needs no call, because it waits for the inputs.</summary>
     public Action OnPosted { get; init; } = static () => { };
 
-    /// <summary>How many inputs are stepped before their effects are performed. One flush then serves them all.</summary>
+    /// <summary>
+    /// How many inputs are stepped before their effects are performed. One flush then serves them all.
+    /// </summary>
     public int InputsPerDrain { get; init; } = 64;
 }

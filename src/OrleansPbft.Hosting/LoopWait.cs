@@ -12,7 +12,9 @@ internal enum LoopWait
     /// <summary><see cref="MachineLoop.FlushAsync"/>: nothing of this drain may leave before it is durable.</summary>
     Flush,
 
-    /// <summary>The same, but <see cref="MachineLoop.RetryFullDiskAfter"/> from now, because the disk was full.</summary>
+    /// <summary>
+    /// The same, but <see cref="MachineLoop.RetryFullDiskAfter"/> from now, because the disk was full.
+    /// </summary>
     Space,
 
     /// <summary><see cref="OutboundPipeline.WhenRoomAsync"/>: too much waits to be sealed.</summary>

@@ -3,11 +3,14 @@ using OrleansPbft.Journal;
 
 namespace OrleansPbft.Hosting;
 
-/// <summary>The loop around one machine of a replica. It takes inputs, steps the machine, makes its records durable, and only then lets anything leave.</summary>
+/// <summary>
+/// The loop around one machine of a replica. It takes inputs, steps the machine, makes its records durable, and only
+/// then lets anything leave.
+/// </summary>
 /// <remarks>
-/// It makes all decisions of a host, but never waits. <see cref="Advance"/> goes as far as it can, and returns what must happen before it can
-/// continue. A silo waits for that on the thread pool, a simulation in virtual time (ADR 0021). One caller at a time, except for
-/// <see cref="Deliver"/>, <see cref="Tick"/> and the properties.
+/// It makes all decisions of a host, but never waits. <see cref="Advance"/> goes as far as it can, and returns what
+/// must happen before it can continue. A silo waits for that on the thread pool, a simulation in virtual time (ADR
+/// 0021). One caller at a time, except for <see cref="Deliver"/>, <see cref="Tick"/> and the properties.
 /// </remarks>
 internal abstract class MachineLoop
 {
@@ -15,7 +18,7 @@ internal abstract class MachineLoop
     private const long WallClockSlack = 10_000;
 
     // Nothing leaves during a drain, not even a heartbeat. So a drain of slow inputs ends after this time.
-    private static readonly TimeSpan DrainMax = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan MaxDrain = TimeSpan.FromMilliseconds(20);
 
     private readonly LoopContext _context;
     private readonly JournaledOutbox _leaving;
@@ -60,33 +63,44 @@ internal abstract class MachineLoop
     /// <summary>Takes an envelope. Never waits, and never fails.</summary>
     public void Deliver(in IncomingEnvelope envelope)
     {
-        if (_halted is not null) _context.Observer.OnDropped(DropReason.Halted);
-        else if (_context.Faults?.Current is { } fault && !fault.Receives(envelope)) _context.Observer.OnDropped(DropReason.Crashed);
-        else if (!(KeepsOrderWithHost && Inbound.TryPost(envelope))) Inbound.TryEnqueue(LaneOf(envelope), envelope);
+        if (_halted is not null)
+            _context.Observer.OnDropped(DropReason.Halted);
+        else if (_context.Faults?.Current is { } fault && !fault.Receives(envelope))
+            _context.Observer.OnDropped(DropReason.Crashed);
+        else if (!(KeepsOrderWithHost && Inbound.TryPost(envelope)))
+            Inbound.TryEnqueue(LaneOf(envelope), envelope);
     }
 
     /// <summary>Tells the machine that the time has come at which it wanted to be woken.</summary>
     public void Tick() => Post(Input.Tick);
 
     /// <summary>Continues as far as possible.</summary>
-    /// <param name="isFenced">Returns true when somebody else is to drive the machine. No further input is taken then.</param>
+    /// <param name="isFenced">
+    /// Returns true when somebody else is to drive the machine. No further input is taken then.
+    /// </param>
     /// <returns>What to wait for before the next call.</returns>
     public LoopWait Advance(Func<bool>? isFenced = null)
     {
-        if (_halted is not null) return LoopWait.Never;
+        if (_halted is not null)
+            return LoopWait.Never;
         try
         {
             if (!_isStepped)
             {
-                if (_context.Faults?.Current is { IsPaused: true }) return LoopWait.Healing; // it stands still like a stopped process, and continues where it stopped
-                if (!Outbound.HasRoom) return LoopWait.Room;
-                if (!Drain(isFenced)) return LoopWait.Input;
+                // It stands still like a stopped process, and continues where it stopped.
+                if (_context.Faults?.Current is { IsPaused: true })
+                    return LoopWait.Healing;
+                if (!Outbound.HasRoom)
+                    return LoopWait.Room;
+                if (!Drain(isFenced))
+                    return LoopWait.Input;
                 _isStepped = true;
                 _mustFlush = _leaving.Append();
                 _flushBegan = _context.Clock.Now;
             }
 
-            if (_mustFlush) return _silent is null ? LoopWait.Flush : LoopWait.Space;
+            if (_mustFlush)
+                return _silent is null ? LoopWait.Flush : LoopWait.Space;
             PerformAll();
             _isStepped = false;
             return Inbound.Backlog > 0 ? LoopWait.Turn : LoopWait.Input;
@@ -98,7 +112,10 @@ internal abstract class MachineLoop
         }
     }
 
-    /// <summary>Waits until everything that was appended is durable. If the disk is full, it is not, and <see cref="Advance"/> asks for it again.</summary>
+    /// <summary>
+    /// Waits until everything that was appended is durable. If the disk is full, it is not, and <see cref="Advance"/>
+    /// asks for it again.
+    /// </summary>
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
     {
         try
@@ -106,13 +123,15 @@ internal abstract class MachineLoop
             await _leaving.FlushAsync(cancellationToken);
             _mustFlush = false;
             _context.Observer.OnFlushed(_flushBegan, _context.Clock.Now);
-            if (_silent is null) return;
+            if (_silent is null)
+                return;
             _silent = null;
             _context.Observer.OnSpaceChanged(null);
         }
         catch (JournalOutOfSpaceException full)
         {
-            if (_silent is null) _context.Observer.OnSpaceChanged(full.Message);
+            if (_silent is null)
+                _context.Observer.OnSpaceChanged(full.Message);
             _silent = full.Message;
         }
         catch (Exception failure)
@@ -121,10 +140,13 @@ internal abstract class MachineLoop
         }
     }
 
-    /// <summary>Stops this machine for good, and reports it. After a broken invariant, nobody may hear what it would say.</summary>
+    /// <summary>
+    /// Stops this machine for good, and reports it. After a broken invariant, nobody may hear what it would say.
+    /// </summary>
     protected void Halt(Exception reason)
     {
-        if (Interlocked.CompareExchange(ref _halted, $"{reason.GetType().Name}: {reason.Message}", null) is not null) return;
+        if (Interlocked.CompareExchange(ref _halted, $"{reason.GetType().Name}: {reason.Message}", null) is not null)
+            return;
         _context.Observer.OnHalted(reason);
         Inbound.Post(new(Input.Tick, null, null, _context.Clock.Now)); // ends the wait of whoever drives this loop
     }
@@ -132,29 +154,31 @@ internal abstract class MachineLoop
     /// <summary>Adds something that the host itself says, after everything that was opened before.</summary>
     protected void Post(in Input input, LeaderUpdate? update = null)
     {
-        if (_halted is null) Inbound.Post(new(input, update, null, _context.Clock.Now));
+        if (_halted is null)
+            Inbound.Post(new(input, update, null, _context.Clock.Now));
     }
 
-    /// <summary>True if what the host has opened itself skips the lanes. There, what the host says later could overtake it.</summary>
+    /// <summary>
+    /// True if what the host has opened itself skips the lanes. There, what the host says later could overtake it.
+    /// </summary>
     protected virtual bool KeepsOrderWithHost => false;
 
     /// <summary>The lane for an envelope; below 0 if there is none.</summary>
     protected abstract int LaneOf(in IncomingEnvelope envelope);
 
     /// <summary>Makes the first effects, before the first input.</summary>
-    protected virtual void Start(Instant now, Outbox outbox)
-    {
-    }
+    protected virtual void Start(Instant now, Outbox outbox) { }
 
     protected abstract void Step(Instant now, in Arrival arrival, Outbox outbox);
 
-    /// <summary>Hands a request, or where the replica stands, to the leader. Only the loop of a replica does this.</summary>
-    protected virtual void Lead(in Effect effect, string? traceParent) => throw new System.Diagnostics.UnreachableException($"No performer for {effect.Kind}.");
+    /// <summary>
+    /// Hands a request, or where the replica stands, to the leader. Only the loop of a replica does this.
+    /// </summary>
+    protected virtual void Lead(in Effect effect, string? traceParent) =>
+        throw new System.Diagnostics.UnreachableException($"No performer for {effect.Kind}.");
 
     /// <summary>Called when all effects of a drain are performed.</summary>
-    protected virtual void OnDrained()
-    {
-    }
+    protected virtual void OnDrained() { }
 
     /// <summary>Steps the machine with the inputs that wait. Returns false if there were none.</summary>
     private bool Drain(Func<bool>? isFenced)
@@ -173,13 +197,22 @@ internal abstract class MachineLoop
                 TellWallClock();
             }
 
-            while (!isStart && inputs < _context.InputsPerDrain && isFenced?.Invoke() != true && Inbound.TryTake(out var arrival))
+            while (
+                !isStart
+                && inputs < _context.InputsPerDrain
+                && isFenced?.Invoke() != true
+                && Inbound.TryTake(out var arrival)
+            )
             {
-                if (inputs++ == 0) TellWallClock();
-                if (arrival.IsMessage && fault?.Takes(arrival.Input) == false) continue;
-                if (arrival.Input.Kind == InputKind.Tick) _wakeAt = Instant.Never;
+                if (inputs++ == 0)
+                    TellWallClock();
+                if (arrival.IsMessage && fault?.Takes(arrival.Input) == false)
+                    continue;
+                if (arrival.Input.Kind == InputKind.Tick)
+                    _wakeAt = Instant.Never;
                 Step(_context.Clock.Now, arrival);
-                if (_context.Clock.Now.Since(began) >= DrainMax) break;
+                if (_context.Clock.Now.Since(began) >= MaxDrain)
+                    break;
             }
         }
 
@@ -195,15 +228,20 @@ internal abstract class MachineLoop
         _context.Observer.OnStepped(now, arrival, _leaving.Outbox.Effects[before..]);
     }
 
-    /// <summary>Tells the machine what the wall clock shows: at the start, and when that has drifted from the steady clock.</summary>
+    /// <summary>
+    /// Tells the machine what the wall clock shows: at the start, and when that has drifted from the steady clock.
+    /// </summary>
     private void TellWallClock()
     {
         var now = _context.Clock.Now;
         var ahead = _context.Clock.WallNow.Microseconds - now.Microseconds;
         if (_wallAhead is { } told)
         {
-            if (Math.Abs(ahead - told) <= WallClockSlack) return;
-            if (_context.Clock.Now.Microseconds - now.Microseconds > WallClockSlack / 2) return; // this thread was held up between the two clocks: the next drain looks again
+            if (Math.Abs(ahead - told) <= WallClockSlack)
+                return;
+            // This thread was held up between the two clocks: the next drain looks again.
+            if (_context.Clock.Now.Microseconds - now.Microseconds > WallClockSlack / 2)
+                return;
         }
 
         _wallAhead = ahead;
@@ -216,7 +254,8 @@ internal abstract class MachineLoop
         OnDrained();
         _context.Observer.OnDrained();
         Outbound.Flush();
-        if (wakeAt is not { } at || at == _wakeAt) return;
+        if (wakeAt is not { } at || at == _wakeAt)
+            return;
         _wakeAt = at;
         _context.WakeAt(at);
     }

@@ -4,14 +4,16 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Hosting;
 
 /// <summary>Seals what a machine sends and lets it leave, in order and outside the grain's turns.</summary>
-/// <remarks>Everything that is taken at a time is sealed together. In a cluster with MACs, each receiver gets one MAC; otherwise, all replies share
-/// one signature. Replies leave last, because a vote moves the whole cluster, and a reply only one client. Large results leave in slices, so that
-/// later votes and heartbeats do not wait for all of them.</remarks>
+/// <remarks>
+/// Everything that is taken at a time is sealed together. In a cluster with MACs, each receiver gets one MAC;
+/// otherwise, all replies share one signature. Replies leave last, because a vote moves the whole cluster, and a reply
+/// only one client. Large results leave in slices, so that later votes and heartbeats do not wait for all of them.
+/// </remarks>
 internal sealed class OutboundPipeline : IThreadPoolWorkItem
 {
     // The machine must wait if more than this many effects, or bytes of results, wait to be sealed.
-    private const int WaitingMax = 8192;
-    private const long ResultBytesMax = 64 << 20;
+    private const int MaxWaitingCalls = 8192;
+    private const long MaxResultBytes = 64 << 20;
 
     // After this many bytes of results, the pipeline looks for messages to peers again.
     private const int SliceBytes = 4 << 20;
@@ -32,7 +34,9 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
 
     /// <summary>Makes the pipeline of one machine.</summary>
     /// <param name="context">What the loop gets from its host.</param>
-    /// <param name="onBroken">Called when this pipeline's own code failed. The pipeline then sends nothing more.</param>
+    /// <param name="onBroken">
+    /// Called when this pipeline's own code failed. The pipeline then sends nothing more.
+    /// </param>
     public OutboundPipeline(LoopContext context, Action<Exception> onBroken)
     {
         _context = context;
@@ -44,7 +48,8 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
     {
         get
         {
-            lock (_gate) return _waiting.Count <= WaitingMax && _waitingBytes <= ResultBytesMax;
+            lock (_gate)
+                return _waiting.Count <= MaxWaitingCalls && _waitingBytes <= MaxResultBytes;
         }
     }
 
@@ -53,29 +58,36 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
     {
         get
         {
-            lock (_gate) return _waiting.Count;
+            lock (_gate)
+                return _waiting.Count;
         }
     }
 
-    /// <summary>Adds an effect. It leaves with the next <see cref="Flush"/>, not earlier. One caller at a time.</summary>
+    /// <summary>
+    /// Adds an effect. It leaves with the next <see cref="Flush"/>, not earlier. One caller at a time.
+    /// </summary>
     public void Add(in Effect effect, string? traceParent = null)
     {
         _added.Add(new(effect, traceParent));
-        if (effect.Kind == EffectKind.Reply) _addedBytes += effect.ReplyMessage.Results.Length;
-        else if (effect.Kind == EffectKind.AnswerRead) _addedBytes += effect.ReadReplyMessage.Results.Length;
+        if (effect.Kind == EffectKind.Reply)
+            _addedBytes += effect.ReplyMessage.Results.Length;
+        else if (effect.Kind == EffectKind.AnswerRead)
+            _addedBytes += effect.ReadReplyMessage.Results.Length;
     }
 
     /// <summary>Starts to send what was added.</summary>
     public void Flush()
     {
-        if (_added.Count == 0) return;
+        if (_added.Count == 0)
+            return;
         lock (_gate)
         {
             _waiting.AddRange(_added);
             _added.Clear();
             _waitingBytes += _addedBytes;
             _addedBytes = 0;
-            if (_scheduled) return;
+            if (_scheduled)
+                return;
             _scheduled = true;
         }
 
@@ -87,7 +99,8 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
     {
         lock (_gate)
         {
-            if (HasRoom) return Task.CompletedTask;
+            if (HasRoom)
+                return Task.CompletedTask;
             _room ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
             return _room.Task;
         }
@@ -97,10 +110,12 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
     {
         try
         {
-            if (!TryTake()) return;
+            if (!TryTake())
+                return;
             _fault = _context.Faults?.Current;
             var now = _context.Clock.Now; // taken before anything can arrive
-            foreach (ref readonly var outgoing in CollectionsMarshal.AsSpan(_sealing)) Send(outgoing, now);
+            foreach (ref readonly var outgoing in CollectionsMarshal.AsSpan(_sealing))
+                Send(outgoing, now);
             _context.Outgoing.Flush();
             MakeRoom(SendReplies());
             _sealing.Clear();
@@ -128,7 +143,8 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
         lock (_gate)
         {
             _waitingBytes -= sealedBytes;
-            if (!HasRoom) return;
+            if (!HasRoom)
+                return;
             (room, _room) = (_room, null);
         }
 
@@ -171,7 +187,8 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
 
     private ReplicaSet DestinationsOf(in Effect effect)
     {
-        if (effect.Kind != EffectKind.Broadcast) return ReplicaSet.Empty.With(effect.To);
+        if (effect.Kind != EffectKind.Broadcast)
+            return ReplicaSet.Empty.With(effect.To);
         var all = _context.Options.Cluster.All;
         var toSelf = !effect.IsVote && effect.Message is PrePrepare; // a leader's proposal is for its own replica too
         return toSelf ? all : all.Without(_context.Replica);
@@ -180,10 +197,13 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
     /// <summary>Sends the answers to reads and a slice of the replies. Returns the bytes of their results.</summary>
     private long SendReplies()
     {
-        if (_replies.Count + _readReplies.Count == 0) return 0;
+        if (_replies.Count + _readReplies.Count == 0)
+            return 0;
         var (count, bytes) = (0, 0L);
-        while (count < _replies.Count && bytes < SliceBytes) bytes += _replies[count++].Results.Length;
-        foreach (var answer in _readReplies) bytes += answer.Results.Length;
+        while (count < _replies.Count && bytes < SliceBytes)
+            bytes += _replies[count++].Results.Length;
+        foreach (var answer in _readReplies)
+            bytes += answer.Results.Length;
         var replies = CollectionsMarshal.AsSpan(_replies)[..count];
         var fate = ReplyFate.Sent;
         var now = _context.Clock.Now;

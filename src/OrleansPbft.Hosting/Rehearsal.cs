@@ -5,21 +5,32 @@ using OrleansPbft.Journal;
 
 namespace OrleansPbft.Hosting;
 
-/// <summary>Plays a view change among four replicas that exist only for that, so that its code is compiled before a client waits for it (ADR 0031).</summary>
-/// <remarks>It runs on the calling thread, with keys of its own. Nothing leaves the process, and nothing is kept. Only the metrics of signatures count it.</remarks>
+/// <summary>
+/// Plays a view change among four replicas that exist only for that, so that its code is compiled before a client waits
+/// for it (ADR 0031).
+/// </summary>
+/// <remarks>
+/// It runs on the calling thread, with keys of its own. Nothing leaves the process, and nothing is kept. Only the
+/// metrics of signatures count it.
+/// </remarks>
 internal sealed class Rehearsal : ILoopObserver
 {
-    private readonly ProtocolOptions _options = new() { Cluster = new(4), Authentication = AuthenticationMode.Signatures, BatchDelayMax = TimeSpan.Zero };
+    private readonly ProtocolOptions _options = new()
+    {
+        Cluster = new(4),
+        Authentication = AuthenticationMode.Signatures,
+        MaxBatchDelay = TimeSpan.Zero,
+    };
     private readonly Queue<IThreadPoolWorkItem> _work = [];
     private readonly List<Member> _members = [];
 
-    private Rehearsal()
-    {
-    }
+    private Rehearsal() { }
 
     /// <summary>Has a request executed, the primary resign, and another request executed in the next view.</summary>
     /// <returns>Where the replicas stand afterwards.</returns>
-    /// <exception cref="InvalidOperationException">A replica halted. The real one would fail in the same way.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// A replica halted. The real one would fail in the same way.
+    /// </exception>
     public static ReplicaSnapshot[] Run()
     {
         KeyPair[] keys = [KeyPair.Create(), KeyPair.Create(), KeyPair.Create(), KeyPair.Create()];
@@ -30,18 +41,21 @@ internal sealed class Rehearsal : ILoopObserver
         }
         finally
         {
-            foreach (var key in keys) key.Dispose();
+            foreach (var key in keys)
+                key.Dispose();
         }
     }
 
-    void ILoopObserver.OnHalted(Exception reason) => throw new InvalidOperationException("A replica halted in the rehearsal of a view change.", reason);
+    void ILoopObserver.OnHalted(Exception reason) =>
+        throw new InvalidOperationException("A replica halted in the rehearsal of a view change.", reason);
 
     private ReplicaSnapshot[] Play(KeyPair[] keys, KeyPair clientKey)
     {
         var membership = new Membership([.. keys.Select(static key => key.PublicKey)]);
         var opener = new EnvelopeOpener(membership, _options, new(new SignatureCache()));
         var clock = new HostClock(TimeProvider.System);
-        foreach (var id in _options.Cluster.All) _members.Add(new(this, new(membership.Id, id, keys[id.Index]), opener, clock));
+        foreach (var id in _options.Cluster.All)
+            _members.Add(new(this, new(membership.Id, id, keys[id.Index]), opener, clock));
 
         var client = new ClientSealer(membership.Id, clientKey, opener.Limits);
         var session = new SessionIdSource(_options.MaxSessionLifetime).Next(clock.WallNow, random: 1);
@@ -54,8 +68,10 @@ internal sealed class Rehearsal : ILoopObserver
     /// <summary>Gives a request to all replicas, and runs them until nothing is left to do.</summary>
     private void Ask(Request request)
     {
-        foreach (var member in _members) member.Loop.Deliver(new(request.Envelope, IncomingEnvelope.FromClients));
-        while (_work.TryDequeue(out var work)) work.Execute();
+        foreach (var member in _members)
+            member.Loop.Deliver(new(request.Envelope, IncomingEnvelope.FromClients));
+        while (_work.TryDequeue(out var work))
+            work.Execute();
     }
 
     /// <summary>A replica and its leader, with everything that they need from a host.</summary>
@@ -100,17 +116,18 @@ internal sealed class Rehearsal : ILoopObserver
             Drive(_leader);
         }
 
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => _stage._members[to.Index].Loop.Deliver(new(envelope, Loop.Id.Index));
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+            _stage._members[to.Index].Loop.Deliver(new(envelope, Loop.Id.Index));
 
-        public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope)
-        {
-        }
+        public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) { }
 
-        public void Order(Request request, string? traceParent) => _leader.Deliver(new(request.Envelope, Loop.Id.Index, Opened: request));
+        public void Order(Request request, string? traceParent) =>
+            _leader.Deliver(new(request.Envelope, Loop.Id.Index, Opened: request));
 
         public void Inform(LeaderUpdate update) => _leader.Update(update);
 
-        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) => result.Write(operation);
+        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
+            result.Write(operation);
 
         public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => result.Write(operation);
 
@@ -120,9 +137,11 @@ internal sealed class Rehearsal : ILoopObserver
         {
             for (var wait = loop.Advance(); wait is LoopWait.Flush or LoopWait.Turn; wait = loop.Advance())
             {
-                if (wait != LoopWait.Flush) continue;
+                if (wait != LoopWait.Flush)
+                    continue;
                 var flush = loop.FlushAsync(CancellationToken.None);
-                if (!flush.IsCompletedSuccessfully) throw new InvalidOperationException("Without a journal, a flush has nothing to wait for.");
+                if (!flush.IsCompletedSuccessfully)
+                    throw new InvalidOperationException("Without a journal, a flush has nothing to wait for.");
             }
         }
     }

@@ -42,11 +42,14 @@ internal sealed class ReplicaLoop : MachineLoop
         Inbound.Forget(_cluster.Replicas + from.Index);
     }
 
-    // What a peer says has the lane with the number of its id. As many lanes follow for the requests that peers pass on, and then one for all clients.
+    // What a peer says has the lane with the number of its id. As many lanes follow for the requests that peers pass
+    // on, and then one for all clients.
     protected override int LaneOf(in IncomingEnvelope envelope)
     {
-        if (envelope.Origin == IncomingEnvelope.FromClients) return 2 * _cluster.Replicas;
-        if (envelope.Origin >= _cluster.Replicas) return -1;
+        if (envelope.Origin == IncomingEnvelope.FromClients)
+            return 2 * _cluster.Replicas;
+        if (envelope.Origin >= _cluster.Replicas)
+            return -1;
         return EnvelopeEncoding.IsRequest(envelope.Bytes.Span) ? _cluster.Replicas + envelope.Origin : envelope.Origin;
     }
 
@@ -64,25 +67,35 @@ internal sealed class ReplicaLoop : MachineLoop
 
     protected override void Lead(in Effect effect, string? traceParent)
     {
-        if (effect.Kind == EffectKind.Order) _leader.Order(effect.Request!, traceParent); // every Order has a request
-        else _leader.Inform(effect.LeaderUpdate);
+        if (effect.Kind == EffectKind.Order)
+            _leader.Order(effect.Request!, traceParent); // every Order has a request
+        else
+            _leader.Inform(effect.LeaderUpdate);
     }
 
     protected override void OnDrained() => Inbound.Primary = _cluster.PrimaryOf(_machine.View).Index;
 
     private static LaneBounds[] BoundLanes(ReplicaId self, ProtocolOptions options, WireLimits limits)
     {
-        // A peer's votes and proposals of two windows, and several of the largest envelopes. Then some bursts of forwarded requests, which a delay may bring together.
+        // A peer's votes and proposals of two windows, and several of the largest envelopes. Then some bursts of
+        // forwarded requests, which a delay may bring together.
         var replicas = options.Cluster.Replicas;
-        var peer = new LaneBounds((8 * options.LogWindow) + options.PendingMax, (8L * limits.EnvelopeBytesMax) + options.PendingBytesMax, LaneOrigin.Peer);
+        var peer = new LaneBounds(
+            (8 * options.LogWindow) + options.MaxPendingRequests,
+            (8L * limits.MaxEnvelopeBytes) + options.MaxPendingBytes,
+            LaneOrigin.Peer
+        );
         var lanes = new LaneBounds[(2 * replicas) + 1];
         for (var i = 0; i < replicas; i++)
         {
             lanes[i] = i == self.Index ? peer with { Origin = LaneOrigin.Own } : peer;
-            lanes[replicas + i] = i == self.Index ? default : new(8 * RequestPool.ForwardBurst, 8L * limits.EnvelopeBytesMax, LaneOrigin.Peer, Main: i);
+            lanes[replicas + i] =
+                i == self.Index
+                    ? default
+                    : new(8 * RequestPool.ForwardBurst, 8L * limits.MaxEnvelopeBytes, LaneOrigin.Peer, Main: i);
         }
 
-        lanes[^1] = new(2 * options.PendingMax, options.PendingBytesMax, LaneOrigin.Clients);
+        lanes[^1] = new(2 * options.MaxPendingRequests, options.MaxPendingBytes, LaneOrigin.Clients);
         return lanes;
     }
 }

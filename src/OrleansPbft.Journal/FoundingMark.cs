@@ -3,8 +3,10 @@ using OrleansPbft.Journal.Storage;
 namespace OrleansPbft.Journal;
 
 /// <summary>A file in a journal's directory that lets its replica help to found the cluster, once.</summary>
-/// <remarks>It is made with the keys, and deleted when the replica first votes. So an empty directory without it means a lost journal, and no number of
-/// such replicas begins a second history.</remarks>
+/// <remarks>
+/// It is made with the keys, and deleted when the replica first votes. So an empty directory without it means a lost
+/// journal, and no number of such replicas begins a second history.
+/// </remarks>
 /// <param name="directory">The directory of one replica's journal.</param>
 internal sealed class FoundingMark(string directory)
 {
@@ -19,16 +21,19 @@ internal sealed class FoundingMark(string directory)
 
     /// <summary>Makes the file, and the directory if needed.</summary>
     /// <exception cref="IOException">It cannot be written.</exception>
-    public void Create() => _storage.WriteText(
-        Name,
-        "This file lets the replica found its cluster. The silo deletes it once it has.\n"
-        + "Move it to where the journal is kept, but never copy it: replicas that start from copies would begin a second history.\n");
+    public void Create() =>
+        _storage.WriteText(
+            Name,
+            "This file lets the replica found its cluster. The silo deletes it once it has.\n"
+                + "Move it to where the journal is kept, but never copy it: replicas that start from copies would begin a second history.\n"
+        );
 
     /// <summary>Deletes the file for good, if it is there.</summary>
     /// <exception cref="IOException">It cannot be deleted.</exception>
     public void Delete()
     {
-        if (!Exists) return;
+        if (!Exists)
+            return;
         _storage.Delete(Name);
         _storage.FlushDirectory();
     }

@@ -6,15 +6,24 @@ namespace OrleansPbft.Journal;
 /// call it at the same time.</summary>
 internal interface IReplicaJournal
 {
-    /// <summary>Called with n of each state that the journal has begun to keep. A crash can no longer lose that state, nor what is executed after it.</summary>
-    /// <value>Does nothing by default. It may be called on any thread, also within <see cref="Append"/>, and must not wait.</value>
+    /// <summary>
+    /// Called with n of each state that the journal has begun to keep. A crash can no longer lose that state, nor what
+    /// is executed after it.
+    /// </summary>
+    /// <value>
+    /// Does nothing by default. It may be called on any thread, also within <see cref="Append"/>, and must not wait.
+    /// </value>
     Action<SequenceNumber> OnStateSaved { get; set; }
 
-    /// <summary>Adds a record after those appended before. It is durable once a flush has ended that began later.</summary>
+    /// <summary>
+    /// Adds a record after those appended before. It is durable once a flush has ended that began later.
+    /// </summary>
     /// <param name="record">What to keep.</param>
     /// <exception cref="ArgumentException"><paramref name="record"/> records nothing.</exception>
-    /// <exception cref="JournalException">Nothing can be made durable any more, see <see cref="JournalFailedException"/> and
-    /// <see cref="JournalFencedException"/>.</exception>
+    /// <exception cref="JournalException">
+    /// Nothing can be made durable any more, see <see cref="JournalFailedException"/> and
+    /// <see cref="JournalFencedException"/>.
+    /// </exception>
     void Append(in JournalRecord record);
 
     /// <summary>Makes everything appended so far durable. One flush serves all effects that wait for it.</summary>

@@ -2,27 +2,33 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal;
 
-/// <summary>A journal cannot do what was asked of it. The replica may send nothing that relies on what the journal did not confirm.</summary>
+/// <summary>
+/// A journal cannot do what was asked of it. The replica may send nothing that relies on what the journal did not
+/// confirm.
+/// </summary>
 public abstract class JournalException : Exception
 {
     private protected JournalException(string message, Exception? innerException = null)
-        : base(message, innerException)
-    {
-    }
+        : base(message, innerException) { }
 }
 
 /// <summary>The directory of a journal cannot be made or used.</summary>
 /// <param name="directory">The directory.</param>
 /// <param name="cause">What the operating system said.</param>
-internal sealed class JournalAccessException(string directory, Exception cause) : JournalException(
-    $"The journal's directory {directory} cannot be used: {cause.Message.TrimEnd('.')}. Let the silo's user write there, or set JournalDirectory to another directory.", cause);
+internal sealed class JournalAccessException(string directory, Exception cause)
+    : JournalException(
+        $"The journal's directory {directory} cannot be used: {cause.Message.TrimEnd('.')}. Let the silo's user write there, or set JournalDirectory to another directory.",
+        cause
+    );
 
 /// <summary>Something that was durable is missing or damaged. The replica must not start from this journal.</summary>
 /// <param name="file">The file, with its path.</param>
 /// <param name="offset">The offset in the file, in bytes.</param>
 /// <param name="problem">What is wrong there, as the end of a sentence.</param>
-internal sealed class JournalDamagedException(string file, long offset, string problem) : JournalException(
-    $"The journal is damaged in {file} at byte {offset}: {problem}. Nothing was changed. {Advice.FetchFromOthers}")
+internal sealed class JournalDamagedException(string file, long offset, string problem)
+    : JournalException(
+        $"The journal is damaged in {file} at byte {offset}: {problem}. Nothing was changed. {Advice.FetchFromOthers}"
+    )
 {
     /// <summary>The file, with its path.</summary>
     public string File { get; } = file;
@@ -34,22 +40,33 @@ internal sealed class JournalDamagedException(string file, long offset, string p
     public string Problem { get; } = problem;
 }
 
-/// <summary>Something could not be made durable, and nobody can know what was. The replica must not send anything more in this process.</summary>
-/// <remarks>A failed flush is never tried again. The operating system may have dropped what it could not write, and would report
-/// success the second time.</remarks>
+/// <summary>
+/// Something could not be made durable, and nobody can know what was. The replica must not send anything more in this
+/// process.
+/// </summary>
+/// <remarks>
+/// A failed flush is never tried again. The operating system may have dropped what it could not write, and would report
+/// success the second time.
+/// </remarks>
 /// <param name="directory">The journal's directory.</param>
 /// <param name="innerException">What failed.</param>
-internal sealed class JournalFailedException(string directory, Exception innerException) : JournalException(
-    $"The journal in {directory} failed: {innerException.Message} The replica has stopped voting. Check the disk, then restart the process: it continues "
-    + "from what is durable.",
-    innerException);
+internal sealed class JournalFailedException(string directory, Exception innerException)
+    : JournalException(
+        $"The journal in {directory} failed: {innerException.Message} The replica has stopped voting. Check the disk, then restart the process: it continues "
+            + "from what is durable.",
+        innerException
+    );
 
-/// <summary>The journal was opened again, so this earlier opening can append nothing more. Nobody may hear what its holder still
-/// wants to say.</summary>
+/// <summary>
+/// The journal was opened again, so this earlier opening can append nothing more. Nobody may hear what its holder still
+/// wants to say.
+/// </summary>
 /// <param name="epoch">The epoch of the opening that is over.</param>
 /// <param name="newest">The newest epoch.</param>
-internal sealed class JournalFencedException(long epoch, long newest) : JournalException(
-    $"The journal was opened again: epoch {epoch} is over, and {newest} has begun. Whoever still holds the earlier one must not send anything more.")
+internal sealed class JournalFencedException(long epoch, long newest)
+    : JournalException(
+        $"The journal was opened again: epoch {epoch} is over, and {newest} has begun. Whoever still holds the earlier one must not send anything more."
+    )
 {
     /// <summary>The epoch of the opening that is over.</summary>
     public long Epoch { get; } = epoch;
@@ -58,9 +75,11 @@ internal sealed class JournalFencedException(long epoch, long newest) : JournalE
 /// <summary>Another process has the journal. A journal has only one owner.</summary>
 /// <param name="directory">The journal's directory.</param>
 /// <param name="holder">Who has it, in words.</param>
-internal sealed class JournalInUseException(string directory, string holder) : JournalException(
-    $"The journal in {directory} is in use by {holder}. With two owners, its replica could contradict itself. Stop that process first, "
-    + "or give this one another directory.")
+internal sealed class JournalInUseException(string directory, string holder)
+    : JournalException(
+        $"The journal in {directory} is in use by {holder}. With two owners, its replica could contradict itself. Stop that process first, "
+            + "or give this one another directory."
+    )
 {
     /// <summary>Who has it, in words.</summary>
     public string Holder { get; } = holder;
@@ -74,28 +93,33 @@ internal sealed class JournalLostException(string message) : JournalException(me
 /// <param name="message">Whose journal it is, and which was expected.</param>
 internal sealed class JournalMismatchException(string message) : JournalException(message);
 
-/// <summary>There is no room for what is to be made durable. It is kept in memory, and the next flush that succeeds makes all of it durable.</summary>
+/// <summary>
+/// There is no room for what is to be made durable. It is kept in memory, and the next flush that succeeds makes all of
+/// it durable.
+/// </summary>
 internal sealed class JournalOutOfSpaceException : JournalException
 {
     /// <summary>The disk of a running replica is full.</summary>
     /// <param name="directory">The journal's directory.</param>
     /// <param name="cause">What the storage said.</param>
     public JournalOutOfSpaceException(string directory, Exception cause)
-        : this(directory, cause, "Its replica is silent until there is some, and then continues by itself.")
-    {
-    }
+        : this(directory, cause, "Its replica is silent until there is some, and then continues by itself.") { }
 
     private JournalOutOfSpaceException(string directory, Exception cause, string advice)
-        : base($"The journal in {directory} has no room: {cause.Message} {advice}", cause)
-    {
-    }
+        : base($"The journal in {directory} has no room: {cause.Message} {advice}", cause) { }
 
     /// <summary>The disk is too full to open the journal, which copies one segment.</summary>
-    public static JournalOutOfSpaceException AtStart(string directory, int segmentBytes, Exception cause) => new(
-        directory, cause, $"A start needs {Math.Max(1, segmentBytes >> 20)} MiB. Enlarge the disk or delete other files, but none of the journal's, and start again.");
+    public static JournalOutOfSpaceException AtStart(string directory, int segmentBytes, Exception cause) =>
+        new(
+            directory,
+            cause,
+            $"A start needs {Math.Max(1, segmentBytes >> 20)} MiB. Enlarge the disk or delete other files, but none of the journal's, and start again."
+        );
 }
 
-/// <summary>A replica that has a journal was started without it. A later start from that journal would contradict what the replica
-/// says meanwhile.</summary>
+/// <summary>
+/// A replica that has a journal was started without it. A later start from that journal would contradict what the
+/// replica says meanwhile.
+/// </summary>
 /// <param name="message">Which replica, and what to do.</param>
 internal sealed class JournalPassedOverException(string message) : JournalException(message);

@@ -2,24 +2,34 @@ using System.Security.Cryptography;
 
 namespace OrleansPbft.Journal;
 
-/// <summary>How a journal uses its storage. None of this is part of the format, so it may change between two starts.</summary>
+/// <summary>
+/// How a journal uses its storage. None of this is part of the format, so it may change between two starts.
+/// </summary>
 internal sealed record JournalOptions
 {
     /// <summary>The smallest <see cref="SegmentBytes"/>.</summary>
-    public const int SegmentBytesMin = 8 << 10;
+    public const int MinSegmentBytes = 8 << 10;
 
-    /// <summary>The size of a segment, in bytes. A segment has it from the start, so appending changes only its contents.</summary>
+    /// <summary>
+    /// The size of a segment, in bytes. A segment has it from the start, so appending changes only its contents.
+    /// </summary>
     /// <value>16 MiB by default; 8 KiB to 1 GiB. A record that is larger gets a segment of its own.</value>
     public int SegmentBytes { get; init; } = 16 << 20;
 
-    /// <summary>How many bytes are appended before the next snapshot is written, but at least as many as the last snapshot took.</summary>
+    /// <summary>
+    /// How many bytes are appended before the next snapshot is written, but at least as many as the last snapshot took.
+    /// </summary>
     /// <value>64 MiB by default; 0 or more.</value>
-    /// <remarks>So the journal writes at most about twice what is appended. A start reads at most about twice the size of the state, or the
-    /// state and this many bytes.</remarks>
-    public long SnapshotLogBytesMin { get; init; } = 64 << 20;
+    /// <remarks>
+    /// So the journal writes at most about twice what is appended. A start reads at most about twice the size of the
+    /// state, or the state and this many bytes.
+    /// </remarks>
+    public long MinSnapshotLogBytes { get; init; } = 64 << 20;
 
-    /// <summary>For simulations. If true, the caller's thread makes the flushes, and snapshots are written in steps with them. Otherwise both
-    /// have threads of their own.</summary>
+    /// <summary>
+    /// For simulations. If true, the caller's thread makes the flushes, and snapshots are written in steps with them.
+    /// Otherwise both have threads of their own.
+    /// </summary>
     /// <value>False by default.</value>
     public bool Inline { get; init; }
 
@@ -27,12 +37,19 @@ internal sealed record JournalOptions
     /// <value>64 KiB by default.</value>
     public int InlineSnapshotBytes { get; init; } = 64 << 10;
 
-    /// <summary>Draws the random number that is in every record of a file. Nobody who sends something that is journalled may know it.</summary>
+    /// <summary>
+    /// Draws the random number that is in every record of a file. Nobody who sends something that is journalled may
+    /// know it.
+    /// </summary>
     /// <value>A cryptographic generator by default; simulations give a seeded one.</value>
-    public Func<ulong> DrawNonce { get; init; } = static () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+    public Func<ulong> DrawNonce { get; init; } =
+        static () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
     /// <summary>Describes who opens the journal. This is shown to whoever finds it in use.</summary>
     /// <value>The process, its machine and the time by default.</value>
     public string Owner { get; init; } =
-        string.Create(System.Globalization.CultureInfo.InvariantCulture, $"process {Environment.ProcessId} on {Environment.MachineName} since {DateTimeOffset.UtcNow:u}");
+        string.Create(
+            System.Globalization.CultureInfo.InvariantCulture,
+            $"process {Environment.ProcessId} on {Environment.MachineName} since {DateTimeOffset.UtcNow:u}"
+        );
 }

@@ -2,9 +2,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal;
 
-/// <summary>The outbox of one machine, in front of its journal: nothing leaves before the records that it relies on are durable.</summary>
-/// <remarks>A silo and a simulation both perform a machine's effects through this, in three steps: <see cref="Append"/>, <see cref="FlushAsync"/> if
-/// that returned true, and <see cref="Perform"/>. One caller at a time.</remarks>
+/// <summary>
+/// The outbox of one machine, in front of its journal: nothing leaves before the records that it relies on are durable.
+/// </summary>
+/// <remarks>
+/// A silo and a simulation both perform a machine's effects through this, in three steps: <see cref="Append"/>,
+/// <see cref="FlushAsync"/> if that returned true, and <see cref="Perform"/>. One caller at a time.
+/// </remarks>
 /// <param name="journal">Keeps the machine's records.</param>
 internal sealed class JournaledOutbox(IReplicaJournal journal)
 {
@@ -25,7 +29,8 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     {
         foreach (ref readonly var effect in Outbox.Effects)
         {
-            if (effect.Kind != EffectKind.Persist) continue;
+            if (effect.Kind != EffectKind.Persist)
+                continue;
             _waits = true;
             journal.Append(effect.Record);
         }
@@ -33,7 +38,10 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
         return _waits;
     }
 
-    /// <summary>Waits until everything appended is durable. After a <see cref="JournalOutOfSpaceException"/> it can be called again.</summary>
+    /// <summary>
+    /// Waits until everything appended is durable. After a <see cref="JournalOutOfSpaceException"/> it can be called
+    /// again.
+    /// </summary>
     /// <exception cref="JournalException">It is not durable, so nothing in the outbox may be performed.</exception>
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
     {
@@ -49,15 +57,23 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     public Instant? Perform(Instant now, Performer perform)
     {
         ArgumentNullException.ThrowIfNull(perform);
-        if (_waits) throw new InvalidOperationException("What was appended is not durable, so nothing that relies on it may be sent.");
+        if (_waits)
+            throw new InvalidOperationException(
+                "What was appended is not durable, so nothing that relies on it may be sent."
+            );
         Instant? wakeAt = null;
         foreach (ref readonly var effect in Outbox.Effects)
         {
             switch (effect.Kind)
             {
-                case EffectKind.Persist: break; // appended already
-                case EffectKind.WakeAt: wakeAt = effect.At; break;
-                default: perform(now, effect); break;
+                case EffectKind.Persist:
+                    break; // appended already
+                case EffectKind.WakeAt:
+                    wakeAt = effect.At;
+                    break;
+                default:
+                    perform(now, effect);
+                    break;
             }
         }
 

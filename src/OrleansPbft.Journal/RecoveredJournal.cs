@@ -16,19 +16,25 @@ internal sealed class RecoveredJournal
     /// <summary>The journal, to append to.</summary>
     public ReplicaJournal Journal { get; }
 
-    /// <summary>Everything that was durable, for <see cref="Replica.Recover"/>. Each enumeration reads the files again, and must end
-    /// before anything is appended.</summary>
+    /// <summary>
+    /// Everything that was durable, for <see cref="Replica.Recover"/>. Each enumeration reads the files again, and must
+    /// end before anything is appended.
+    /// </summary>
     public IEnumerable<JournalRecord> Records { get; }
 
-    /// <summary>True if the journal contains nothing of this replica: it never ran here, or its journal was lost. It may have voted in an incarnation that it
-    /// knows nothing of, so it joins as a learner: <see cref="Replica.Join"/>.</summary>
+    /// <summary>
+    /// True if the journal contains nothing of this replica: it never ran here, or its journal was lost. It may have
+    /// voted in an incarnation that it knows nothing of, so it joins as a learner: <see cref="Replica.Join"/>.
+    /// </summary>
     public bool IsNew { get; }
 
     /// <summary>What a crash had left unfinished, and was cut off. Null if there was nothing.</summary>
     public TornTail? Torn { get; }
 }
 
-/// <summary>What a crash left unfinished at the end of a journal. It was cut off, and nothing of it had been confirmed.</summary>
+/// <summary>
+/// What a crash left unfinished at the end of a journal. It was cut off, and nothing of it had been confirmed.
+/// </summary>
 /// <param name="File">The file, with its path.</param>
 /// <param name="Offset">The offset of the cut in the file, in bytes.</param>
 /// <param name="Record">The number of the first record that was cut off.</param>

@@ -10,10 +10,15 @@ namespace OrleansPbft.Journal;
 /// <summary>The journal of one replica in a storage: <c>Durability = Sync</c>. <see cref="JournalDirectory.Open"/>
 /// opens it. Thread-safe.</summary>
 /// <remarks>
-/// An append only copies into memory. A flush writes everything that was appended before it, with one write and one flush of the disk, and serves
-/// everybody who asked before it began. What is appended meanwhile waits for the next flush. A thread of its own writes snapshots beside this.
+/// An append only copies into memory. A flush writes everything that was appended before it, with one write and one
+/// flush of the disk, and serves everybody who asked before it began. What is appended meanwhile waits for the next
+/// flush. A thread of its own writes snapshots beside this.
 /// </remarks>
-[SuppressMessage("Design", "CA1001:Types that own disposable fields should be disposable", Justification = "It is: asynchronously.")]
+[SuppressMessage(
+    "Design",
+    "CA1001:Types that own disposable fields should be disposable",
+    Justification = "It is: asynchronously."
+)]
 internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
 {
     private readonly string _directory;
@@ -36,7 +41,14 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     private long _bytesAppended; // gate
     private long _flushesAsked; // gate
 
-    internal ReplicaJournal(IJournalStorage storage, LogWriter log, SnapshotKeeper snapshots, ClusterId cluster, ReplicaId replica, JournalOptions options)
+    internal ReplicaJournal(
+        IJournalStorage storage,
+        LogWriter log,
+        SnapshotKeeper snapshots,
+        ClusterId cluster,
+        ReplicaId replica,
+        JournalOptions options
+    )
     {
         _directory = storage.Name;
         _options = options;
@@ -44,7 +56,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         _codec = new(cluster);
         _log = log;
         _snapshots = snapshots;
-        if (options.Inline) return;
+        if (options.Inline)
+            return;
         _thread = new(FlushWhenAsked) { IsBackground = true, Name = $"journal of {replica}" };
         _thread.Start();
     }
@@ -57,7 +70,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     {
         get
         {
-            lock (_gate) return _state;
+            lock (_gate)
+                return _state;
         }
     }
 
@@ -66,7 +80,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     {
         get
         {
-            lock (_gate) return _state == JournalState.Healthy ? null : Refusal().Message;
+            lock (_gate)
+                return _state == JournalState.Healthy ? null : Refusal().Message;
         }
     }
 
@@ -75,7 +90,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     {
         get
         {
-            lock (_gate) return new(_recordsAppended, _bytesAppended, _flushesAsked, _log.Flushes, _snapshots.Written);
+            lock (_gate)
+                return new(_recordsAppended, _bytesAppended, _flushesAsked, _log.Flushes, _snapshots.Written);
         }
     }
 
@@ -85,11 +101,13 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     /// <inheritdoc/>
     public void Append(in JournalRecord record)
     {
-        if (record.Kind == JournalRecordKind.None) throw new ArgumentException("The record records nothing.", nameof(record));
+        if (record.Kind == JournalRecordKind.None)
+            throw new ArgumentException("The record records nothing.", nameof(record));
         var message = _codec.MessageOf(record, out var bodyBytes);
         lock (_gate)
         {
-            if (IsOver) throw Refusal();
+            if (IsOver)
+                throw Refusal();
             var body = _collecting.Add((byte)record.Kind, bodyBytes, record.Sequence.Value);
             _codec.Write(body, record, message);
             _collecting.Seal();
@@ -104,38 +122,46 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     /// <inheritdoc/>
     public ValueTask FlushAsync(CancellationToken cancellationToken)
     {
-        if (cancellationToken.IsCancellationRequested) return ValueTask.FromCanceled(cancellationToken);
+        if (cancellationToken.IsCancellationRequested)
+            return ValueTask.FromCanceled(cancellationToken);
         Task flush;
         lock (_gate)
         {
-            if (IsOver) return ValueTask.FromException(Refusal());
+            if (IsOver)
+                return ValueTask.FromException(Refusal());
             if (_collecting.Count == 0 && _state == JournalState.Healthy)
             {
-                if (_served is null) return ValueTask.CompletedTask;
+                if (_served is null)
+                    return ValueTask.CompletedTask;
                 flush = _served.Task; // everything that was appended is in the flush under way
             }
             else
             {
                 _asked ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
                 flush = _asked.Task;
-                if (_thread is not null) Monitor.Pulse(_gate);
+                if (_thread is not null)
+                    Monitor.Pulse(_gate);
             }
 
             _flushesAsked++;
         }
 
-        if (_thread is null) FlushOnce();
+        if (_thread is null)
+            FlushOnce();
         return new(flush.IsCompleted ? flush : flush.WaitAsync(cancellationToken));
     }
 
-    /// <summary>Writes the state of the last stable checkpoint now, so that the next start need not execute what led to it.</summary>
+    /// <summary>
+    /// Writes the state of the last stable checkpoint now, so that the next start need not execute what led to it.
+    /// </summary>
     /// <returns>Completes when the state is durable.</returns>
     /// <exception cref="JournalException">The journal failed, or has no room for the state.</exception>
     public async Task SaveAsync(StateSnapshot state, CancellationToken cancellationToken)
     {
         await _snapshots.SaveAsync(state, _log.UsedBytes).WaitAsync(cancellationToken).ConfigureAwait(false);
         await FlushAsync(cancellationToken).ConfigureAwait(false); // reports a failure
-        if (!_snapshots.Has(state.Sequence)) throw new JournalOutOfSpaceException(_directory, new StorageFullException());
+        if (!_snapshots.Has(state.Sequence))
+            throw new JournalOutOfSpaceException(_directory, new StorageFullException());
     }
 
     /// <summary>Makes durable what was appended, marks that it is, and closes the files.</summary>
@@ -145,10 +171,13 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         await Task.Run(() => End(JournalState.Closed, cause: null)).ConfigureAwait(false);
     }
 
-    /// <summary>Ends this opening, because <paramref name="newest"/> begins. What is not durable by now never will be.</summary>
+    /// <summary>
+    /// Ends this opening, because <paramref name="newest"/> begins. What is not durable by now never will be.
+    /// </summary>
     internal void Fence(long newest)
     {
-        _snapshots.StopAsync().GetAwaiter().GetResult(); // opening is synchronous, and must not begin before the last write of the opening that it ends
+        // Opening is synchronous, and must not begin before the last write of the opening that it ends.
+        _snapshots.StopAsync().GetAwaiter().GetResult();
         End(JournalState.Fenced, new JournalFencedException(Epoch, newest));
     }
 
@@ -157,7 +186,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     {
         lock (_gate)
         {
-            if (IsOver) return;
+            if (IsOver)
+                return;
             snapshot.Write(_collecting.Add(RecordKinds.Snapshot, SnapshotReference.Bytes, snapshot.Sequence.Value));
             _collecting.Seal();
         }
@@ -168,7 +198,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     {
         lock (_gate)
         {
-            if (IsOver) return;
+            if (IsOver)
+                return;
             (_state, _cause) = (JournalState.Failed, failure);
             Monitor.PulseAll(_gate);
         }
@@ -176,13 +207,14 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
 
     private bool IsOver => _state is JournalState.Failed or JournalState.Fenced or JournalState.Closed;
 
-    private Exception Refusal() => _state switch
-    {
-        JournalState.Fenced => _cause!,
-        JournalState.Closed => new ObjectDisposedException(nameof(ReplicaJournal)),
-        JournalState.OutOfSpace => new JournalOutOfSpaceException(_directory, _cause!),
-        _ => new JournalFailedException(_directory, _cause!),
-    };
+    private Exception Refusal() =>
+        _state switch
+        {
+            JournalState.Fenced => _cause!,
+            JournalState.Closed => new ObjectDisposedException(nameof(ReplicaJournal)),
+            JournalState.OutOfSpace => new JournalOutOfSpaceException(_directory, _cause!),
+            _ => new JournalFailedException(_directory, _cause!),
+        };
 
     private void FlushWhenAsked()
     {
@@ -190,8 +222,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         {
             lock (_gate)
             {
-                while (_asked is null && !_closing && !IsOver) Monitor.Wait(_gate);
-                if (_asked is null) return;
+                while (_asked is null && !_closing && !IsOver)
+                    Monitor.Wait(_gate);
+                if (_asked is null)
+                    return;
             }
 
             FlushOnce();
@@ -227,13 +261,17 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         {
             _served = _asked;
             _asked = null;
-            if (IsOver) return; // those who asked are told why
-            if (!isRest) Swap();
+            if (IsOver)
+                return; // those who asked are told why
+            if (!isRest)
+                Swap();
         }
 
         Write();
-        if (!isRest) return;
-        lock (_gate) Swap();
+        if (!isRest)
+            return;
+        lock (_gate)
+            Swap();
         Write();
     }
 
@@ -253,8 +291,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
 
         var (began, before) = (JournalMetrics.Begin(), _log.WrittenBytes);
         var snapshot = _log.Write(_written);
-        if (_log.WrittenBytes > before) _metrics.OnFlushed(began, _log.WrittenBytes - before);
-        if (snapshot is { } named) _snapshots.OnNamed(named);
+        if (_log.WrittenBytes > before)
+            _metrics.OnFlushed(began, _log.WrittenBytes - before);
+        if (snapshot is { } named)
+            _snapshots.OnNamed(named);
     }
 
     private void Settle(JournalState state, Exception? cause)
@@ -263,36 +303,48 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         Exception? refusal = null;
         lock (_gate)
         {
-            if (!IsOver) (_state, _cause) = (state, cause);
-            if (_state != JournalState.Healthy) refusal = Refusal();
+            if (!IsOver)
+                (_state, _cause) = (state, cause);
+            if (_state != JournalState.Healthy)
+                refusal = Refusal();
             served = _served;
             _served = null;
         }
 
-        if (refusal is null) served?.TrySetResult();
-        else served?.TrySetException(refusal);
+        if (refusal is null)
+            served?.TrySetResult();
+        else
+            served?.TrySetException(refusal);
     }
 
-    /// <summary>Does what nobody waits for: marks that everything is durable, deletes what is no longer needed, and continues a snapshot.</summary>
+    /// <summary>
+    /// Does what nobody waits for: marks that everything is durable, deletes what is no longer needed, and continues a
+    /// snapshot.
+    /// </summary>
     private void AfterFlush()
     {
         bool isIdle;
         lock (_gate)
         {
-            if (IsOver) return;
+            if (IsOver)
+                return;
             isIdle = _collecting.Count == 0;
         }
 
-        if (isIdle) _log.Mark();
-        if (_snapshots.TakeNamed() is { } named) _log.Drop(named);
-        if (_options.Inline && _snapshots.WriteInline()) FlushOnce();
+        if (isIdle)
+            _log.Mark();
+        if (_snapshots.TakeNamed() is { } named)
+            _log.Drop(named);
+        if (_options.Inline && _snapshots.WriteInline())
+            FlushOnce();
     }
 
     private void End(JournalState state, Exception? cause)
     {
         lock (_gate)
         {
-            if (_state is JournalState.Fenced or JournalState.Closed) return;
+            if (_state is JournalState.Fenced or JournalState.Closed)
+                return;
             _closing = true;
             if (state == JournalState.Closed && !IsOver && (_collecting.Count > 0 || _state == JournalState.OutOfSpace))
             {
@@ -302,18 +354,23 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             Monitor.PulseAll(_gate);
         }
 
-        if (state == JournalState.Closed && _thread is null) FlushOnce();
-        if (state == JournalState.Closed) _thread?.Join();
+        if (state == JournalState.Closed && _thread is null)
+            FlushOnce();
+        if (state == JournalState.Closed)
+            _thread?.Join();
         lock (_writing) // waits for a flush under way
         {
             var wasHealthy = State == JournalState.Healthy;
             Settle(state, cause);
             SettleAsked();
-            if (wasHealthy && state == JournalState.Closed) MarkAndClose();
-            else _log.Dispose();
+            if (wasHealthy && state == JournalState.Closed)
+                MarkAndClose();
+            else
+                _log.Dispose();
         }
 
-        if (_thread != Thread.CurrentThread) _thread?.Join();
+        if (_thread != Thread.CurrentThread)
+            _thread?.Join();
     }
 
     private void SettleAsked()

@@ -7,11 +7,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Links;
 
-/// <summary>Says who is at the other end of a connection. Every endpoint asks this before it does something for a caller.</summary>
+/// <summary>
+/// Says who is at the other end of a connection. Every endpoint asks this before it does something for a caller.
+/// </summary>
 /// <remarks>
-/// Trust comes from the connection: its addresses, the port it came in by, and the key that TLS has proven. What a request says about itself, such as
-/// its scheme, host or forwarded address, can only take trust away, because another site's web page or a proxy may be using the operator's machine.
-/// The one exception is the operator's token.
+/// Trust comes from the connection: its addresses, the port it came in by, and the key that TLS has proven. What a
+/// request says about itself, such as its scheme, host or forwarded address, can only take trust away, because another
+/// site's web page or a proxy may be using the operator's machine. The one exception is the operator's token.
 /// </remarks>
 internal sealed class Caller
 {
@@ -19,7 +21,17 @@ internal sealed class Caller
 
     // ASP.NET renames the headers that it has already applied to X-Original-*.
     private static readonly string[] ProxyHeaders =
-        ["Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Original-For", "X-Original-Host", "X-Original-Proto", "X-Real-IP"];
+    [
+        "Forwarded",
+        "Via",
+        "X-Forwarded-For",
+        "X-Forwarded-Host",
+        "X-Forwarded-Proto",
+        "X-Original-For",
+        "X-Original-Host",
+        "X-Original-Proto",
+        "X-Real-IP",
+    ];
 
     private Caller(ConnectionIdentity connection, CallerKind kind) => (Connection, Kind) = (connection, kind);
 
@@ -29,20 +41,29 @@ internal sealed class Caller
     /// <summary>True if the caller may do everything that the silo's operator may.</summary>
     public bool IsOperator => Kind is CallerKind.LocalOperator or CallerKind.Operator;
 
-    /// <summary>True if the connection came in by the TLS port for peers and clients. That port serves nothing to operators.</summary>
+    /// <summary>
+    /// True if the connection came in by the TLS port for peers and clients. That port serves nothing to operators.
+    /// </summary>
     public bool IsOverTls => Connection.IsOverTls;
 
     /// <summary>The address of the connection. Headers that a proxy adds do not change it.</summary>
     public IPAddress Address => Connection.Address;
 
-    /// <summary>The client whose key the connection has proven; null if none. The client may still not be allowed to use this cluster.</summary>
+    /// <summary>
+    /// The client whose key the connection has proven; null if none. The client may still not be allowed to use this
+    /// cluster.
+    /// </summary>
     public ClientId? Client => Connection.Client;
 
-    /// <summary>True if the request addresses the silo by a host name that the silo does not know. Another site can point its own name at the silo,
-    /// so that the browser takes its page for the silo's.</summary>
+    /// <summary>
+    /// True if the request addresses the silo by a host name that the silo does not know. Another site can point its
+    /// own name at the silo, so that the browser takes its page for the silo's.
+    /// </summary>
     public bool AsksByForeignName { get; private init; }
 
-    /// <summary>True if a browser says that the request comes from another site's page. Other programs send no such headers.</summary>
+    /// <summary>
+    /// True if a browser says that the request comes from another site's page. Other programs send no such headers.
+    /// </summary>
     public bool IsForeignPage { get; private init; }
 
     /// <summary>True if the request has a token, but not the silo's.</summary>
@@ -54,17 +75,27 @@ internal sealed class Caller
     public static Caller Of(HttpContext context)
     {
         ArgumentNullException.ThrowIfNull(context);
-        if (context.Features.Get<Caller>() is { } known) return known;
+        if (context.Features.Get<Caller>() is { } known)
+            return known;
         var connection = context.Features.Get<ConnectionIdentity>() ?? ConnectionIdentity.Unknown;
-        var caller = Identify(context.Request, connection, context.RequestServices.GetService<OperatorAccess>() ?? new());
+        var caller = Identify(
+            context.Request,
+            connection,
+            context.RequestServices.GetService<OperatorAccess>() ?? new()
+        );
         caller.Connection.Place?.Use(isProven: caller.Kind == CallerKind.Operator);
         context.Features.Set(caller);
         return caller;
     }
 
-    /// <summary>True if this connection may bring messages of a client, and hear the replies. Over TLS, it must have proven the client's key.</summary>
-    /// <remarks>A faulty replica has the signed requests of all clients. It could repeat them here, listen to the replies, and have old sessions opened
-    /// again: replicas accept less of what a peer passes on.</remarks>
+    /// <summary>
+    /// True if this connection may bring messages of a client, and hear the replies. Over TLS, it must have proven the
+    /// client's key.
+    /// </summary>
+    /// <remarks>
+    /// A faulty replica has the signed requests of all clients. It could repeat them here, listen to the replies, and
+    /// have old sessions opened again: replicas accept less of what a peer passes on.
+    /// </remarks>
     internal bool MaySpeakFor(ClientId client) => !IsOverTls || Client == client;
 
     private static Caller Identify(HttpRequest request, ConnectionIdentity connection, OperatorAccess access)
@@ -72,13 +103,29 @@ internal sealed class Caller
         var host = request.Host.Host;
         var isLocalName = host.Length == 0 || IsLocalName(host); // every browser sends a host
         var header = request.Headers.Authorization.ToString();
-        var token = header.StartsWith(TokenScheme, StringComparison.OrdinalIgnoreCase) ? header[TokenScheme.Length..].Trim() : null;
-        var isTokenRight = token is not null && access.Token.Length > 0 && CryptographicOperations.FixedTimeEquals(HashOf(token), HashOf(access.Token));
-        var isLocal = connection.IsLocal && isLocalName && access.Token.Length == 0 && !Array.Exists(ProxyHeaders, request.Headers.ContainsKey);
-        var kind = connection.IsOverTls ? connection.Kind : isTokenRight ? CallerKind.Operator : isLocal ? CallerKind.LocalOperator : CallerKind.Stranger;
+        var token = header.StartsWith(TokenScheme, StringComparison.OrdinalIgnoreCase)
+            ? header[TokenScheme.Length..].Trim()
+            : null;
+        var isTokenRight =
+            token is not null
+            && access.Token.Length > 0
+            && CryptographicOperations.FixedTimeEquals(HashOf(token), HashOf(access.Token));
+        var isLocal =
+            connection.IsLocal
+            && isLocalName
+            && access.Token.Length == 0
+            && !Array.Exists(ProxyHeaders, request.Headers.ContainsKey);
+        var kind =
+            connection.IsOverTls ? connection.Kind
+            : isTokenRight ? CallerKind.Operator
+            : isLocal ? CallerKind.LocalOperator
+            : CallerKind.Stranger;
         return new(connection, kind)
         {
-            AsksByForeignName = !isLocalName && !IPAddress.TryParse(host, out _) && !access.Hosts.Contains(host, StringComparer.OrdinalIgnoreCase),
+            AsksByForeignName =
+                !isLocalName
+                && !IPAddress.TryParse(host, out _)
+                && !access.Hosts.Contains(host, StringComparer.OrdinalIgnoreCase),
             IsForeignPage = IsOfAnotherSite(request),
             HasWrongToken = token is not null && !isTokenRight,
         };
@@ -87,10 +134,14 @@ internal sealed class Caller
     private static bool IsOfAnotherSite(HttpRequest request)
     {
         var site = request.Headers["Sec-Fetch-Site"];
-        if (site.Count > 0 && site != "same-origin" && site != "none") return true;
+        if (site.Count > 0 && site != "same-origin" && site != "none")
+            return true;
         var origin = request.Headers.Origin;
         return origin.Count > 0
-            && !(Uri.TryCreate(origin.ToString(), UriKind.Absolute, out var uri) && string.Equals(uri.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase));
+            && !(
+                Uri.TryCreate(origin.ToString(), UriKind.Absolute, out var uri)
+                && string.Equals(uri.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase)
+            );
     }
 
     private static bool IsLocalName(string host)
@@ -101,7 +152,8 @@ internal sealed class Caller
             || (IPAddress.TryParse(name.Trim('[', ']'), out var address) && IPAddress.IsLoopback(address));
     }
 
-    private static byte[] HashOf(string token) => SHA256.HashData(Encoding.UTF8.GetBytes(token)); // hashes have equal lengths, whatever the caller sends
+    // Hashes have equal lengths, whatever the caller sends.
+    private static byte[] HashOf(string token) => SHA256.HashData(Encoding.UTF8.GetBytes(token));
 }
 
 /// <summary>What a silo knows about the other end of a connection.</summary>

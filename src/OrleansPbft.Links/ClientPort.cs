@@ -9,15 +9,21 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Links;
 
-/// <summary>Accepts clients from outside the process. Their authentic requests and reads go to the replicas, and the replies come back.</summary>
-/// <remarks>A client that misbehaves is disconnected and costs the others nothing: <see cref="ClientPortOptions"/> limits everything it can occupy.
-/// Whatever is refused is counted by reason.</remarks>
+/// <summary>
+/// Accepts clients from outside the process. Their authentic requests and reads go to the replicas, and the replies
+/// come back.
+/// </summary>
+/// <remarks>
+/// A client that misbehaves is disconnected and costs the others nothing: <see cref="ClientPortOptions"/> limits
+/// everything it can occupy. Whatever is refused is counted by reason.
+/// </remarks>
 internal sealed class ClientPort : IHostedLifecycleService
 {
     private readonly IClientGateway _gateway;
     private readonly ClientPortOptions _options;
+
     // How many clients' limits are remembered.
-    private const int ClientsMax = 16_384;
+    private const int MaxClients = 16_384;
 
     private readonly ClientPortMetrics _metrics;
     private readonly RejectBudget _rejects;
@@ -34,7 +40,8 @@ internal sealed class ClientPort : IHostedLifecycleService
         IOptions<ClientPortOptions> options,
         IMeterFactory meters,
         TimeProvider time,
-        ILogger<ClientPort> log)
+        ILogger<ClientPort> log
+    )
     {
         ArgumentNullException.ThrowIfNull(gateway);
         ArgumentNullException.ThrowIfNull(options);
@@ -43,20 +50,34 @@ internal sealed class ClientPort : IHostedLifecycleService
         _metrics = new(meters);
         _time = time;
         _log = log;
-        _rejects = new(Math.Max(1, _options.RejectsPerSecondMax), time);
-        _offenders = new(Math.Max(1, _options.OffencesPerSecondMax), time);
-        _pace = new(_options.RefusalsPerSecondMax, ClientsMax, time);
+        _rejects = new(Math.Max(1, _options.MaxRejectsPerSecond), time);
+        _offenders = new(Math.Max(1, _options.MaxOffencesPerSecond), time);
+        _pace = new(_options.MaxRefusalsPerSecond, MaxClients, time);
         var limits = gateway.Opener.Limits;
-        Require(nameof(_options.MessageBytesMax), _options.MessageBytesMax, limits.RequestBytesMax, nameof(ProtocolOptions.RequestBytesMax));
-        Require(nameof(_options.ReplyBytesMax), _options.ReplyBytesMax, limits.ReplyBytesMax, nameof(ProtocolOptions.ResultBytesMax));
+        Require(
+            nameof(_options.MaxMessageBytes),
+            _options.MaxMessageBytes,
+            limits.MaxRequestBytes,
+            nameof(ProtocolOptions.MaxRequestBytes)
+        );
+        Require(
+            nameof(_options.MaxReplyBytes),
+            _options.MaxReplyBytes,
+            limits.MaxReplyBytes,
+            nameof(ProtocolOptions.MaxResultBytes)
+        );
     }
 
-    private static void Require(string name, int value, int envelopeBytesMax, string because)
+    private static void Require(string name, int value, int maxEnvelopeBytes, string because)
     {
-        var min = LinkFrame.BytesOf(envelopeBytesMax);
-        if (value >= min) return;
+        var min = LinkFrame.BytesOf(maxEnvelopeBytes);
+        if (value >= min)
+            return;
         throw new OptionsValidationException(
-            nameof(ClientPortOptions), typeof(ClientPortOptions), [$"ClientPort:{name} ({value}) must be at least {min}, for the cluster's {because}."]);
+            nameof(ClientPortOptions),
+            typeof(ClientPortOptions),
+            [$"ClientPort:{name} ({value}) must be at least {min}, for the cluster's {because}."]
+        );
     }
 
     /// <summary>How many connections are open.</summary>
@@ -81,17 +102,20 @@ internal sealed class ClientPort : IHostedLifecycleService
             var waiting = Task.Delay(wait, _time, context.RequestAborted);
             _metrics.OnDelayed(); // after the delay has begun: tests rely on that
             await waiting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (context.RequestAborted.IsCancellationRequested) return;
+            if (context.RequestAborted.IsCancellationRequested)
+                return;
         }
 
-        using var socket = await context.WebSockets.AcceptWebSocketAsync(new WebSocketAcceptContext
-        {
-            SubProtocol = context.WebSockets.WebSocketRequestedProtocols.Contains(LinkFrame.SubprotocolWithTraces)
-                ? LinkFrame.SubprotocolWithTraces
-                : LinkFrame.Subprotocol,
-            KeepAliveInterval = _options.SilenceMax,
-            KeepAliveTimeout = _options.SilenceMax,
-        });
+        using var socket = await context.WebSockets.AcceptWebSocketAsync(
+            new WebSocketAcceptContext
+            {
+                SubProtocol = context.WebSockets.WebSocketRequestedProtocols.Contains(LinkFrame.SubprotocolWithTraces)
+                    ? LinkFrame.SubprotocolWithTraces
+                    : LinkFrame.Subprotocol,
+                KeepAliveInterval = _options.MaxSilence,
+                KeepAliveTimeout = _options.MaxSilence,
+            }
+        );
         await ServeAsync(context.Connection.Id, caller, socket);
     }
 
@@ -99,7 +123,8 @@ internal sealed class ClientPort : IHostedLifecycleService
     public Task StoppingAsync(CancellationToken cancellationToken)
     {
         _isStopping = true;
-        foreach (var connection in _connections.Keys) connection.BeginClose(CloseCause.Shutdown);
+        foreach (var connection in _connections.Keys)
+            connection.BeginClose(CloseCause.Shutdown);
         return Task.CompletedTask;
     }
 
@@ -115,10 +140,22 @@ internal sealed class ClientPort : IHostedLifecycleService
 
     private async Task ServeAsync(string name, Caller caller, WebSocket socket)
     {
-        using var connection = new ClientPortConnection(socket, caller, _gateway, _options, _rejects, _pace, Turns, _metrics, _time);
+        using var connection = new ClientPortConnection(
+            socket,
+            caller,
+            _gateway,
+            _options,
+            _rejects,
+            _pace,
+            Turns,
+            _metrics,
+            _time
+        );
         _connections.TryAdd(connection, true);
         _log.ConnectionOpened(name, Connections);
-        if (_isStopping) connection.BeginClose(CloseCause.Shutdown); // the port may have stopped before this connection was in the list
+        // The port may have stopped before this connection was in the list.
+        if (_isStopping)
+            connection.BeginClose(CloseCause.Shutdown);
         var cause = CloseCause.Lost;
         try
         {
@@ -127,7 +164,9 @@ internal sealed class ClientPort : IHostedLifecycleService
         finally
         {
             _connections.TryRemove(connection, out _);
-            if (cause.IsOffence() || caller.Connection.Place is { HeldTooMuch: true }) _offenders.Charge(caller.Connection.Owner); // else the client would reconnect at once
+            // Else the client would reconnect at once.
+            if (cause.IsOffence() || caller.Connection.Place is { HeldTooMuch: true })
+                _offenders.Charge(caller.Connection.Owner);
             _metrics.OnClosed(cause);
             _log.ConnectionClosed(name, cause);
         }
@@ -137,25 +176,41 @@ internal sealed class ClientPort : IHostedLifecycleService
     {
         if (!context.WebSockets.IsWebSocketRequest)
         {
-            return new("NotWebSocket", StatusCodes.Status400BadRequest, "This is the client port. It accepts only WebSocket connections. For HTTP, see /openapi/v1.json.");
+            return new(
+                "NotWebSocket",
+                StatusCodes.Status400BadRequest,
+                "This is the client port. It accepts only WebSocket connections. For HTTP, see /openapi/v1.json."
+            );
         }
 
         var offered = context.WebSockets.WebSocketRequestedProtocols;
         if (!offered.Contains(LinkFrame.Subprotocol) && !offered.Contains(LinkFrame.SubprotocolWithTraces))
         {
-            return new("OtherProtocol", StatusCodes.Status400BadRequest, $"The client port requires the WebSocket subprotocol {LinkFrame.Subprotocol}.");
+            return new(
+                "OtherProtocol",
+                StatusCodes.Status400BadRequest,
+                $"The client port requires the WebSocket subprotocol {LinkFrame.Subprotocol}."
+            );
         }
 
         // A web page that somebody in this network opens must not reach the cluster through their browser.
         if (Caller.Of(context).IsForeignPage)
         {
-            return new("OtherOrigin", StatusCodes.Status403Forbidden, "Web pages of other sites may not use the client port.");
+            return new(
+                "OtherOrigin",
+                StatusCodes.Status403Forbidden,
+                "Web pages of other sites may not use the client port."
+            );
         }
 
         var cluster = context.Request.Query["cluster"].ToString();
         if (cluster.Length > 0 && cluster != _gateway.Cluster.ToString())
         {
-            return new("OtherCluster", StatusCodes.Status421MisdirectedRequest, $"This silo serves the cluster {_gateway.Cluster}.");
+            return new(
+                "OtherCluster",
+                StatusCodes.Status421MisdirectedRequest,
+                $"This silo serves the cluster {_gateway.Cluster}."
+            );
         }
 
         return _isStopping ? new("Stopping", StatusCodes.Status503ServiceUnavailable, "This silo is stopping.") : null;

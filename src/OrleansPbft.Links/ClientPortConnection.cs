@@ -5,35 +5,48 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Links;
 
 /// <summary>One open connection of a client port. One loop reads and verifies, another sends.</summary>
-/// <remarks>The reading loop verifies each request before it reads on. So a client that sends
-/// faster than this fills only its own TCP window. Only a few connections of a port verify at a time, and the others wait for one of the
-/// <paramref name="turns"/>. If hundreds waited in the thread pool, the replica's own work would wait behind them, and its peers would think it faulty.</remarks>
+/// <remarks>
+/// The reading loop verifies each request before it reads on. So a client that sends faster than this fills only its
+/// own TCP window. Only a few connections of a port verify at a time, and the others wait for one of the
+/// <paramref name="turns"/>. If hundreds waited in the thread pool, the replica's own work would wait behind them, and
+/// its peers would think it faulty.
+/// </remarks>
 internal sealed class ClientPortConnection(
-    WebSocket socket, Caller caller, IClientGateway gateway, ClientPortOptions options, RejectBudget budget, ClientPace pace, SemaphoreSlim turns,
-    ClientPortMetrics metrics, TimeProvider time)
-    : IReplyReceiver, IDisposable
+    WebSocket socket,
+    Caller caller,
+    IClientGateway gateway,
+    ClientPortOptions options,
+    RejectBudget budget,
+    ClientPace pace,
+    SemaphoreSlim turns,
+    ClientPortMetrics metrics,
+    TimeProvider time
+) : IReplyReceiver, IDisposable
 {
     // A connection that would have to pause for longer than this, because of rejected envelopes, is closed.
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(2);
 
     // After this many frames, other connections get the thread.
     private const int FramesPerTurn = 32;
 
-    // After this many held-back frames, nothing is read for a while: even reading them only to drop them takes time from the other clients.
-    // Each frame that is looked at makes up for several. A client that is held back now and then, in an overload that others share in,
-    // would only lose time by pausing.
-    private const int HeldBackMax = 32;
+    // After this many held-back frames, nothing is read for a while: even reading them only to drop them takes time
+    // from the other clients. Each frame that is looked at makes up for several. A client that is held back now and
+    // then, in an overload that others share in, would only lose time by pausing.
+    private const int MaxHeldBack = 32;
     private const int HeldBackMadeUp = 8;
     private static readonly TimeSpan HeldBackPause = TimeSpan.FromMilliseconds(50);
 
-    // Held memory is reported only after it changed by this much, because each report takes a lock that all connections share.
+    // Held memory is reported only after it changed by this much, because each report takes a lock that all connections
+    // share.
     private const int HeldStep = 64 << 10;
 
     private readonly WireLimits _limits = gateway.Opener.Limits;
     private readonly AskedRequests _asked = new(new(gateway.Opener.Limits.Replicas));
-    private readonly FramePump _pump = new(options.ReplyBytesMax, options.PackedBytes);
+    private readonly FramePump _pump = new(options.MaxReplyBytes, options.PackedBytes);
     private readonly CancellationTokenSource _abort = new(Timeout.InfiniteTimeSpan, time);
-    private readonly Queue<ClientId> _clients = []; // this and the fields below, up to the blank line: only for the reading loop
+
+    // This and the fields below, up to the blank line: only for the reading loop.
+    private readonly Queue<ClientId> _clients = [];
     private readonly HashSet<ClientId> _isClient = [];
     private IClientLink _link = null!; // set before anything is read
     private ReadOnlyMemory<byte> _lastEnvelope;
@@ -65,19 +78,25 @@ internal sealed class ClientPortConnection(
             caller.Connection.Place?.Use(isProven: false); // a use, but no new proof
         }
 
-        if (ReplyHeader.IsRefusal(envelope, _limits, out var refused) && _asked.Refuse(refused, from)) pace.Charge(refused.Client);
+        if (ReplyHeader.IsRefusal(envelope, _limits, out var refused) && _asked.Refuse(refused, from))
+            pace.Charge(refused.Client);
         var dropped = _pump.AddDroppingOldest(from, envelope);
-        if (dropped > 0) metrics.OnDropped(dropped);
-        if (Math.Abs(_pump.Bytes - Volatile.Read(ref _repliesHeld)) >= HeldStep) HoldReplies();
+        if (dropped > 0)
+            metrics.OnDropped(dropped);
+        if (Math.Abs(_pump.Bytes - Volatile.Read(ref _repliesHeld)) >= HeldStep)
+            HoldReplies();
     }
 
-    /// <summary>Starts to close the connection: first sends what is waiting, then a close message. The connection ends when the client answers or the
-    /// time-out expires. Only the first cause counts.</summary>
+    /// <summary>
+    /// Starts to close the connection: first sends what is waiting, then a close message. The connection ends when the
+    /// client answers or the time-out expires. Only the first cause counts.
+    /// </summary>
     public void BeginClose(CloseCause cause)
     {
         lock (_gate)
         {
-            if (_ended || _cause is not null) return;
+            if (_ended || _cause is not null)
+                return;
             _cause = cause;
             _abort.CancelAfter(options.CloseTimeout);
         }
@@ -89,25 +108,33 @@ internal sealed class ClientPortConnection(
     public async Task<CloseCause> RunAsync()
     {
         _link = gateway.Attach(this);
-        if (caller.Client is { } holder) Greet(holder);
-        using var reader = new MessageReader(options.MessageBytesMax, onGrown: HoldMessage);
+        if (caller.Client is { } holder)
+            Greet(holder);
+        using var reader = new MessageReader(options.MaxMessageBytes, onGrown: HoldMessage);
         _reader = reader;
         var sending = SendAllAsync();
         try
         {
             await using var timer = time.CreateTimer(
-                static connection => ((ClientPortConnection)connection!).OnTimer(), this, LookEvery(), LookEvery());
+                static connection => ((ClientPortConnection)connection!).OnTimer(),
+                this,
+                LookEvery(),
+                LookEvery()
+            );
             metrics.OnOpened(); // now its limits hold
             await ReceiveToTheEndAsync(reader);
         }
         finally
         {
-            if (socket.State is not (WebSocketState.CloseReceived or WebSocketState.Closed)) Abort(CloseCause.Lost);
+            if (socket.State is not (WebSocketState.CloseReceived or WebSocketState.Closed))
+                Abort(CloseCause.Lost);
             await sending;
-            foreach (var client in _clients) _link.Unregister(client);
+            foreach (var client in _clients)
+                _link.Unregister(client);
         }
 
-        lock (_gate) return _cause!.Value;
+        lock (_gate)
+            return _cause!.Value;
     }
 
     private void Greet(ClientId client)
@@ -138,7 +165,8 @@ internal sealed class ClientPortConnection(
         try
         {
             BeginClose(await ReceiveAllAsync(reader));
-            if (!await reader.TryDrainAsync(socket, options.MessageBytesMax, _abort.Token)) Abort(CloseCause.Lost);
+            if (!await reader.TryDrainAsync(socket, options.MaxMessageBytes, _abort.Token))
+                Abort(CloseCause.Lost);
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException)
         {
@@ -152,8 +180,10 @@ internal sealed class ClientPortConnection(
         {
             switch (await reader.ReadAsync(socket, _abort.Token))
             {
-                case MessageReadResult.Closed: return CloseCause.ByClient;
-                case MessageReadResult.NotBinary: return CloseCause.NotBinary;
+                case MessageReadResult.Closed:
+                    return CloseCause.ByClient;
+                case MessageReadResult.NotBinary:
+                    return CloseCause.NotBinary;
                 case MessageReadResult.TooLarge:
                     metrics.OnRejected(RejectReason.TooLarge);
                     return CloseCause.MessageTooLarge;
@@ -162,19 +192,21 @@ internal sealed class ClientPortConnection(
             var position = 0;
             do
             {
-                if (_frames >= FramesPerTurn || !turns.Wait(0)) await WaitForTurnAsync();
+                if (_frames >= FramesPerTurn || !turns.Wait(0))
+                    await WaitForTurnAsync();
                 try
                 {
-                    if (OnFrames(reader.Message, ref position) is { } cause) return cause;
+                    if (OnFrames(reader.Message, ref position) is { } cause)
+                        return cause;
                 }
                 finally
                 {
                     turns.Release();
                 }
 
-                if (_pause > TimeSpan.Zero) await PauseAsync();
-            }
-            while (position < reader.Message.Length);
+                if (_pause > TimeSpan.Zero)
+                    await PauseAsync();
+            } while (position < reader.Message.Length);
             _lastEnvelope = default;
         }
     }
@@ -197,7 +229,13 @@ internal sealed class ClientPortConnection(
     {
         try
         {
-            await _pump.RunAsync(socket, options.SilenceMax, time, onUnread: () => Abort(CloseCause.NotReading), _abort.Token);
+            await _pump.RunAsync(
+                socket,
+                options.MaxSilence,
+                time,
+                onUnread: () => Abort(CloseCause.NotReading),
+                _abort.Token
+            );
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException)
         {
@@ -210,7 +248,8 @@ internal sealed class ClientPortConnection(
         BeginClose(cause);
         lock (_gate)
         {
-            if (!_ended) _abort.Cancel();
+            if (!_ended)
+                _abort.Cancel();
         }
     }
 
@@ -221,7 +260,13 @@ internal sealed class ClientPortConnection(
         {
             _frames++;
             LinkNotice.TryReadTrace(ref frames, out var traceParent);
-            var reason = LinkFrame.TryRead(ref frames, _limits.Replicas, _limits.RequestBytesMax, out var to, out var envelope);
+            var reason = LinkFrame.TryRead(
+                ref frames,
+                _limits.Replicas,
+                _limits.MaxRequestBytes,
+                out var to,
+                out var envelope
+            );
             if (reason != RejectReason.None)
             {
                 metrics.OnRejected(reason);
@@ -233,34 +278,45 @@ internal sealed class ClientPortConnection(
             {
                 metrics.OnRejected(reason);
                 _pause = budget.Charge();
-                if (++_rejects > options.RejectsMax || _pause > PauseMax) return CloseCause.TooManyRejects;
+                if (++_rejects > options.MaxRejects || _pause > MaxPause)
+                    return CloseCause.TooManyRejects;
             }
 
-            if (frames.Remaining == 0 || _pause > TimeSpan.Zero) break;
+            if (frames.Remaining == 0 || _pause > TimeSpan.Zero)
+                break;
         }
 
         position += frames.Position;
         return null;
     }
 
-    /// <summary>Hands an authentic request or read to its replica. Drops anything else and returns the reason.</summary>
+    /// <summary>
+    /// Hands an authentic request or read to its replica. Drops anything else and returns the reason.
+    /// </summary>
     private RejectReason TryAdmit(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
-        if (!gateway.Serves(to)) return RejectReason.SenderNotInCluster;
+        if (!gateway.Serves(to))
+            return RejectReason.SenderNotInCluster;
         IClientMessage? opened = null;
 
-        // A request or read for all replicas comes once for each of them. It is verified and copied only once. The others
-        // open it again, because each has a MAC of its own.
+        // A request or read for all replicas comes once for each of them. It is verified and copied only once. The
+        // others open it again, because each has a MAC of its own.
         if (_lastEnvelope.IsEmpty || _lastTo.Contains(to) || !envelope.Span.SequenceEqual(_lastEnvelope.Span))
         {
             var reason = EnvelopeFrame.TryRead(envelope, _limits, out var frame);
-            if (reason != RejectReason.None) return reason;
-            var isOfClients = EnvelopeEncoding.IsOfClients(frame.Kind) || (frame.Kind == MessageKind.SessionKey && frame.IsFromClient);
-            if (!isOfClients) return RejectReason.WrongSender;
-            if (frame.Cluster != gateway.Cluster) return RejectReason.WrongCluster;
+            if (reason != RejectReason.None)
+                return reason;
+            var isOfClients =
+                EnvelopeEncoding.IsOfClients(frame.Kind)
+                || (frame.Kind == MessageKind.SessionKey && frame.IsFromClient);
+            if (!isOfClients)
+                return RejectReason.WrongSender;
+            if (frame.Cluster != gateway.Cluster)
+                return RejectReason.WrongCluster;
 
             var claimed = ClientId.Of(frame.ClientKey.Span);
-            if (!caller.MaySpeakFor(claimed)) return RejectReason.WrongSender;
+            if (!caller.MaySpeakFor(claimed))
+                return RejectReason.WrongSender;
             if (pace.IsHeldBack(claimed))
             {
                 metrics.OnHeldBack();
@@ -271,9 +327,13 @@ internal sealed class ClientPortConnection(
             _heldBack = Math.Max(0, _heldBack - HeldBackMadeUp);
             ReadOnlyMemory<byte> copy = envelope.ToArray(); // replicas keep it, but the buffer is reused
             reason = gateway.OpenerOf(to).TryOpenOfClient(copy, out var client, out opened);
-            if (reason == RejectReason.ClientNotAllowed) SayNotListed(claimed);
-            if (reason != RejectReason.None) return reason;
-            if (pace.IsRepeated(frame.Signature.Span)) pace.Charge(client); // not before the signature is proven: anybody can name this client
+            if (reason == RejectReason.ClientNotAllowed)
+                SayNotListed(claimed);
+            if (reason != RejectReason.None)
+                return reason;
+            // Not before the signature is proven: anybody can name this client.
+            if (pace.IsRepeated(frame.Signature.Span))
+                pace.Charge(client);
             _lastEnvelope = copy;
             _lastTo = ReplicaSet.Empty;
             _lastRequest = ReplyHeader.AnswerTo(frame, client);
@@ -292,7 +352,8 @@ internal sealed class ClientPortConnection(
 
     private void HoldBack()
     {
-        if (++_heldBack < HeldBackMax) return;
+        if (++_heldBack < MaxHeldBack)
+            return;
         _heldBack = 0;
         _pause = HeldBackPause;
     }
@@ -300,14 +361,15 @@ internal sealed class ClientPortConnection(
     private void SayNotListed(ClientId client)
     {
         var dropped = _pump.AddDroppingOldest(new(LinkNotice.Replica), LinkNotice.OfNotListed(client));
-        if (dropped > 0) metrics.OnDropped(dropped);
+        if (dropped > 0)
+            metrics.OnDropped(dropped);
     }
 
     private void Register(ClientId client)
     {
         if (_isClient.Add(client))
         {
-            if (_clients.Count == options.ClientsPerConnectionMax)
+            if (_clients.Count == options.MaxClientsPerConnection)
             {
                 var first = _clients.Dequeue();
                 _isClient.Remove(first);
@@ -332,22 +394,30 @@ internal sealed class ClientPortConnection(
         caller.Connection.Place?.Hold((long)Volatile.Read(ref _repliesHeld) + Volatile.Read(ref _messageHeld));
     }
 
-    /// <summary>Closes the connection if the client has been idle for too long, or takes too long for one message.</summary>
+    /// <summary>
+    /// Closes the connection if the client has been idle for too long, or takes too long for one message.
+    /// </summary>
     private void OnTimer()
     {
-        if (Volatile.Read(ref _repliesHeld) > 0) HoldReplies(); // the client may have read some meanwhile
+        if (Volatile.Read(ref _repliesHeld) > 0)
+            HoldReplies(); // the client may have read some meanwhile
         var limit = _hasRequested ? options.IdleTimeout : options.FirstRequestTimeout;
-        if (time.GetElapsedTime(Volatile.Read(ref _lastRequestAt)) >= limit) BeginClose(CloseCause.Idle);
-        if (_reader is not { IsInMessage: true, Messages: var number }) return;
+        if (time.GetElapsedTime(Volatile.Read(ref _lastRequestAt)) >= limit)
+            BeginClose(CloseCause.Idle);
+        if (_reader is not { IsInMessage: true, Messages: var number })
+            return;
 
         // The time starts when this timer first sees the message, so a message may take up to 1.5 times the limit.
-        if (_message.Number != number) _message = (number, time.GetTimestamp());
-        else if (time.GetElapsedTime(_message.At) >= options.MessageTimeout) BeginClose(CloseCause.MessageTimeout);
+        if (_message.Number != number)
+            _message = (number, time.GetTimestamp());
+        else if (time.GetElapsedTime(_message.At) >= options.MessageTimeout)
+            BeginClose(CloseCause.MessageTimeout);
     }
 
     private TimeSpan LookEvery()
     {
-        var shortest = options.FirstRequestTimeout < options.IdleTimeout ? options.FirstRequestTimeout : options.IdleTimeout;
+        var shortest =
+            options.FirstRequestTimeout < options.IdleTimeout ? options.FirstRequestTimeout : options.IdleTimeout;
         return (shortest < options.MessageTimeout ? shortest : options.MessageTimeout) / 2;
     }
 }

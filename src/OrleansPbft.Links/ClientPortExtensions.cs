@@ -11,25 +11,39 @@ namespace OrleansPbft.Links;
 /// <summary>Adds a client port to a host.</summary>
 internal static class ClientPortExtensions
 {
-    /// <summary>Adds the client port. The host must also supply an <see cref="IClientGateway"/> and call <see cref="MapPbftClientPort"/>.</summary>
+    /// <summary>
+    /// Adds the client port. The host must also supply an <see cref="IClientGateway"/> and call
+    /// <see cref="MapPbftClientPort"/>.
+    /// </summary>
     /// <param name="services">The host's services.</param>
     /// <param name="configure">Sets the limits of the port. The host does not start with contradictory ones.</param>
-    public static IServiceCollection AddPbftClientPort(this IServiceCollection services, Action<ClientPortOptions>? configure = null)
+    public static IServiceCollection AddPbftClientPort(
+        this IServiceCollection services,
+        Action<ClientPortOptions>? configure = null
+    )
     {
         ArgumentNullException.ThrowIfNull(services);
         var options = services.AddOptionsWithValidateOnStart<ClientPortOptions, ClientPortOptionsValidator>();
-        if (configure is not null) options.Configure(configure);
+        if (configure is not null)
+            options.Configure(configure);
         services.AddMetrics();
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton<ClientPort>();
 
-        // Services stop in reverse order. So the port stays open while a primary hands over, and its clients need not reconnect at the same time.
-        services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(static provider => provider.GetRequiredService<ClientPort>()));
+        // Services stop in reverse order. So the port stays open while a primary hands over, and its clients need not
+        // reconnect at the same time.
+        services.Insert(
+            0,
+            ServiceDescriptor.Singleton<IHostedService>(static provider => provider.GetRequiredService<ClientPort>())
+        );
         return services;
     }
 
     /// <summary>Serves the client port at <paramref name="pattern"/>.</summary>
-    public static IEndpointConventionBuilder MapPbftClientPort(this IEndpointRouteBuilder endpoints, string pattern = LinkFrame.ClientPath)
+    public static IEndpointConventionBuilder MapPbftClientPort(
+        this IEndpointRouteBuilder endpoints,
+        string pattern = LinkFrame.ClientPath
+    )
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         var port = endpoints.ServiceProvider.GetRequiredService<ClientPort>();
@@ -44,5 +58,7 @@ internal static class ClientPortExtensions
 internal sealed class ClientPortOptionsValidator : IValidateOptions<ClientPortOptions>
 {
     public ValidateOptionsResult Validate(string? name, ClientPortOptions options) =>
-        options.Problems() is { Count: > 0 } problems ? ValidateOptionsResult.Fail(problems) : ValidateOptionsResult.Success;
+        options.Problems() is { Count: > 0 } problems
+            ? ValidateOptionsResult.Fail(problems)
+            : ValidateOptionsResult.Success;
 }

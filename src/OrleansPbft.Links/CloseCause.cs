@@ -43,26 +43,28 @@ internal static class CloseCauses
     public static bool IsOffence(this CloseCause cause) =>
         cause is CloseCause.MessageTooLarge or CloseCause.NotBinary or CloseCause.BadFrame or CloseCause.TooManyRejects;
 
-    public static WebSocketCloseStatus Status(this CloseCause cause) => cause switch
-    {
-        CloseCause.ByClient or CloseCause.Lost => WebSocketCloseStatus.NormalClosure,
-        CloseCause.MessageTooLarge => WebSocketCloseStatus.MessageTooBig,
-        CloseCause.NotBinary => WebSocketCloseStatus.InvalidMessageType,
-        CloseCause.BadFrame => WebSocketCloseStatus.InvalidPayloadData,
-        CloseCause.Shutdown => WebSocketCloseStatus.EndpointUnavailable,
-        _ => WebSocketCloseStatus.PolicyViolation,
-    };
+    public static WebSocketCloseStatus Status(this CloseCause cause) =>
+        cause switch
+        {
+            CloseCause.ByClient or CloseCause.Lost => WebSocketCloseStatus.NormalClosure,
+            CloseCause.MessageTooLarge => WebSocketCloseStatus.MessageTooBig,
+            CloseCause.NotBinary => WebSocketCloseStatus.InvalidMessageType,
+            CloseCause.BadFrame => WebSocketCloseStatus.InvalidPayloadData,
+            CloseCause.Shutdown => WebSocketCloseStatus.EndpointUnavailable,
+            _ => WebSocketCloseStatus.PolicyViolation,
+        };
 
-    public static string Reason(this CloseCause cause) => cause switch
-    {
-        CloseCause.MessageTooLarge => "The message is too long.",
-        CloseCause.NotBinary => "Messages must be binary.",
-        CloseCause.BadFrame => "The message is not made of whole frames.",
-        CloseCause.TooManyRejects => "Too many envelopes were rejected.",
-        CloseCause.Idle => "No request came in time.",
-        CloseCause.MessageTimeout => "The message took too long.",
-        CloseCause.NotReading => "Replies were not read.",
-        CloseCause.Shutdown => "The silo is stopping.",
-        _ => "",
-    };
+    public static string Reason(this CloseCause cause) =>
+        cause switch
+        {
+            CloseCause.MessageTooLarge => "The message is too long.",
+            CloseCause.NotBinary => "Messages must be binary.",
+            CloseCause.BadFrame => "The message is not made of whole frames.",
+            CloseCause.TooManyRejects => "Too many envelopes were rejected.",
+            CloseCause.Idle => "No request came in time.",
+            CloseCause.MessageTimeout => "The message took too long.",
+            CloseCause.NotReading => "Replies were not read.",
+            CloseCause.Shutdown => "The silo is stopping.",
+            _ => "",
+        };
 }

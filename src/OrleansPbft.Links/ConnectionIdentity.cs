@@ -6,7 +6,9 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Links;
 
-/// <summary>What a connection has proven about the other side before its first request. <see cref="Caller"/> decides by it.</summary>
+/// <summary>
+/// What a connection has proven about the other side before its first request. <see cref="Caller"/> decides by it.
+/// </summary>
 internal sealed class ConnectionIdentity
 {
     /// <summary>Stands for a connection that no <see cref="ConnectionGuard"/> has seen. It proves nothing.</summary>
@@ -25,8 +27,10 @@ internal sealed class ConnectionIdentity
 
     public CallerKind Kind { get; private init; }
 
-    /// <summary>The owner whose share of the places this connection takes: the client if it is listed, because nobody else has its key, else the
-    /// address. A whole IPv6 network counts as one address.</summary>
+    /// <summary>
+    /// The owner whose share of the places this connection takes: the client if it is listed, because nobody else has
+    /// its key, else the address. A whole IPv6 network counts as one address.
+    /// </summary>
     public object Owner { get; private init; } = IPAddress.None;
 
     /// <summary>The place it takes; null where places are not counted.</summary>
@@ -49,13 +53,29 @@ internal sealed class ConnectionIdentity
     /// <param name="membership">Has the replicas' keys; null where there are none.</param>
     /// <param name="opener">Knows which clients are allowed; null where there are none.</param>
     /// <param name="now">The time to compare the certificate's dates with.</param>
-    public static ConnectionIdentity OfTls(ConnectionContext connection, Membership? membership, EnvelopeOpener? opener, DateTimeOffset now)
+    public static ConnectionIdentity OfTls(
+        ConnectionContext connection,
+        Membership? membership,
+        EnvelopeOpener? opener,
+        DateTimeOffset now
+    )
     {
         var address = AddressOf(connection.RemoteEndPoint);
         var certificate = connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
-        if (certificate is null || !ReplicaCertificate.TryReadKey(certificate, out var key)) return new() { Address = address, IsOverTls = true, Owner = NetworkOf(address) };
+        if (certificate is null || !ReplicaCertificate.TryReadKey(certificate, out var key))
+            return new()
+            {
+                Address = address,
+                IsOverTls = true,
+                Owner = NetworkOf(address),
+            };
         ReplicaId? replica = null;
-        if (membership is not null && membership.TryFind(key, out var found) && ReplicaCertificate.FindProblem(certificate, key, now) == CertificateProblem.None) replica = found;
+        if (
+            membership is not null
+            && membership.TryFind(key, out var found)
+            && ReplicaCertificate.FindProblem(certificate, key, now) == CertificateProblem.None
+        )
+            replica = found;
         var client = key.ClientId;
         return new()
         {
@@ -63,21 +83,26 @@ internal sealed class ConnectionIdentity
             IsOverTls = true,
             Replica = replica,
             Client = client,
-            Kind = replica is not null ? CallerKind.Replica : opener?.Allows(client) == true ? CallerKind.Client : CallerKind.Stranger,
+            Kind =
+                replica is not null ? CallerKind.Replica
+                : opener?.Allows(client) == true ? CallerKind.Client
+                : CallerKind.Stranger,
             Owner = opener?.Lists(client) == true ? client : NetworkOf(address),
         };
     }
 
     private static IPAddress AddressOf(EndPoint? end)
     {
-        if (end is not IPEndPoint { Address: var address }) return IPAddress.None;
+        if (end is not IPEndPoint { Address: var address })
+            return IPAddress.None;
         return address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
     }
 
     private static IPAddress NetworkOf(IPAddress address)
     {
         Span<byte> bytes = stackalloc byte[16];
-        if (!address.TryWriteBytes(bytes, out var length) || length < bytes.Length) return address;
+        if (!address.TryWriteBytes(bytes, out var length) || length < bytes.Length)
+            return address;
         bytes[8..].Clear(); // whoever has one IPv6 address usually has a network of 2^64
         return new(bytes);
     }

@@ -2,17 +2,23 @@ using System.Net;
 
 namespace OrleansPbft.Links;
 
-/// <summary>Shares places for connections fairly. When all are taken, a new connection displaces the least useful one. Thread-safe.</summary>
+/// <summary>
+/// Shares places for connections fairly. When all are taken, a new connection displaces the least useful one.
+/// Thread-safe.
+/// </summary>
 /// <remarks>
-/// Places are counted by owner: a listed client's key, else an address. So whoever opens a thousand connections displaces only their own. A
-/// connection that has proven its key and was used lately is displaced only by the same owner, or by one with fewer places. If it belongs to a listed
-/// client, the new connection must have proven its key, too.
+/// Places are counted by owner: a listed client's key, else an address. So whoever opens a thousand connections
+/// displaces only their own. A connection that has proven its key and was used lately is displaced only by the same
+/// owner, or by one with fewer places. If it belongs to a listed client, the new connection must have proven its key,
+/// too.
 /// </remarks>
 /// <param name="max">How many places there are.</param>
-/// <param name="bytesMax">How much memory all unfinished messages and unread replies may take together. Connections that have proven nothing may take
-/// an eighth of it.</param>
+/// <param name="maxBytes">
+/// How much memory all unfinished messages and unread replies may take together. Connections that have proven nothing
+/// may take an eighth of it.
+/// </param>
 /// <param name="time">The clock.</param>
-internal sealed class ConnectionPlaces(int max, long bytesMax, TimeProvider time)
+internal sealed class ConnectionPlaces(int max, long maxBytes, TimeProvider time)
 {
     /// <summary>A connection counts as busy for this long after it was used.</summary>
     public static readonly TimeSpan BusyTime = TimeSpan.FromSeconds(10);
@@ -34,12 +40,14 @@ internal sealed class ConnectionPlaces(int max, long bytesMax, TimeProvider time
         Place? displaced = null;
         lock (_gate)
         {
-            if (!_shares.TryGetValue(owner, out var share)) share = new(owner);
+            if (!_shares.TryGetValue(owner, out var share))
+                share = new(owner);
             place = new(this, share, disconnect) { IsProven = isProven, UsedAt = Now };
             if (_taken.Count >= max)
             {
                 displaced = FindLeastUseful(place);
-                if (displaced is null) return false;
+                if (displaced is null)
+                    return false;
                 Free(displaced);
             }
 
@@ -52,8 +60,10 @@ internal sealed class ConnectionPlaces(int max, long bytesMax, TimeProvider time
         return true;
     }
 
-    /// <summary>Finds the connection to displace. It belongs to the owner with the most places. Of these, the unproven ones go first, then the one
-    /// that was used longest ago.</summary>
+    /// <summary>
+    /// Finds the connection to displace. It belongs to the owner with the most places. Of these, the unproven ones go
+    /// first, then the one that was used longest ago.
+    /// </summary>
     private Place? FindLeastUseful(Place newcomer)
     {
         Place? found = null;
@@ -61,17 +71,19 @@ internal sealed class ConnectionPlaces(int max, long bytesMax, TimeProvider time
         {
             var isBusy = place.IsProven && time.GetElapsedTime(place.UsedAt) < BusyTime;
             var isEqual = newcomer.IsProven || place.Share.Owner is IPAddress; // anybody can have an address
-            var mayGo = !isBusy || (isEqual && (place.Share == newcomer.Share || place.Share.Count > newcomer.Share.Count + 1));
-            if (mayGo && (found is null || IsLessUseful(place, found))) found = place;
+            var mayGo =
+                !isBusy || (isEqual && (place.Share == newcomer.Share || place.Share.Count > newcomer.Share.Count + 1));
+            if (mayGo && (found is null || IsLessUseful(place, found)))
+                found = place;
         }
 
         return found;
     }
 
     private static bool IsLessUseful(Place one, Place other) =>
-        one.Share.Count != other.Share.Count ? one.Share.Count > other.Share.Count :
-        one.IsProven != other.IsProven ? other.IsProven :
-        one.UsedAt < other.UsedAt;
+        one.Share.Count != other.Share.Count ? one.Share.Count > other.Share.Count
+        : one.IsProven != other.IsProven ? other.IsProven
+        : one.UsedAt < other.UsedAt;
 
     /// <summary>Notes how many bytes a connection holds. If all together hold too many, the owner
     /// that holds the most loses its largest connection. Unproven connections also have their own limit.</summary>
@@ -80,12 +92,18 @@ internal sealed class ConnectionPlaces(int max, long bytesMax, TimeProvider time
         Place? displaced = null;
         lock (_gate)
         {
-            if (holder.Node is null) return;
+            if (holder.Node is null)
+                return;
             Count(holder, bytes);
-            var isFull = _bytes > bytesMax;
-            if (isFull || (!holder.IsProven && _taken.Sum(static place => place.IsProven ? 0 : place.Bytes) > bytesMax / 8))
+            var isFull = _bytes > maxBytes;
+            if (
+                isFull
+                || (!holder.IsProven && _taken.Sum(static place => place.IsProven ? 0 : place.Bytes) > maxBytes / 8)
+            )
             {
-                displaced = _taken.Where(place => isFull || !place.IsProven).MaxBy(static place => (place.Share.Bytes, place.Bytes))!;
+                displaced = _taken
+                    .Where(place => isFull || !place.IsProven)
+                    .MaxBy(static place => (place.Share.Bytes, place.Bytes))!;
                 displaced.HeldTooMuch = true;
                 Free(displaced);
             }
@@ -96,7 +114,8 @@ internal sealed class ConnectionPlaces(int max, long bytesMax, TimeProvider time
 
     private void Leave(Place place)
     {
-        lock (_gate) Free(place);
+        lock (_gate)
+            Free(place);
     }
 
     private void Count(Place place, long bytes)
@@ -108,11 +127,13 @@ internal sealed class ConnectionPlaces(int max, long bytesMax, TimeProvider time
 
     private void Free(Place place)
     {
-        if (place.Node is null) return;
+        if (place.Node is null)
+            return;
         Count(place, 0);
         _taken.Remove(place.Node);
         place.Node = null;
-        if (--place.Share.Count == 0) _shares.Remove(place.Share.Owner);
+        if (--place.Share.Count == 0)
+            _shares.Remove(place.Share.Owner);
     }
 
     /// <summary>The places and the memory of one owner.</summary>
@@ -153,7 +174,8 @@ internal sealed class ConnectionPlaces(int max, long bytesMax, TimeProvider time
         public void Use(bool isProven)
         {
             UsedAt = places.Now;
-            if (isProven) IsProven = true;
+            if (isProven)
+                IsProven = true;
         }
 
         /// <summary>Notes how many bytes of memory the connection holds.</summary>

@@ -8,8 +8,10 @@ namespace OrleansPbft.Links;
 
 /// <summary>Logs connections that end before their first request. If a peer refuses this silo's
 /// certificate, this is the only sign of it on this side.</summary>
-/// <remarks>In TLS 1.3 the handshake may succeed here before the other side has checked the certificate, so failed handshakes alone are not enough.
-/// Anybody can make such connections, so at most one line per interval is logged.</remarks>
+/// <remarks>
+/// In TLS 1.3 the handshake may succeed here before the other side has checked the certificate, so failed handshakes
+/// alone are not enough. Anybody can make such connections, so at most one line per interval is logged.
+/// </remarks>
 internal sealed class HandshakeLog(TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
@@ -20,11 +22,13 @@ internal sealed class HandshakeLog(TimeProvider time, ILogger log)
     private long _unsaid; // gate
 
     /// <summary>Wraps the handshake and everything after it.</summary>
-    public ConnectionDelegate Around(ConnectionDelegate next) => async connection =>
-    {
-        await next(connection);
-        if (!connection.Items.ContainsKey(Asked)) OnUnasked(connection);
-    };
+    public ConnectionDelegate Around(ConnectionDelegate next) =>
+        async connection =>
+        {
+            await next(connection);
+            if (!connection.Items.ContainsKey(Asked))
+                OnUnasked(connection);
+        };
 
     private void OnUnasked(ConnectionContext connection)
     {
@@ -46,14 +50,18 @@ internal sealed class HandshakeLog(TimeProvider time, ILogger log)
     /// <summary>Marks each connection that has made a request.</summary>
     internal sealed class Filter : IStartupFilter
     {
-        public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app =>
-        {
-            app.Use(static (context, next) =>
+        public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
+            app =>
             {
-                if (context.Features.Get<IConnectionItemsFeature>() is { } connection) connection.Items[Asked] = null;
-                return next(context);
-            });
-            next(app);
-        };
+                app.Use(
+                    static (context, next) =>
+                    {
+                        if (context.Features.Get<IConnectionItemsFeature>() is { } connection)
+                            connection.Items[Asked] = null;
+                        return next(context);
+                    }
+                );
+                next(app);
+            };
     }
 }

@@ -13,10 +13,14 @@ internal interface IClientGateway
     /// signatures, so the replicas need not verify them again.</summary>
     EnvelopeOpener Opener { get; }
 
-    /// <summary>Opens envelopes for one of the node's replicas, with that replica's session keys if it has any.</summary>
+    /// <summary>
+    /// Opens envelopes for one of the node's replicas, with that replica's session keys if it has any.
+    /// </summary>
     EnvelopeOpener OpenerOf(ReplicaId replica) => Opener;
 
-    /// <summary>True if this replica runs on the node. Requests for other replicas must go to their own nodes.</summary>
+    /// <summary>
+    /// True if this replica runs on the node. Requests for other replicas must go to their own nodes.
+    /// </summary>
     bool Serves(ReplicaId replica);
 
     /// <summary>Adds a connection of clients.</summary>

@@ -5,7 +5,10 @@ namespace OrleansPbft.Links;
 /// <summary>A connection that takes replies. Thread-safe.</summary>
 internal interface IReplyReceiver
 {
-    /// <summary>Sends a reply. Never waits and never throws. If there is no room, older replies are dropped, and their clients ask again.</summary>
+    /// <summary>
+    /// Sends a reply. Never waits and never throws. If there is no room, older replies are dropped, and their clients
+    /// ask again.
+    /// </summary>
     /// <param name="from">The replica that answers.</param>
     /// <param name="envelope">The sealed reply. It must not change any more.</param>
     void Send(ReplicaId from, ReadOnlyMemory<byte> envelope);

@@ -6,12 +6,19 @@ namespace OrleansPbft.Links;
 
 /// <summary>One open link from a peer. This side only reads, until it closes the link or the peer does.</summary>
 internal sealed class IncomingLink(
-    ReplicaId peer, WebSocket socket, LinkIdentity self, IPeerInbox inbox, ReplicaLinkOptions options, ReplicaLinkMetrics metrics, TimeProvider time) : IDisposable
+    ReplicaId peer,
+    WebSocket socket,
+    LinkIdentity self,
+    IPeerInbox inbox,
+    ReplicaLinkOptions options,
+    ReplicaLinkMetrics metrics,
+    TimeProvider time
+) : IDisposable
 {
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(2);
 
     // After the close message, this much is still read: what the peer may have sent before it saw the message.
-    private const long UnreadBytesMax = 1 << 20;
+    private const long MaxUnreadBytes = 1 << 20;
 
     // If there is no room for what a peer sends, its link is not read for this long. Then the room is checked again.
     private static readonly TimeSpan HoldUp = TimeSpan.FromMilliseconds(2);
@@ -22,33 +29,43 @@ internal sealed class IncomingLink(
     private Task _goodBye = Task.CompletedTask; // gate
     private int _rejects;
 
-    /// <summary>Notes that an envelope from this link was rejected, for a reason that a correct peer never gives.</summary>
+    /// <summary>
+    /// Notes that an envelope from this link was rejected, for a reason that a correct peer never gives.
+    /// </summary>
     public void OnRejected()
     {
-        if (Interlocked.Increment(ref _rejects) > options.RejectsMax) BeginClose(LinkEnd.TooManyRejects);
+        if (Interlocked.Increment(ref _rejects) > options.MaxRejects)
+            BeginClose(LinkEnd.TooManyRejects);
     }
 
-    /// <summary>Starts to close the link. It ends when the peer answers or the time-out expires. Only the first cause counts.</summary>
+    /// <summary>
+    /// Starts to close the link. It ends when the peer answers or the time-out expires. Only the first cause counts.
+    /// </summary>
     public void BeginClose(LinkEnd end)
     {
         lock (_gate)
         {
-            if (_end is not null) return;
+            if (_end is not null)
+                return;
             _end = end;
-            _goodBye = end is LinkEnd.Lost or LinkEnd.ByPeer ? Task.CompletedTask : Task.Run(() => SayGoodByeAsync(end));
+            _goodBye = end is LinkEnd.Lost or LinkEnd.ByPeer
+                ? Task.CompletedTask
+                : Task.Run(() => SayGoodByeAsync(end));
         }
 
-        if (end == LinkEnd.TooManyRejects) inbox.Forget(peer);
+        if (end == LinkEnd.TooManyRejects)
+            inbox.Forget(peer);
     }
 
     /// <summary>Reads until the link ends, and returns the cause.</summary>
     public async Task<LinkEnd> RunAsync()
     {
-        using var reader = new MessageReader(Math.Max(1 << 20, LinkFrame.BytesOf(self.Limits.EnvelopeBytesMax)));
+        using var reader = new MessageReader(Math.Max(1 << 20, LinkFrame.BytesOf(self.Limits.MaxEnvelopeBytes)));
         try
         {
             BeginClose(await ReceiveAllAsync(reader));
-            if (!await reader.TryDrainAsync(socket, UnreadBytesMax, _abort.Token)) await _abort.CancelAsync();
+            if (!await reader.TryDrainAsync(socket, MaxUnreadBytes, _abort.Token))
+                await _abort.CancelAsync();
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException)
         {
@@ -56,9 +73,11 @@ internal sealed class IncomingLink(
         }
 
         Task goodBye;
-        lock (_gate) goodBye = _goodBye;
+        lock (_gate)
+            goodBye = _goodBye;
         await goodBye;
-        lock (_gate) return _end!.Value;
+        lock (_gate)
+            return _end!.Value;
     }
 
     public void Dispose() => _abort.Dispose();
@@ -82,34 +101,50 @@ internal sealed class IncomingLink(
         {
             switch (await reader.ReadAsync(socket, _abort.Token))
             {
-                case MessageReadResult.Closed: return LinkEnd.ByPeer;
-                case MessageReadResult.NotBinary: return LinkEnd.NotBinary;
-                case MessageReadResult.TooLarge: return LinkEnd.MessageTooLarge;
+                case MessageReadResult.Closed:
+                    return LinkEnd.ByPeer;
+                case MessageReadResult.NotBinary:
+                    return LinkEnd.NotBinary;
+                case MessageReadResult.TooLarge:
+                    return LinkEnd.MessageTooLarge;
             }
 
             lock (_gate)
             {
-                if (_end is { } end) return end; // closed meanwhile: ignore the rest
+                if (_end is { } end)
+                    return end; // closed meanwhile: ignore the rest
             }
 
             var rest = reader.Message;
             do
             {
-                if (!TryDeliver(ref rest)) return LinkEnd.BadFrame;
-                while (!inbox.HasRoom(peer)) await Task.Delay(HoldUp, time, _abort.Token); // also within a message: it may have 200,000 tiny envelopes
-            }
-            while (!rest.IsEmpty);
+                if (!TryDeliver(ref rest))
+                    return LinkEnd.BadFrame;
+                // Also within a message: it may have 200,000 tiny envelopes.
+                while (!inbox.HasRoom(peer))
+                    await Task.Delay(HoldUp, time, _abort.Token);
+            } while (!rest.IsEmpty);
         }
     }
 
-    /// <summary>Delivers the next envelope of a message, and leaves the rest. Returns false at something that is none.</summary>
+    /// <summary>
+    /// Delivers the next envelope of a message, and leaves the rest. Returns false at something that is none.
+    /// </summary>
     private bool TryDeliver(ref ReadOnlyMemory<byte> message)
     {
         var frames = new WireReader(message);
         LinkNotice.TryReadTrace(ref frames, out var traceParent);
-        var reason = LinkFrame.TryRead(ref frames, self.Limits.Replicas, self.Limits.EnvelopeBytesMax, out var to, out var envelope);
-        if (reason != RejectReason.None || to != self.Replica) return false;
-        inbox.Deliver(peer, envelope.ToArray(), traceParent); // a copy, because the replica keeps it and the buffer is reused
+        var reason = LinkFrame.TryRead(
+            ref frames,
+            self.Limits.Replicas,
+            self.Limits.MaxEnvelopeBytes,
+            out var to,
+            out var envelope
+        );
+        if (reason != RejectReason.None || to != self.Replica)
+            return false;
+        // A copy, because the replica keeps it and the buffer is reused.
+        inbox.Deliver(peer, envelope.ToArray(), traceParent);
         metrics.OnReceived(frames.Position);
         message = message[frames.Position..];
         return true;

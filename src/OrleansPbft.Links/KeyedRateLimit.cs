@@ -1,16 +1,18 @@
 namespace OrleansPbft.Links;
 
-/// <summary>A rate limit for each key, with up to one second's worth saved up. It refuses nothing: a key that goes beyond the limit gets a debt, and
-/// has to wait until time has paid it off. Thread-safe.</summary>
+/// <summary>
+/// A rate limit for each key, with up to one second's worth saved up. It refuses nothing: a key that goes beyond the
+/// limit gets a debt, and has to wait until time has paid it off. Thread-safe.
+/// </summary>
 /// <param name="perSecond">The limit; 1 or more.</param>
-/// <param name="keysMax">The most keys that are remembered. When they are too many, those without a
+/// <param name="maxKeys">The most keys that are remembered. When they are too many, those without a
 /// debt are forgotten, or all if that makes no room.</param>
 /// <param name="time">The clock.</param>
-internal sealed class KeyedRateLimit<TKey>(int perSecond, int keysMax, TimeProvider time)
+internal sealed class KeyedRateLimit<TKey>(int perSecond, int maxKeys, TimeProvider time)
     where TKey : notnull
 {
     /// <summary>The longest wait, whatever a key did. Others may share the key, for example an address.</summary>
-    public static readonly TimeSpan DebtMax = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan MaxDebt = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<TKey, long> _free = []; // gate; when each key's debt is paid off
@@ -22,9 +24,10 @@ internal sealed class KeyedRateLimit<TKey>(int perSecond, int keysMax, TimeProvi
         var now = time.GetTimestamp();
         lock (_gate)
         {
-            if (_free.Count >= keysMax && !_free.ContainsKey(key)) Forget(now);
+            if (_free.Count >= maxKeys && !_free.ContainsKey(key))
+                Forget(now);
             var free = Math.Max(_free.GetValueOrDefault(key), now - time.TimestampFrequency) + _step;
-            _free[key] = Math.Min(free, now + (long)(DebtMax.TotalSeconds * time.TimestampFrequency));
+            _free[key] = Math.Min(free, now + (long)(MaxDebt.TotalSeconds * time.TimestampFrequency));
         }
     }
 
@@ -33,7 +36,8 @@ internal sealed class KeyedRateLimit<TKey>(int perSecond, int keysMax, TimeProvi
     {
         lock (_gate)
         {
-            if (!_free.TryGetValue(key, out var free)) return TimeSpan.Zero;
+            if (!_free.TryGetValue(key, out var free))
+                return TimeSpan.Zero;
             var now = time.GetTimestamp();
             return free > now ? time.GetElapsedTime(now, free) : TimeSpan.Zero;
         }
@@ -43,9 +47,11 @@ internal sealed class KeyedRateLimit<TKey>(int perSecond, int keysMax, TimeProvi
     {
         foreach (var (key, free) in _free.ToArray())
         {
-            if (free <= now) _free.Remove(key);
+            if (free <= now)
+                _free.Remove(key);
         }
 
-        if (_free.Count >= keysMax) _free.Clear();
+        if (_free.Count >= maxKeys)
+            _free.Clear();
     }
 }

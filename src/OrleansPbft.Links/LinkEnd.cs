@@ -36,13 +36,14 @@ internal static class LinkEnds
     /// <summary>True if a correct peer never causes this.</summary>
     public static bool IsMisconduct(this LinkEnd end) => end >= LinkEnd.MessageTooLarge;
 
-    public static WebSocketCloseStatus Status(this LinkEnd end) => end switch
-    {
-        LinkEnd.MessageTooLarge => WebSocketCloseStatus.MessageTooBig,
-        LinkEnd.NotBinary => WebSocketCloseStatus.InvalidMessageType,
-        LinkEnd.BadFrame => WebSocketCloseStatus.InvalidPayloadData,
-        LinkEnd.TooManyRejects => WebSocketCloseStatus.PolicyViolation,
-        LinkEnd.Shutdown => WebSocketCloseStatus.EndpointUnavailable,
-        _ => WebSocketCloseStatus.NormalClosure,
-    };
+    public static WebSocketCloseStatus Status(this LinkEnd end) =>
+        end switch
+        {
+            LinkEnd.MessageTooLarge => WebSocketCloseStatus.MessageTooBig,
+            LinkEnd.NotBinary => WebSocketCloseStatus.InvalidMessageType,
+            LinkEnd.BadFrame => WebSocketCloseStatus.InvalidPayloadData,
+            LinkEnd.TooManyRejects => WebSocketCloseStatus.PolicyViolation,
+            LinkEnd.Shutdown => WebSocketCloseStatus.EndpointUnavailable,
+            _ => WebSocketCloseStatus.NormalClosure,
+        };
 }

@@ -12,4 +12,9 @@ namespace OrleansPbft.Links;
 /// <param name="Certificate">This replica's certificate with its private key. The host disposes it.</param>
 /// <param name="Limits">How large envelopes may be.</param>
 internal sealed record LinkIdentity(
-    ReplicaId Replica, Membership Membership, ImmutableArray<ReplicaAddress> Addresses, X509Certificate2 Certificate, WireLimits Limits);
+    ReplicaId Replica,
+    Membership Membership,
+    ImmutableArray<ReplicaAddress> Addresses,
+    X509Certificate2 Certificate,
+    WireLimits Limits
+);

@@ -43,41 +43,54 @@ internal static class LinkRefusals
 {
     private static readonly ImmutableArray<LinkRefusal> All = [.. Enum.GetValues<LinkRefusal>()];
 
-    public static LinkRefusal Of(CertificateProblem problem) => problem switch
-    {
-        CertificateProblem.Missing => LinkRefusal.NoCertificate,
-        CertificateProblem.NotYetValid => LinkRefusal.NotYetValid,
-        CertificateProblem.Expired => LinkRefusal.Expired,
-        _ => LinkRefusal.Key,
-    };
+    public static LinkRefusal Of(CertificateProblem problem) =>
+        problem switch
+        {
+            CertificateProblem.Missing => LinkRefusal.NoCertificate,
+            CertificateProblem.NotYetValid => LinkRefusal.NotYetValid,
+            CertificateProblem.Expired => LinkRefusal.Expired,
+            _ => LinkRefusal.Key,
+        };
 
-    public static int Status(this LinkRefusal refusal) => refusal switch
-    {
-        LinkRefusal.NotWebSocket or LinkRefusal.Version => StatusCodes.Status400BadRequest,
-        LinkRefusal.Cluster or LinkRefusal.Replica => StatusCodes.Status421MisdirectedRequest,
-        LinkRefusal.Penalty or LinkRefusal.Stopping => StatusCodes.Status503ServiceUnavailable,
-        _ => StatusCodes.Status403Forbidden,
-    };
+    public static int Status(this LinkRefusal refusal) =>
+        refusal switch
+        {
+            LinkRefusal.NotWebSocket or LinkRefusal.Version => StatusCodes.Status400BadRequest,
+            LinkRefusal.Cluster or LinkRefusal.Replica => StatusCodes.Status421MisdirectedRequest,
+            LinkRefusal.Penalty or LinkRefusal.Stopping => StatusCodes.Status503ServiceUnavailable,
+            _ => StatusCodes.Status403Forbidden,
+        };
 
-    /// <summary>Says in a sentence why a peer refused this silo. Null if the reason is unknown. The peer's own words are never logged.</summary>
+    /// <summary>
+    /// Says in a sentence why a peer refused this silo. Null if the reason is unknown. The peer's own words are never
+    /// logged.
+    /// </summary>
     /// <param name="reason">The reason in the peer's header. It may be any text.</param>
     /// <param name="peer">For example <c>replica 2 at example.org:7002</c>.</param>
     /// <param name="self">The silo's replica, for example <c>replica 1</c>.</param>
     public static string? Describe(string? reason, string peer, string self)
     {
         var index = All.IndexOf(All.FirstOrDefault(one => one.ToString() == reason, (LinkRefusal)(-1)));
-        return index < 0 ? null : All[index] switch
-        {
-            LinkRefusal.Version => $"{peer} speaks no version of the protocol that this silo supports ({ReplicaProtocol.Subprotocol}). Update the older of the two.",
-            LinkRefusal.Cluster => $"{peer} belongs to another cluster: its keys, service or options differ from this silo's. Compare the cluster.json of both.",
-            LinkRefusal.Replica => $"{peer} says that it is another replica. Is its address in cluster.json right?",
-            LinkRefusal.NoCertificate => $"{peer} got no certificate from this silo.",
-            LinkRefusal.Key => $"{peer} does not accept this silo's key: its cluster.json has another one for {self}.",
-            LinkRefusal.NotYetValid => $"{peer} says that the certificate of this silo is not valid yet. Are both clocks right?",
-            LinkRefusal.Expired => $"{peer} says that the certificate of this silo has expired. Renew it with 'keys renew', then restart the silo. Are both clocks right?",
-            LinkRefusal.Penalty => $"{peer} closed the last link because of what this silo sent, and accepts no new one for a while.",
-            LinkRefusal.Stopping => $"{peer} is stopping.",
-            _ => null,
-        };
+        return index < 0
+            ? null
+            : All[index] switch
+            {
+                LinkRefusal.Version =>
+                    $"{peer} speaks no version of the protocol that this silo supports ({ReplicaProtocol.Subprotocol}). Update the older of the two.",
+                LinkRefusal.Cluster =>
+                    $"{peer} belongs to another cluster: its keys, service or options differ from this silo's. Compare the cluster.json of both.",
+                LinkRefusal.Replica => $"{peer} says that it is another replica. Is its address in cluster.json right?",
+                LinkRefusal.NoCertificate => $"{peer} got no certificate from this silo.",
+                LinkRefusal.Key =>
+                    $"{peer} does not accept this silo's key: its cluster.json has another one for {self}.",
+                LinkRefusal.NotYetValid =>
+                    $"{peer} says that the certificate of this silo is not valid yet. Are both clocks right?",
+                LinkRefusal.Expired =>
+                    $"{peer} says that the certificate of this silo has expired. Renew it with 'keys renew', then restart the silo. Are both clocks right?",
+                LinkRefusal.Penalty =>
+                    $"{peer} closed the last link because of what this silo sent, and accepts no new one for a while.",
+                LinkRefusal.Stopping => $"{peer} is stopping.",
+                _ => null,
+            };
     }
 }

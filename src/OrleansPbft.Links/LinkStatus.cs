@@ -9,4 +9,13 @@ namespace OrleansPbft.Links;
 /// <param name="Dropped">How many envelopes were dropped since the start, because the queue was full.</param>
 /// <param name="Problem">Why there is no link to the peer, as a sentence. Null while there is one.</param>
 /// <param name="Refusal">Why this silo refused the peer's last link, as a sentence. Null if it accepted it.</param>
-internal sealed record LinkStatus(int Peer, string Address, bool IsSending, bool IsReceiving, int QueuedBytes, long Dropped, string? Problem, string? Refusal);
+internal sealed record LinkStatus(
+    int Peer,
+    string Address,
+    bool IsSending,
+    bool IsReceiving,
+    int QueuedBytes,
+    long Dropped,
+    string? Problem,
+    string? Refusal
+);

@@ -26,14 +26,32 @@ internal static partial class Log
     [LoggerMessage(3204, LogLevel.Information, "The link from replica {Peer} ended: {End}")]
     public static partial void PeerLinkClosed(this ILogger log, int peer, LinkEnd end);
 
-    [LoggerMessage(3205, LogLevel.Warning, "The link from replica {Peer} was closed for misconduct: {End}. The replica is refused for a while")]
+    [LoggerMessage(
+        3205,
+        LogLevel.Warning,
+        "The link from replica {Peer} was closed for misconduct: {End}. The replica is refused for a while"
+    )]
     public static partial void PeerMisconduct(this ILogger log, int peer, LinkEnd end);
 
-    [LoggerMessage(3206, LogLevel.Warning, "Refused a link from {Who} at {Address} ({Reason}): {Detail} {Unsaid} similar refusals were not logged")]
-    public static partial void PeerRefused(this ILogger log, string who, System.Net.IPAddress? address, LinkRefusal reason, string detail, long unsaid);
+    [LoggerMessage(
+        3206,
+        LogLevel.Warning,
+        "Refused a link from {Who} at {Address} ({Reason}): {Detail} {Unsaid} similar refusals were not logged"
+    )]
+    public static partial void PeerRefused(
+        this ILogger log,
+        string who,
+        System.Net.IPAddress? address,
+        LinkRefusal reason,
+        string detail,
+        long unsaid
+    );
 
-    [LoggerMessage(3207, LogLevel.Warning,
+    [LoggerMessage(
+        3207,
+        LogLevel.Warning,
         "A TLS connection from {Address} ended before its first request: the other side does not accept this silo's certificate, or has no TLS 1.3. "
-        + "{Unsaid} similar connections were not logged")]
+            + "{Unsaid} similar connections were not logged"
+    )]
     public static partial void NothingAsked(this ILogger log, System.Net.EndPoint? address, long unsaid);
 }

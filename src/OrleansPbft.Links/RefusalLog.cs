@@ -9,7 +9,9 @@ internal sealed class RefusalLog(TimeProvider time)
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<(int Peer, LinkRefusal Reason), (long At, long Unsaid)> _said = []; // gate; there are few peers and reasons
+
+    // Gate; there are few peers and reasons.
+    private readonly Dictionary<(int Peer, LinkRefusal Reason), (long At, long Unsaid)> _said = [];
 
     /// <summary>True if a refusal should be logged now.</summary>
     /// <param name="peer">The replica that the peer claims to be; null if it is no possible one.</param>
@@ -42,7 +44,8 @@ internal sealed class RefusalLog(TimeProvider time)
     {
         lock (_gate)
         {
-            foreach (var reason in Enum.GetValues<LinkRefusal>()) _said.Remove((peer.Index, reason));
+            foreach (var reason in Enum.GetValues<LinkRefusal>())
+                _said.Remove((peer.Index, reason));
         }
     }
 }

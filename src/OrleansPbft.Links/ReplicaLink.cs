@@ -6,12 +6,15 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Links;
 
-/// <summary>The link to one peer. This silo connects, sends what is for that peer, and reconnects for ever. Thread-safe.</summary>
+/// <summary>
+/// The link to one peer. This silo connects, sends what is for that peer, and reconnects for ever. Thread-safe.
+/// </summary>
 internal sealed class ReplicaLink
 {
     private const string Direction = "to-peer";
 
-    // When a link that worked is lost, the waits begin this much shorter. A refusal then tells soon that the peer is gone.
+    // When a link that worked is lost, the waits begin this much shorter. A refusal then tells soon that the peer is
+    // gone.
     private const int FirstDialsSooner = 16;
 
     private readonly LinkIdentity _self;
@@ -32,7 +35,15 @@ internal sealed class ReplicaLink
     private bool _wasOpen; // only for the loop that dials
     private long _dropped;
 
-    public ReplicaLink(LinkIdentity self, ReplicaId peer, ReplicaLinkOptions options, ReplicaLinkMetrics metrics, TimeProvider time, ILogger log, Action<ReplicaId> onGone)
+    public ReplicaLink(
+        LinkIdentity self,
+        ReplicaId peer,
+        ReplicaLinkOptions options,
+        ReplicaLinkMetrics metrics,
+        TimeProvider time,
+        ILogger log,
+        Action<ReplicaId> onGone
+    )
     {
         _onGone = onGone;
         _self = self;
@@ -46,7 +57,7 @@ internal sealed class ReplicaLink
         _address = ReplicaProtocol.AddressOf(address, self, peer);
         self.Membership.TryGetKey(peer, out var pin);
         _tls = new(pin, _peerName, time, self.Certificate);
-        _pump = new(options.QueueBytesMax, options.PackedBytes);
+        _pump = new(options.MaxQueueBytes, options.PackedBytes);
     }
 
     public bool IsOpen => _isOpen;
@@ -54,16 +65,31 @@ internal sealed class ReplicaLink
     /// <summary>How many bytes wait for the peer.</summary>
     public (int Peer, int Bytes) Queue => (_peer.Index, _pump.Bytes);
 
-    public LinkStatus GetStatus(bool isReceiving, string? refusal) => new(
-        _peer.Index, _self.Addresses[_peer.Index].ToString(), _isOpen, isReceiving, _pump.Bytes, Interlocked.Read(ref _dropped), _problem, refusal);
+    public LinkStatus GetStatus(bool isReceiving, string? refusal) =>
+        new(
+            _peer.Index,
+            _self.Addresses[_peer.Index].ToString(),
+            _isOpen,
+            isReceiving,
+            _pump.Bytes,
+            Interlocked.Read(ref _dropped),
+            _problem,
+            refusal
+        );
 
     /// <summary>Queues an envelope. If there is no room, the oldest ones are dropped.</summary>
     public void Send(ReadOnlyMemory<byte> envelope, string? traceParent)
     {
-        var dropped = _pump.AddDroppingOldest(_peer, envelope, traceParent is null ? null : LinkNotice.OfTrace(traceParent));
-        if (!_isOpen) dropped += _pump.DropOldest(_options.OfflineQueueBytesMax);
+        var dropped = _pump.AddDroppingOldest(
+            _peer,
+            envelope,
+            traceParent is null ? null : LinkNotice.OfTrace(traceParent)
+        );
+        if (!_isOpen)
+            dropped += _pump.DropOldest(_options.MaxOfflineQueueBytes);
         _metrics.OnSent();
-        if (dropped == 0) return;
+        if (dropped == 0)
+            return;
         Interlocked.Add(ref _dropped, dropped);
         _metrics.OnDropped(_peer.Index, dropped);
     }
@@ -71,7 +97,8 @@ internal sealed class ReplicaLink
     /// <summary>Ends the wait before the next attempt to connect, because the peer is known to be up.</summary>
     public void DialNow()
     {
-        lock (_gate) _isWanted.TrySetResult();
+        lock (_gate)
+            _isWanted.TrySetResult();
     }
 
     /// <summary>Starts to close the link, after what is waiting was sent. <see cref="RunAsync"/> ends
@@ -90,20 +117,23 @@ internal sealed class ReplicaLink
             {
                 var began = _time.GetTimestamp();
                 var isOpen = await TryDialAsync(socket, invoker, stop);
-                if (isOpen || !stop.IsCancellationRequested) _metrics.OnDialled(_peer.Index, isOpen);
+                if (isOpen || !stop.IsCancellationRequested)
+                    _metrics.OnDialled(_peer.Index, isOpen);
                 if (isOpen)
                 {
                     await ServeAsync(socket, stop);
 
                     // A link that closed soon after it opened counts as a failure, so that the waits still grow.
-                    if (_time.GetElapsedTime(began) > 5 * _options.ReconnectAfter) wait = _options.ReconnectAfter / FirstDialsSooner;
+                    if (_time.GetElapsedTime(began) > 5 * _options.ReconnectAfter)
+                        wait = _options.ReconnectAfter / FirstDialsSooner;
                 }
             }
 
-            // Waits differ at random, by a factor of 0.5 to 1.5, so that peers that lost each other do not all reconnect at once.
+            // Waits differ at random, by a factor of 0.5 to 1.5, so that peers that lost each other do not all
+            // reconnect at once.
             var isWanted = await WaitAsync(wait * (0.5 + Random.Shared.NextDouble()), stop);
             var next = isWanted ? _options.ReconnectAfter : wait * 2;
-            wait = next < _options.ReconnectAfterMax ? next : _options.ReconnectAfterMax;
+            wait = next < _options.MaxReconnectAfter ? next : _options.MaxReconnectAfter;
         }
     }
 
@@ -111,13 +141,15 @@ internal sealed class ReplicaLink
     private async Task<bool> WaitAsync(TimeSpan wait, CancellationToken stop)
     {
         Task wanted;
-        lock (_gate) wanted = _isWanted.Task;
+        lock (_gate)
+            wanted = _isWanted.Task;
         using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
         await Task.WhenAny(Task.Delay(wait, _time, over.Token), wanted); // a cancelled delay also ends this
         await over.CancelAsync();
         lock (_gate)
         {
-            if (!_isWanted.Task.IsCompleted) return false;
+            if (!_isWanted.Task.IsCompleted)
+                return false;
             _isWanted = new(TaskCreationOptions.RunContinuationsAsynchronously);
             return true;
         }
@@ -127,8 +159,8 @@ internal sealed class ReplicaLink
     {
         socket.Options.AddSubProtocol(ReplicaProtocol.Subprotocol);
         socket.Options.CollectHttpResponseDetails = true;
-        socket.Options.KeepAliveInterval = _options.SilenceMax / 2;
-        socket.Options.KeepAliveTimeout = _options.SilenceMax;
+        socket.Options.KeepAliveInterval = _options.MaxSilence / 2;
+        socket.Options.KeepAliveTimeout = _options.MaxSilence;
         using var late = new CancellationTokenSource(_options.ConnectTimeout, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(late.Token, stop);
         try
@@ -138,8 +170,16 @@ internal sealed class ReplicaLink
         }
         catch (WebSocketException failure)
         {
-            if (_wasOpen && failure.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused }) _onGone(_peer);
-            Note(_tls.Problem ?? DescribeRefusal(socket) ?? $"{_peerName} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.");
+            if (
+                _wasOpen
+                && failure.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused }
+            )
+                _onGone(_peer);
+            Note(
+                _tls.Problem
+                    ?? DescribeRefusal(socket)
+                    ?? $"{_peerName} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}."
+            );
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
         {
@@ -155,8 +195,12 @@ internal sealed class ReplicaLink
 
     private string? DescribeRefusal(ClientWebSocket socket)
     {
-        if (socket.HttpStatusCode == 0) return null; // nobody answered
-        var reason = socket.HttpResponseHeaders?.TryGetValue(ReplicaProtocol.RefusedHeader, out var values) == true ? values.FirstOrDefault() : null;
+        if (socket.HttpStatusCode == 0)
+            return null; // nobody answered
+        var reason =
+            socket.HttpResponseHeaders?.TryGetValue(ReplicaProtocol.RefusedHeader, out var values) == true
+                ? values.FirstOrDefault()
+                : null;
         return LinkRefusals.Describe(reason, _peerName, $"replica {_self.Replica.Index}")
             ?? $"{_peerName} answers {(int)socket.HttpStatusCode} to GET {ReplicaProtocol.Path}: it is not an OrleansPbft silo, or has another version.";
     }
@@ -164,7 +208,8 @@ internal sealed class ReplicaLink
     /// <summary>Remembers why there is no link. Logs it, unless it is the same reason as before.</summary>
     private void Note(string problem)
     {
-        if (_problem == problem) return;
+        if (_problem == problem)
+            return;
         _problem = problem;
         _log.NoLink(problem);
     }
@@ -182,14 +227,15 @@ internal sealed class ReplicaLink
         await lost.CancelAsync();
         await sending;
         _metrics.OnEnded(Direction);
-        if (!stop.IsCancellationRequested) Note(end);
+        if (!stop.IsCancellationRequested)
+            Note(end);
     }
 
     private async Task SendAllAsync(ClientWebSocket socket, CancellationTokenSource lost)
     {
         try
         {
-            await _pump.RunAsync(socket, _options.SilenceMax, _time, onUnread: lost.Cancel, lost.Token);
+            await _pump.RunAsync(socket, _options.MaxSilence, _time, onUnread: lost.Cancel, lost.Token);
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException)
         {
@@ -205,7 +251,8 @@ internal sealed class ReplicaLink
         try
         {
             var received = await socket.ReceiveAsync(buffer.AsMemory(), lost);
-            if (received.MessageType != WebSocketMessageType.Close) return $"{_peerName} answered on a link that has one direction. No correct silo does that.";
+            if (received.MessageType != WebSocketMessageType.Close)
+                return $"{_peerName} answered on a link that has one direction. No correct silo does that.";
             return Enum.TryParse<LinkEnd>(socket.CloseStatusDescription, out var end) && end.IsMisconduct()
                 ? $"{_peerName} closed the link because of what this silo sent ({end})."
                 : $"{_peerName} closed the link{(end is LinkEnd.Shutdown ? ": it is stopping" : "")}.";

@@ -1,9 +1,9 @@
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.DependencyInjection;
@@ -20,14 +20,20 @@ internal static class ReplicaLinkExtensions
 
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Adds the links. The host must also supply a <see cref="LinkIdentity"/> and an <see cref="IPeerInbox"/>, and call
-    /// <see cref="UsePbftTls"/> and <see cref="MapPbftReplicaLinks"/>.</summary>
+    /// <summary>
+    /// Adds the links. The host must also supply a <see cref="LinkIdentity"/> and an <see cref="IPeerInbox"/>, and call
+    /// <see cref="UsePbftTls"/> and <see cref="MapPbftReplicaLinks"/>.
+    /// </summary>
     /// <param name="services">The host's services.</param>
     /// <param name="configure">Sets the options of the links.</param>
-    public static IServiceCollection AddPbftReplicaLinks(this IServiceCollection services, Action<ReplicaLinkOptions>? configure = null)
+    public static IServiceCollection AddPbftReplicaLinks(
+        this IServiceCollection services,
+        Action<ReplicaLinkOptions>? configure = null
+    )
     {
         ArgumentNullException.ThrowIfNull(services);
-        if (configure is not null) services.Configure(configure);
+        if (configure is not null)
+            services.Configure(configure);
         services.AddMetrics();
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton<ReplicaLinks>();
@@ -47,19 +53,28 @@ internal static class ReplicaLinkExtensions
         return endpoints.Map(ReplicaProtocol.Path, pipeline.Build());
     }
 
-    /// <summary>Configures an endpoint as peers and clients expect it: TLS 1.3 with this replica's certificate. The handshake
-    /// accepts any certificate from the other side, which proves only that it has the key. Whose key that is, is checked afterwards.
-    /// Failed handshakes are logged, but not each of them.</summary>
+    /// <summary>
+    /// Configures an endpoint as peers and clients expect it: TLS 1.3 with this replica's certificate. The handshake
+    /// accepts any certificate from the other side, which proves only that it has the key. Whose key that is, is
+    /// checked afterwards. Failed handshakes are logged, but not each of them.
+    /// </summary>
     /// <param name="listen">The endpoint.</param>
     /// <param name="certificate">This replica's certificate with its private key. The host disposes it.</param>
-    /// <param name="connectionsMax">How many connections there may be, not counting those of peers. Each
+    /// <param name="maxConnections">How many connections there may be, not counting those of peers. Each
     /// peer has a few places that nobody else can take.</param>
-    public static ListenOptions UsePbftTls(this ListenOptions listen, X509Certificate2 certificate, int connectionsMax = 2048)
+    public static ListenOptions UsePbftTls(
+        this ListenOptions listen,
+        X509Certificate2 certificate,
+        int maxConnections = 2048
+    )
     {
         ArgumentNullException.ThrowIfNull(listen);
         var services = listen.ApplicationServices;
-        var handshakes = new HandshakeLog(services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<ReplicaLinks>>());
-        var guard = new ConnectionGuard(services, connectionsMax);
+        var handshakes = new HandshakeLog(
+            services.GetService<TimeProvider>() ?? TimeProvider.System,
+            services.GetRequiredService<ILogger<ReplicaLinks>>()
+        );
+        var guard = new ConnectionGuard(services, maxConnections);
         listen.Protocols = HttpProtocols.Http1;
         listen.Use(handshakes.Around);
         listen.Use(guard.AroundHandshake);
@@ -69,14 +84,16 @@ internal static class ReplicaLinkExtensions
     }
 
     /// <summary>Shares the places of an endpoint without TLS fairly among all who connect.</summary>
-    /// <remarks>Every endpoint needs this or <see cref="UsePbftTls"/>. Without them, a <see cref="Caller"/> is a stranger unless the request has the
-    /// operator's token.</remarks>
+    /// <remarks>
+    /// Every endpoint needs this or <see cref="UsePbftTls"/>. Without them, a <see cref="Caller"/> is a stranger unless
+    /// the request has the operator's token.
+    /// </remarks>
     /// <param name="listen">The endpoint.</param>
-    /// <param name="connectionsMax">How many connections there may be.</param>
-    public static ListenOptions UsePbftPlaces(this ListenOptions listen, int connectionsMax = 2048)
+    /// <param name="maxConnections">How many connections there may be.</param>
+    public static ListenOptions UsePbftPlaces(this ListenOptions listen, int maxConnections = 2048)
     {
         ArgumentNullException.ThrowIfNull(listen);
-        listen.Use(new ConnectionGuard(listen.ApplicationServices, connectionsMax).AroundPlain);
+        listen.Use(new ConnectionGuard(listen.ApplicationServices, maxConnections).AroundPlain);
         return listen;
     }
 

@@ -27,7 +27,9 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <param name="lifetime">Says when the host has started.</param>
     /// <param name="time">The clock, also for the dates of certificates.</param>
     /// <param name="log">The log.</param>
-    /// <exception cref="OptionsValidationException">The queues are too small for the cluster's envelopes, or another option is invalid.</exception>
+    /// <exception cref="OptionsValidationException">
+    /// The queues are too small for the cluster's envelopes, or another option is invalid.
+    /// </exception>
     public ReplicaLinks(
         LinkIdentity self,
         IPeerInbox inbox,
@@ -35,7 +37,8 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         IMeterFactory meters,
         IHostApplicationLifetime lifetime,
         TimeProvider time,
-        ILogger<ReplicaLinks> log)
+        ILogger<ReplicaLinks> log
+    )
     {
         ArgumentNullException.ThrowIfNull(self);
         ArgumentNullException.ThrowIfNull(options);
@@ -46,8 +49,16 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         }
 
         var metrics = new ReplicaLinkMetrics(meters);
-        _links = [.. Enumerable.Range(0, self.Membership.Cluster.Replicas).Select(
-            i => i == self.Replica.Index ? null : new ReplicaLink(self, new(i), options.Value, metrics, time, log, inbox.OnGone))];
+        _links =
+        [
+            .. Enumerable
+                .Range(0, self.Membership.Cluster.Replicas)
+                .Select(i =>
+                    i == self.Replica.Index
+                        ? null
+                        : new ReplicaLink(self, new(i), options.Value, metrics, time, log, inbox.OnGone)
+                ),
+        ];
         metrics.Observe(() => _links.OfType<ReplicaLink>().Select(static link => link.Queue));
         _port = new(self, inbox, options.Value, metrics, time, log, onOpened: peer => _links[peer.Index]!.DialNow());
 
@@ -58,7 +69,9 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <summary>How many peers this replica can send to now.</summary>
     public int Open => _links.Count(static link => link is { IsOpen: true });
 
-    /// <summary>Sends an envelope to a peer. Never waits. If there is no room, the oldest waiting envelopes are dropped.</summary>
+    /// <summary>
+    /// Sends an envelope to a peer. Never waits. If there is no room, the oldest waiting envelopes are dropped.
+    /// </summary>
     /// <param name="to">The peer.</param>
     /// <param name="envelope">The envelope. It must not change any more.</param>
     /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>
@@ -69,19 +82,31 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         link.Send(envelope, traceParent);
     }
 
-    /// <summary>Notes that an envelope from a peer was rejected. Too many that no correct peer sends end its link.</summary>
+    /// <summary>
+    /// Notes that an envelope from a peer was rejected. Too many that no correct peer sends end its link.
+    /// </summary>
     public void OnRejected(ReplicaId peer, RejectReason reason)
     {
-        // Correct peers cause these, too. A peer with a newer or older list of clients passes on requests that this replica refuses. And after either
-        // side restarted, session keys are unknown or old until both have announced theirs.
-        var isOfCorrectPeers = reason is RejectReason.ClientNotAllowed
-            or RejectReason.UnknownSessionKey or RejectReason.OldSessionKey or RejectReason.TooManySessionKeys;
-        if (!isOfCorrectPeers) _port.OnRejected(peer);
+        // Correct peers cause these, too. A peer with a newer or older list of clients passes on requests that this
+        // replica refuses. And after either side restarted, session keys are unknown or old until both have announced
+        // theirs.
+        var isOfCorrectPeers =
+            reason
+            is RejectReason.ClientNotAllowed
+                or RejectReason.UnknownSessionKey
+                or RejectReason.OldSessionKey
+                or RejectReason.TooManySessionKeys;
+        if (!isOfCorrectPeers)
+            _port.OnRejected(peer);
     }
 
     /// <summary>The state of the links with each peer.</summary>
     public LinkStatus[] GetStatus() =>
-        [.. _links.Select((link, i) => link?.GetStatus(_port.IsOpen(new(i)), _port.RefusalOf(new(i)))).OfType<LinkStatus>()];
+        [
+            .. _links
+                .Select((link, i) => link?.GetStatus(_port.IsOpen(new(i)), _port.RefusalOf(new(i))))
+                .OfType<LinkStatus>(),
+        ];
 
     /// <summary>Serves one link from a peer until it ends.</summary>
     public Task HandleAsync(HttpContext context)
@@ -99,7 +124,10 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <inheritdoc/>
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <summary>Closes all links: before the web server waits for its connections to end, and after a primary has used them to resign.</summary>
+    /// <summary>
+    /// Closes all links: before the web server waits for its connections to end, and after a primary has used them to
+    /// resign.
+    /// </summary>
     public Task StoppingAsync(CancellationToken cancellationToken)
     {
         Stop();
@@ -123,13 +151,19 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         _stop.Dispose();
     }
 
-    private void Dial() => _running = Task.WhenAll(
-        _links.OfType<ReplicaLink>().Select(link => Task.Run(() => link.RunAsync(_stop.Token), CancellationToken.None)));
+    private void Dial() =>
+        _running = Task.WhenAll(
+            _links
+                .OfType<ReplicaLink>()
+                .Select(link => Task.Run(() => link.RunAsync(_stop.Token), CancellationToken.None))
+        );
 
     private void Stop()
     {
         _port.Stop();
-        foreach (var link in _links) link?.BeginClose();
-        _stop.CancelAfter(StopTimeout); // ends links whose peer does not answer the close message, and attempts to connect
+        foreach (var link in _links)
+            link?.BeginClose();
+        // Ends links whose peer does not answer the close message, and attempts to connect.
+        _stop.CancelAfter(StopTimeout);
     }
 }

@@ -15,12 +15,13 @@ internal sealed class ReplicaPort
 {
     private const string Direction = "from-peer";
 
-    // A peer that is refused for misconduct gets its answer only after this time, because each new attempt costs both sides a handshake.
+    // A peer that is refused for misconduct gets its answer only after this time, because each new attempt costs both
+    // sides a handshake.
     private static readonly TimeSpan PenaltyAnswer = TimeSpan.FromSeconds(1);
 
     // How many links one peer may open per second, and how many at once. The next one has to wait.
     private const int LinksPerSecond = 4;
-    private static readonly TimeSpan PaceWaitMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxPaceWait = TimeSpan.FromSeconds(2);
 
     private readonly LinkIdentity _self;
     private readonly IPeerInbox _inbox;
@@ -37,7 +38,14 @@ internal sealed class ReplicaPort
 
     /// <summary>Makes a port. <paramref name="onOpened"/> is called when a peer's link opens.</summary>
     public ReplicaPort(
-        LinkIdentity self, IPeerInbox inbox, ReplicaLinkOptions options, ReplicaLinkMetrics metrics, TimeProvider time, ILogger log, Action<ReplicaId> onOpened)
+        LinkIdentity self,
+        IPeerInbox inbox,
+        ReplicaLinkOptions options,
+        ReplicaLinkMetrics metrics,
+        TimeProvider time,
+        ILogger log,
+        Action<ReplicaId> onOpened
+    )
     {
         _self = self;
         _inbox = inbox;
@@ -47,25 +55,35 @@ internal sealed class ReplicaPort
         _log = log;
         _onOpened = onOpened;
         _refusals = new(time);
-        _pace = new(LinksPerSecond, ClusterSize.ReplicasMax, time);
-        _peers = [.. Enumerable.Range(0, self.Membership.Cluster.Replicas).Select(_ => new Peer { Penalty = options.Penalty })];
+        _pace = new(LinksPerSecond, ClusterSize.MaxReplicas, time);
+        _peers =
+        [
+            .. Enumerable
+                .Range(0, self.Membership.Cluster.Replicas)
+                .Select(_ => new Peer { Penalty = options.Penalty }),
+        ];
     }
 
     public bool IsOpen(ReplicaId peer)
     {
-        lock (_gate) return _peers[peer.Index].Link is not null;
+        lock (_gate)
+            return _peers[peer.Index].Link is not null;
     }
 
     /// <summary>Why this peer's last link was refused; null if it was not.</summary>
     public string? RefusalOf(ReplicaId peer)
     {
-        lock (_gate) return _peers[peer.Index].Refusal;
+        lock (_gate)
+            return _peers[peer.Index].Refusal;
     }
 
-    /// <summary>Notes that an envelope from a peer was rejected, for a reason that a correct peer never gives.</summary>
+    /// <summary>
+    /// Notes that an envelope from a peer was rejected, for a reason that a correct peer never gives.
+    /// </summary>
     public void OnRejected(ReplicaId peer)
     {
-        lock (_gate) _peers[peer.Index].Link?.OnRejected();
+        lock (_gate)
+            _peers[peer.Index].Link?.OnRejected();
     }
 
     /// <summary>Accepts no more links, and closes all that are open.</summary>
@@ -74,7 +92,8 @@ internal sealed class ReplicaPort
         _isStopping = true;
         lock (_gate)
         {
-            foreach (var peer in _peers) peer.Link?.BeginClose(LinkEnd.Shutdown);
+            foreach (var peer in _peers)
+                peer.Link?.BeginClose(LinkEnd.Shutdown);
         }
     }
 
@@ -84,21 +103,26 @@ internal sealed class ReplicaPort
         var peer = PeerOf(context.Request.Query["from"].ToString());
         if (FindObstacle(context, peer) is var (reason, detail))
         {
-            if (reason == LinkRefusal.Penalty) await WaitAsync(PenaltyAnswer, context);
+            if (reason == LinkRefusal.Penalty)
+                await WaitAsync(PenaltyAnswer, context);
             await RefuseAsync(context, peer, reason, detail);
             return;
         }
 
         var wait = _pace.WaitOf(peer!.Value);
         _pace.Charge(peer.Value);
-        if (wait > TimeSpan.Zero) await WaitAsync(wait < PaceWaitMax ? wait : PaceWaitMax, context);
-        if (context.RequestAborted.IsCancellationRequested) return;
-        using var socket = await context.WebSockets.AcceptWebSocketAsync(new WebSocketAcceptContext
-        {
-            SubProtocol = ReplicaProtocol.Subprotocol,
-            KeepAliveInterval = _options.SilenceMax / 2,
-            KeepAliveTimeout = _options.SilenceMax,
-        });
+        if (wait > TimeSpan.Zero)
+            await WaitAsync(wait < MaxPaceWait ? wait : MaxPaceWait, context);
+        if (context.RequestAborted.IsCancellationRequested)
+            return;
+        using var socket = await context.WebSockets.AcceptWebSocketAsync(
+            new WebSocketAcceptContext
+            {
+                SubProtocol = ReplicaProtocol.Subprotocol,
+                KeepAliveInterval = _options.MaxSilence / 2,
+                KeepAliveTimeout = _options.MaxSilence,
+            }
+        );
         await ServeAsync(peer.Value, socket);
     }
 
@@ -134,7 +158,8 @@ internal sealed class ReplicaPort
         _refusals.Forget(peer);
         _metrics.OnOpened(Direction);
         _log.PeerLinkOpened(peer.Index);
-        if (_isStopping) link.BeginClose(LinkEnd.Shutdown); // Stop may have run before this link was known
+        if (_isStopping)
+            link.BeginClose(LinkEnd.Shutdown); // Stop may have run before this link was known
         _onOpened(peer);
     }
 
@@ -143,41 +168,61 @@ internal sealed class ReplicaPort
         lock (_gate)
         {
             var state = _peers[peer.Index];
-            if (state.Link == link) state.Link = null;
+            if (state.Link == link)
+                state.Link = null;
             if (end.IsMisconduct())
             {
                 state.RefusedSince = _time.GetTimestamp();
                 state.RefusedFor = state.Penalty;
-                state.Penalty = state.Penalty * 2 < _options.PenaltyMax ? state.Penalty * 2 : _options.PenaltyMax;
+                state.Penalty = state.Penalty * 2 < _options.MaxPenalty ? state.Penalty * 2 : _options.MaxPenalty;
             }
         }
 
         _metrics.OnEnded(Direction);
         _metrics.OnClosed(end);
-        if (end.IsMisconduct()) _log.PeerMisconduct(peer.Index, end);
-        else _log.PeerLinkClosed(peer.Index, end);
+        if (end.IsMisconduct())
+            _log.PeerMisconduct(peer.Index, end);
+        else
+            _log.PeerLinkClosed(peer.Index, end);
     }
 
     /// <summary>The replica that a peer claims to be; null if that is not one of the other replicas.</summary>
     private ReplicaId? PeerOf(string text) =>
-        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var index) && index < _peers.Length && index != _self.Replica.Index ? new(index) : null;
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var index)
+        && index < _peers.Length
+        && index != _self.Replica.Index
+            ? new(index)
+            : null;
 
     private (LinkRefusal Reason, string Detail)? FindObstacle(HttpContext context, ReplicaId? peer)
     {
-        if (!context.WebSockets.IsWebSocketRequest) return (LinkRefusal.NotWebSocket, "It is not a WebSocket request, so it does not come from a silo.");
+        if (!context.WebSockets.IsWebSocketRequest)
+            return (LinkRefusal.NotWebSocket, "It is not a WebSocket request, so it does not come from a silo.");
         if (!context.WebSockets.WebSocketRequestedProtocols.Contains(ReplicaProtocol.Subprotocol))
         {
-            return (LinkRefusal.Version, $"It speaks no version of the protocol that this silo supports ({ReplicaProtocol.Subprotocol}). Update the older of the two.");
+            return (
+                LinkRefusal.Version,
+                $"It speaks no version of the protocol that this silo supports ({ReplicaProtocol.Subprotocol}). Update the older of the two."
+            );
         }
 
         if (context.Request.Query["cluster"].ToString() != _self.Membership.Id.ToString())
         {
-            return (LinkRefusal.Cluster, $"It belongs to another cluster, not to {_self.Membership.Id}: its keys, service or options differ. Compare the cluster.json of both.");
+            return (
+                LinkRefusal.Cluster,
+                $"It belongs to another cluster, not to {_self.Membership.Id}: its keys, service or options differ. Compare the cluster.json of both."
+            );
         }
 
-        if (peer is null || context.Request.Query["to"].ToString() != _self.Replica.Index.ToString(CultureInfo.InvariantCulture))
+        if (
+            peer is null
+            || context.Request.Query["to"].ToString() != _self.Replica.Index.ToString(CultureInfo.InvariantCulture)
+        )
         {
-            return (LinkRefusal.Replica, $"It expects another replica than {_self.Replica.Index} here, or is none of the others. Are the addresses in its cluster.json right?");
+            return (
+                LinkRefusal.Replica,
+                $"It expects another replica than {_self.Replica.Index} here, or is none of the others. Are the addresses in its cluster.json right?"
+            );
         }
 
         _self.Membership.TryGetKey(peer.Value, out var pin);
@@ -185,15 +230,23 @@ internal sealed class ReplicaPort
         var problem = ReplicaCertificate.FindProblem(certificate, pin, _time.GetUtcNow());
         if (problem != CertificateProblem.None)
         {
-            return (LinkRefusals.Of(problem), ReplicaCertificate.Describe(problem, certificate, $"replica {peer.Value.Index}", pin));
+            return (
+                LinkRefusals.Of(problem),
+                ReplicaCertificate.Describe(problem, certificate, $"replica {peer.Value.Index}", pin)
+            );
         }
 
-        if (_isStopping) return (LinkRefusal.Stopping, "This silo is stopping.");
+        if (_isStopping)
+            return (LinkRefusal.Stopping, "This silo is stopping.");
         lock (_gate)
         {
             var state = _peers[peer.Value.Index];
-            if (state.RefusedFor == TimeSpan.Zero || _time.GetElapsedTime(state.RefusedSince) >= state.RefusedFor) return null;
-            return (LinkRefusal.Penalty, $"Its last link was closed for misconduct, so it is refused for {state.RefusedFor.TotalSeconds:0.#} s.");
+            if (state.RefusedFor == TimeSpan.Zero || _time.GetElapsedTime(state.RefusedSince) >= state.RefusedFor)
+                return null;
+            return (
+                LinkRefusal.Penalty,
+                $"Its last link was closed for misconduct, so it is refused for {state.RefusedFor.TotalSeconds:0.#} s."
+            );
         }
     }
 
@@ -201,10 +254,13 @@ internal sealed class ReplicaPort
     {
         _metrics.OnRefused(reason);
         var caller = Caller.Of(context);
-        var isItsKey = peer is { } claimed && _self.Membership.TryGetKey(claimed, out var key) && caller.Client == key.ClientId; // otherwise a stranger may be using its name
+        // Otherwise a stranger may be using its name.
+        var isItsKey =
+            peer is { } claimed && _self.Membership.TryGetKey(claimed, out var key) && caller.Client == key.ClientId;
         if (peer is { } known && isItsKey && reason is not (LinkRefusal.NotWebSocket or LinkRefusal.Stopping))
         {
-            lock (_gate) _peers[known.Index].Refusal = $"The link from replica {known.Index} is refused: {detail}";
+            lock (_gate)
+                _peers[known.Index].Refusal = $"The link from replica {known.Index} is refused: {detail}";
         }
 
         if (reason != LinkRefusal.Stopping && _refusals.MaySay(peer, reason, out var unsaid))

@@ -1,8 +1,13 @@
 namespace OrleansPbft.Links;
 
-/// <summary>How a replica introduces itself to a peer: with the HTTP request that opens the WebSocket (docs/reference/wire-format.md).</summary>
-/// <remarks>The request names the version (as the subprotocol), the cluster, the sender and the receiver. The certificate proves the sender. A
-/// refusal gives its reason in a header, because WebSocket clients do not get the body.</remarks>
+/// <summary>
+/// How a replica introduces itself to a peer: with the HTTP request that opens the WebSocket
+/// (docs/reference/wire-format.md).
+/// </summary>
+/// <remarks>
+/// The request names the version (as the subprotocol), the cluster, the sender and the receiver. The certificate proves
+/// the sender. A refusal gives its reason in a header, because WebSocket clients do not get the body.
+/// </remarks>
 internal static class ReplicaProtocol
 {
     /// <summary>The path at which a silo serves its peers.</summary>

@@ -10,13 +10,15 @@ using OrleansPbft.Observation.Tracing;
 
 namespace OrleansPbft.Observation;
 
-/// <summary>Observes everything that one replica receives, does and sends. It records that in the replica's timelines, and writes spans, metrics,
-/// events and log lines from them.</summary>
+/// <summary>
+/// Observes everything that one replica receives, does and sends. It records that in the replica's timelines, and
+/// writes spans, metrics, events and log lines from them.
+/// </summary>
 /// <remarks>If no history is kept and nobody listens, it costs only a few comparisons.</remarks>
 internal sealed class ReplicaObserver : ILoopObserver
 {
     // The most links in one span, to requests that it delayed.
-    private const int LinksMax = 32;
+    private const int MaxLinks = 32;
 
     private readonly ReplicaId _id;
     private readonly Replica _machine;
@@ -31,7 +33,9 @@ internal sealed class ReplicaObserver : ILoopObserver
     private readonly ILogger _log;
     private readonly RequestTraces _requests;
     private readonly MaintenanceSpans _maintenance;
-    private readonly List<(long After, long Last, long Began, long Ended)> _executions = []; // in the current turn of the loop: which slots were executed, and when
+
+    // In the current turn of the loop: which slots were executed, and when.
+    private readonly List<(long After, long Last, long Began, long Ended)> _executions = [];
     private SequenceNumber _executedBefore; // the last executed number before the current step
     private View? _rotatesTo;
     private (Instant Began, Instant Ended)? _recovered;
@@ -46,7 +50,15 @@ internal sealed class ReplicaObserver : ILoopObserver
     /// <param name="clock">Its clock.</param>
     /// <param name="log">Its log.</param>
     public ReplicaObserver(
-        ReplicaId id, Replica machine, ClusterId cluster, ProtocolOptions options, ProtocolHistory history, ReplicaMetrics metrics, HostClock clock, ILogger log)
+        ReplicaId id,
+        Replica machine,
+        ClusterId cluster,
+        ProtocolOptions options,
+        ProtocolHistory history,
+        ReplicaMetrics metrics,
+        HostClock clock,
+        ILogger log
+    )
     {
         _id = id;
         _machine = machine;
@@ -74,30 +86,57 @@ internal sealed class ReplicaObserver : ILoopObserver
     // True if a history, a metric or a span needs the durations of phases.
     private bool TimesSlots => _events is not null || _metrics.TimesPhases || _source.HasListeners();
 
-    /// <summary>Takes note of how long the replica took to recover from its journal. The span is written at the replica's first step, because nobody
-    /// listens before.</summary>
+    /// <summary>
+    /// Takes note of how long the replica took to recover from its journal. The span is written at the replica's first
+    /// step, because nobody listens before.
+    /// </summary>
     public void OnRecovered(Instant began, Instant ended) => _recovered = (began, ended);
 
-    /// <summary>Records that the replica was made faulty on purpose, or healed if <paramref name="fault"/> is null.</summary>
-    public void OnFaultSet(string? fault) => _events?.Add(fault is null ? EventKind.Healed : EventKind.MadeFaulty, _clock.Now, _timelines.View, detail: fault);
+    /// <summary>
+    /// Records that the replica was made faulty on purpose, or healed if <paramref name="fault"/> is null.
+    /// </summary>
+    public void OnFaultSet(string? fault) =>
+        _events?.Add(
+            fault is null ? EventKind.Healed : EventKind.MadeFaulty,
+            _clock.Now,
+            _timelines.View,
+            detail: fault
+        );
 
-    public void OnHalted(Exception reason) => _events?.Add(EventKind.Halted, _clock.Now, _timelines.View, detail: $"{reason.GetType().Name}: {reason.Message}");
+    public void OnHalted(Exception reason) =>
+        _events?.Add(
+            EventKind.Halted,
+            _clock.Now,
+            _timelines.View,
+            detail: $"{reason.GetType().Name}: {reason.Message}"
+        );
 
     public void OnStepping(in Arrival arrival)
     {
         _executedBefore = _machine.LastExecuted;
-        if (arrival.Input.Kind != InputKind.Request) Peers.OnInput(arrival.Input);
-        else if (arrival.TraceParent is not null) _requests.OnArrived(arrival.Input.Request, arrival.TraceParent, arrival.At);
-        if (TimesSlots) _timelines.OnArrived(arrival, _machine.View, _executedBefore);
+        if (arrival.Input.Kind != InputKind.Request)
+            Peers.OnInput(arrival.Input);
+        else if (arrival.TraceParent is not null)
+            _requests.OnArrived(arrival.Input.Request, arrival.TraceParent, arrival.At);
+        if (TimesSlots)
+            _timelines.OnArrived(arrival, _machine.View, _executedBefore);
     }
 
     public void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects)
     {
-        if (arrival.Input.Kind != InputKind.None && _machine.LastExecuted > _executedBefore) OnExecuted(_executedBefore, _machine.LastExecuted, now, _clock.Now);
-        if (_recovered is not { } recovered) return;
+        if (arrival.Input.Kind != InputKind.None && _machine.LastExecuted > _executedBefore)
+            OnExecuted(_executedBefore, _machine.LastExecuted, now, _clock.Now);
+        if (_recovered is not { } recovered)
+            return;
         _recovered = null;
         _log.Began(_id, _machine.View, _cluster.PrimaryOf(_machine.View), _machine.LastExecuted);
-        if (_machine.LastExecuted > default(SequenceNumber)) _maintenance.OnRecovered(recovered.Began, recovered.Ended, _machine.LastExecuted, _machine.StableCheckpoint);
+        if (_machine.LastExecuted > default(SequenceNumber))
+            _maintenance.OnRecovered(
+                recovered.Began,
+                recovered.Ended,
+                _machine.LastExecuted,
+                _machine.StableCheckpoint
+            );
     }
 
     public void OnFlushed(Instant began, Instant ended) => _timelines.Rates?.AddFlush(began, ended);
@@ -106,10 +145,16 @@ internal sealed class ReplicaObserver : ILoopObserver
     {
         switch (effect.Kind)
         {
-            case EffectKind.Relay: return OnForwarding(effect.Request, effect.To, now);
-            case EffectKind.Order: return _requests.TraceParentOf(effect.Request);
-            case EffectKind.Accuse: OnAccused(effect.Evidence, now); break;
-            case EffectKind.Report: OnReported(effect.Event, now); break;
+            case EffectKind.Relay:
+                return OnForwarding(effect.Request, effect.To, now);
+            case EffectKind.Order:
+                return _requests.TraceParentOf(effect.Request);
+            case EffectKind.Accuse:
+                OnAccused(effect.Evidence, now);
+                break;
+            case EffectKind.Report:
+                OnReported(effect.Event, now);
+                break;
         }
 
         return null;
@@ -121,11 +166,14 @@ internal sealed class ReplicaObserver : ILoopObserver
     {
         if (_history.ComparesOwn && fate == ReplyFate.Sent)
         {
-            foreach (var reply in replies) _history.Compare(reply, _log);
+            foreach (var reply in replies)
+                _history.Compare(reply, _log);
         }
 
-        if (!TimesSlots || _timelines.OnReplied(replies, fate, _clock.Now) is not { } traced) return;
-        foreach (var phase in traced) SlotSpans.Write(_id, SpanNames.Reply, ActivityKind.Internal, phase);
+        if (!TimesSlots || _timelines.OnReplied(replies, fate, _clock.Now) is not { } traced)
+            return;
+        foreach (var phase in traced)
+            SlotSpans.Write(_id, SpanNames.Reply, ActivityKind.Internal, phase);
     }
 
     public void OnDrained() => _executions.Clear();
@@ -141,9 +189,14 @@ internal sealed class ReplicaObserver : ILoopObserver
         {
             case ProtocolEventKind.None or ProtocolEventKind.Proposed:
                 return;
-            case ProtocolEventKind.PrePrepared or ProtocolEventKind.Prepared or ProtocolEventKind.Committed or ProtocolEventKind.Executed:
-                if (TimesSlots) OnPhaseEnded(what, now);
-                if (what.Kind == ProtocolEventKind.Executed) OnBatchExecuted(what, now);
+            case ProtocolEventKind.PrePrepared
+            or ProtocolEventKind.Prepared
+            or ProtocolEventKind.Committed
+            or ProtocolEventKind.Executed:
+                if (TimesSlots)
+                    OnPhaseEnded(what, now);
+                if (what.Kind == ProtocolEventKind.Executed)
+                    OnBatchExecuted(what, now);
                 return;
             case ProtocolEventKind.Ignored:
                 _metrics.OnIgnored(_id.Index, (IgnoreReason)what.Amount);
@@ -162,12 +215,23 @@ internal sealed class ReplicaObserver : ILoopObserver
                 break;
         }
 
-        if (TryReportRotation(what, now)) return;
+        if (TryReportRotation(what, now))
+            return;
         _log.Write(_id, what);
-        _events?.Add((EventKind)what.Kind, now, what.View.Number, what.Sequence.Value, what.About.Index, what.Amount, what.Detail);
+        _events?.Add(
+            (EventKind)what.Kind,
+            now,
+            what.View.Number,
+            what.Sequence.Value,
+            what.About.Index,
+            what.Amount,
+            what.Detail
+        );
     }
 
-    /// <summary>Reports the planned rotation of the primary as one quiet event. Returns false for everything else.</summary>
+    /// <summary>
+    /// Reports the planned rotation of the primary as one quiet event. Returns false for everything else.
+    /// </summary>
     private bool TryReportRotation(in ProtocolEvent what, Instant now)
     {
         switch (what.Kind)
@@ -189,20 +253,38 @@ internal sealed class ReplicaObserver : ILoopObserver
     private void OnAccused(Evidence evidence, Instant now)
     {
         _metrics.OnAccusation(_id.Index, evidence.Kind);
-        _events?.Add(EventKind.Accused, now, evidence.View.Number, evidence.Sequence.Value, evidence.Accused.Index, (long)evidence.Kind);
+        _events?.Add(
+            EventKind.Accused,
+            now,
+            evidence.View.Number,
+            evidence.Sequence.Value,
+            evidence.Accused.Index,
+            (long)evidence.Kind
+        );
     }
 
-    /// <summary>Records the end of a phase. This comes after the flush that the phase may have waited for, so the phase includes it.</summary>
+    /// <summary>
+    /// Records the end of a phase. This comes after the flush that the phase may have waited for, so the phase includes
+    /// it.
+    /// </summary>
     private void OnPhaseEnded(in ProtocolEvent what, Instant now)
     {
-        if (_timelines.OnPhaseEnded(what, ExecutionOf(what.Sequence.Value), now) is not { Began: not 0 } phase) return;
-        if (!_metrics.TimesPhases && phase.Trace == default) return;
+        if (_timelines.OnPhaseEnded(what, ExecutionOf(what.Sequence.Value), now) is not { Began: not 0 } phase)
+            return;
+        if (!_metrics.TimesPhases && phase.Trace == default)
+            return;
         var name = LivePhaseDocument.Phases[what.Kind - ProtocolEventKind.PrePrepared];
         _metrics.OnPhase(_id.Index, name, TimeSpan.FromMicroseconds(phase.Ended - phase.Began));
-        if (phase.Trace == default) return;
+        if (phase.Trace == default)
+            return;
 
         // The first phase begins with a message of another process, which makes its span a consumer.
-        SlotSpans.Write(_id, name, what.Kind == ProtocolEventKind.PrePrepared ? ActivityKind.Consumer : ActivityKind.Internal, phase);
+        SlotSpans.Write(
+            _id,
+            name,
+            what.Kind == ProtocolEventKind.PrePrepared ? ActivityKind.Consumer : ActivityKind.Internal,
+            phase
+        );
     }
 
     /// <summary>When the current turn of the loop executed a slot; default if it did not.</summary>
@@ -210,7 +292,8 @@ internal sealed class ReplicaObserver : ILoopObserver
     {
         foreach (var (after, last, began, ended) in _executions)
         {
-            if (sequence > after && sequence <= last) return (began, ended);
+            if (sequence > after && sequence <= last)
+                return (began, ended);
         }
 
         return default;
@@ -220,15 +303,26 @@ internal sealed class ReplicaObserver : ILoopObserver
     {
         _metrics.OnExecuted(_id.Index, what.Amount);
         _requests.OnExecuted(what.Batch);
-        if (what.Sequence.Value % _checkpointInterval == 0) _timelines.OnCheckpointTaken(what.Sequence, now);
+        if (what.Sequence.Value % _checkpointInterval == 0)
+            _timelines.OnCheckpointTaken(what.Sequence, now);
     }
 
-    /// <summary>Writes the span for a request that is passed on to a peer, and returns the trace context to send along.</summary>
+    /// <summary>
+    /// Writes the span for a request that is passed on to a peer, and returns the trace context to send along.
+    /// </summary>
     private string? OnForwarding(Request? request, ReplicaId to, Instant now)
     {
-        if (request is null || !_requests.TryGet(request.Id, out var trace)) return null;
-        var span = Spans.Begin(_source, SpanNames.Forward, ActivityKind.Client, trace.Context, trace.Arrived.ToDateTimeOffset());
-        if (span is null) return trace.TraceParent;
+        if (request is null || !_requests.TryGet(request.Id, out var trace))
+            return null;
+        var span = Spans.Begin(
+            _source,
+            SpanNames.Forward,
+            ActivityKind.Client,
+            trace.Context,
+            trace.Arrived.ToDateTimeOffset()
+        );
+        if (span is null)
+            return trace.TraceParent;
         span.SetTag(PbftTelemetry.Replica, _id.Index);
         span.SetTag(PbftTelemetry.Peer, to.Index);
         Spans.End(span, now.ToDateTimeOffset());
@@ -237,7 +331,7 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     private void AddLinksTo(List<ActivityLink> links)
     {
-        _requests.AddLinksTo(links, LinksMax);
-        _timelines.AddLinksTo(links, LinksMax);
+        _requests.AddLinksTo(links, MaxLinks);
+        _timelines.AddLinksTo(links, MaxLinks);
     }
 }

@@ -6,22 +6,30 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Remembers for a day the results of calls that have an id, so that a client may repeat a call of which it does not know whether it was executed.</summary>
+/// <summary>
+/// Remembers for a day the results of calls that have an id, so that a client may repeat a call of which it does not
+/// know whether it was executed.
+/// </summary>
 internal sealed class CallLedger(ServiceState state, OperationContext context)
 {
     private const string ByTime = "~old/";
-    private const int IdCharsMax = 200;
+    private const int MaxIdChars = 200;
     private const int OverheadBytes = 1000; // an id, and two entries with their keys
-    private const long BytesMax = 64 << 20;
+    private const long MaxBytes = 64 << 20;
     private const long DayUs = 86_400_000_000;
 
     private static readonly TimeSpan KeptFor = TimeSpan.FromDays(1);
 
-    /// <summary>Executes a call, unless this client made it before with the same id. Then it returns the first result.</summary>
-    /// <exception cref="OperationRejectedException">The id was given to another call, or the client has named too many.</exception>
+    /// <summary>
+    /// Executes a call, unless this client made it before with the same id. Then it returns the first result.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">
+    /// The id was given to another call, or the client has named too many.
+    /// </exception>
     public JsonElement Once(GrainCall call, Func<GrainCall, OperationContext, JsonElement> execute)
     {
-        if (call.Id is not { Length: > 0 and <= IdCharsMax } id) throw new OperationRejectedException($"The id of a call has 1 to {IdCharsMax} characters.");
+        if (call.Id is not { Length: > 0 and <= MaxIdChars } id)
+            throw new OperationRejectedException($"The id of a call has 1 to {MaxIdChars} characters.");
         ForgetOld();
         var key = $"~call/{context.Client}/{id}";
         var digest = DigestOf(call);
@@ -31,20 +39,32 @@ internal sealed class CallLedger(ServiceState state, OperationContext context)
                 ? JsonElement.Parse(kept.Result)
                 : throw new OperationRejectedException(
                     $"This client has given the id {id} to another call, which has executed. Choose a new id only for a new call. "
-                    + "If this is a retry and the method has changed since, do not send it again.");
+                        + "If this is a retry and the method has changed since, do not send it again."
+                );
         }
 
         var result = execute(call, context);
         var text = result.GetRawText();
         var bytes = text.Length + OverheadBytes;
-        var room = string.Create(CultureInfo.InvariantCulture, $"~room/{context.Client}/{context.Timestamp.Microseconds / DayUs}"); // so that it is empty the next day
+        // So that it is empty the next day.
+        var room = string.Create(
+            CultureInfo.InvariantCulture,
+            $"~room/{context.Client}/{context.Timestamp.Microseconds / DayUs}"
+        );
         var used = state.Get<long>(room) + bytes;
-        if (used > BytesMax) throw new OperationRejectedException($"This client's calls with ids took more than {BytesMax} bytes in a day. Call without an id, or wait.");
+        if (used > MaxBytes)
+            throw new OperationRejectedException(
+                $"This client's calls with ids took more than {MaxBytes} bytes in a day. Call without an id, or wait."
+            );
         state.Put(room, used);
         state.Put(key, new KeptCall(digest, text));
         state.Put(
-            string.Create(CultureInfo.InvariantCulture, $"{ByTime}{context.Timestamp.Microseconds:D20}/{context.Position:D10}"),
-            new OldCall(context.Timestamp.Microseconds, key, room, bytes));
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{ByTime}{context.Timestamp.Microseconds:D20}/{context.Position:D10}"
+            ),
+            new OldCall(context.Timestamp.Microseconds, key, room, bytes)
+        );
         return result;
     }
 
@@ -56,7 +76,9 @@ internal sealed class CallLedger(ServiceState state, OperationContext context)
         }
         catch (JsonException)
         {
-            throw new OperationRejectedException("An argument has a text that is not Unicode, perhaps because an emoji in it was cut.");
+            throw new OperationRejectedException(
+                "An argument has a text that is not Unicode, perhaps because an emoji in it was cut."
+            );
         }
     }
 
@@ -66,12 +88,15 @@ internal sealed class CallLedger(ServiceState state, OperationContext context)
         var before = context.Timestamp.Plus(-KeptFor).Microseconds;
         foreach (var (at, old) in state.Range<OldCall>(ByTime).Take(2).ToArray())
         {
-            if (old!.At > before) return;
+            if (old!.At > before)
+                return;
             state.Delete(at);
             state.Delete(old.Key);
             var left = state.Get<long>(old.Room) - old.Bytes;
-            if (left > 0) state.Put(old.Room, left);
-            else state.Delete(old.Room);
+            if (left > 0)
+                state.Put(old.Room, left);
+            else
+                state.Delete(old.Room);
         }
     }
 

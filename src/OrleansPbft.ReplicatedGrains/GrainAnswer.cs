@@ -14,10 +14,12 @@ internal abstract class GrainAnswer
     /// <summary>Gets the kind of answer for a return type; null if a grain cannot return it.</summary>
     public static GrainAnswer? Of(Type returned)
     {
-        if (returned == typeof(Task) || returned == typeof(ValueTask)) return new Typed<object?>(returned);
+        if (returned == typeof(Task) || returned == typeof(ValueTask))
+            return new Typed<object?>(returned);
         var kind = returned.IsGenericType ? returned.GetGenericTypeDefinition() : null;
         return kind == typeof(Task<>) || kind == typeof(ValueTask<>)
-            ? (GrainAnswer)Activator.CreateInstance(typeof(Typed<>).MakeGenericType(returned.GenericTypeArguments), returned)!
+            ? (GrainAnswer)
+                Activator.CreateInstance(typeof(Typed<>).MakeGenericType(returned.GenericTypeArguments), returned)!
             : null;
     }
 
@@ -50,21 +52,25 @@ internal abstract class GrainAnswer
         public override object ToCaller(Task<JsonElement> answer)
         {
             var result = ReadAsync(answer);
-            if (returned == typeof(ValueTask)) return new ValueTask(result);
+            if (returned == typeof(ValueTask))
+                return new ValueTask(result);
             return returned == typeof(ValueTask<T>) ? new ValueTask<T>(result) : result;
         }
 
         public override object? Read(JsonElement answer) => answer.Deserialize<T>(GrainClient.Json);
 
-        public override Task ToTask(object returned) => returned switch
-        {
-            ValueTask<T> answer => answer.AsTask(),
-            ValueTask answer => answer.AsTask(),
-            _ => (Task)returned,
-        };
+        public override Task ToTask(object returned) =>
+            returned switch
+            {
+                ValueTask<T> answer => answer.AsTask(),
+                ValueTask answer => answer.AsTask(),
+                _ => (Task)returned,
+            };
 
-        public override JsonElement Write(Task done) => WriteElement(returned.IsGenericType ? ((Task<T>)done).Result : default, "The result");
+        public override JsonElement Write(Task done) =>
+            WriteElement(returned.IsGenericType ? ((Task<T>)done).Result : default, "The result");
 
-        private static async Task<T> ReadAsync(Task<JsonElement> answer) => (await answer.ConfigureAwait(false)).Deserialize<T>(GrainClient.Json)!;
+        private static async Task<T> ReadAsync(Task<JsonElement> answer) =>
+            (await answer.ConfigureAwait(false)).Deserialize<T>(GrainClient.Json)!;
     }
 }

@@ -2,8 +2,8 @@ using System.Collections.Concurrent;
 using System.Reflection;
 using System.Text.Json;
 using Orleans.Concurrency;
-using OrleansPbft.Core;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -24,12 +24,18 @@ internal sealed class GrainMethod
         _takesToken = parameters is [.., var last] && last.ParameterType == typeof(CancellationToken);
         Name = NameOf(method, method.Name);
         Parameters = _takesToken ? parameters[..^1] : parameters;
-        _isNeverNull = [.. Parameters.Select(static one => new NullabilityInfoContext().Create(one).WriteState == NullabilityState.NotNull)];
+        _isNeverNull =
+        [
+            .. Parameters.Select(static one =>
+                new NullabilityInfoContext().Create(one).WriteState == NullabilityState.NotNull
+            ),
+        ];
         _writers = [.. Parameters.Select(static one => WriterOf(one.ParameterType))];
         IsReadOnly = method.IsDefined(typeof(ReadOnlyAttribute));
         Answer = GrainAnswer.Of(method.ReturnType)
             ?? throw new NotSupportedException(
-                $"{method.DeclaringType!.Name}.{method.Name} returns {SerializationValidator.Describe(method.ReturnType)}. Let it return a Task or ValueTask.");
+                $"{method.DeclaringType!.Name}.{method.Name} returns {SerializationValidator.Describe(method.ReturnType)}. Let it return a Task or ValueTask."
+            );
     }
 
     /// <summary>What calls it in a <see cref="GrainCall"/>.</summary>
@@ -45,20 +51,30 @@ internal sealed class GrainMethod
     public bool IsReadOnly { get; }
 
     /// <summary>What callers need to know.</summary>
-    public MethodContract Contract => new(
-        Name,
-        [.. Parameters.Select(static one => new ParameterContract(one.Name!, SerializationValidator.Describe(one.ParameterType)))],
-        Answer.Result is { } result ? SerializationValidator.Describe(result) : "",
-        IsReadOnly);
+    public MethodContract Contract =>
+        new(
+            Name,
+            [
+                .. Parameters.Select(static one => new ParameterContract(
+                    one.Name!,
+                    SerializationValidator.Describe(one.ParameterType)
+                )),
+            ],
+            Answer.Result is { } result ? SerializationValidator.Describe(result) : "",
+            IsReadOnly
+        );
 
     /// <summary>Gets a method's description, which is made once.</summary>
     public static GrainMethod Of(MethodInfo method) => Known.GetOrAdd(method, static method => new(method));
 
     /// <summary>The alias of a type or method, or else its <paramref name="name"/>.</summary>
-    public static string NameOf(MemberInfo member, string name) => member.GetCustomAttribute<AliasAttribute>()?.Alias ?? name;
+    public static string NameOf(MemberInfo member, string name) =>
+        member.GetCustomAttribute<AliasAttribute>()?.Alias ?? name;
 
     /// <summary>Writes a call of this method.</summary>
-    /// <exception cref="OperationRejectedException">Inside a transaction: the key, the id or an argument would arrive as something else.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// Inside a transaction: the key, the id or an argument would arrive as something else.
+    /// </exception>
     /// <exception cref="PbftOperationException">The same outside of one. Nothing was sent.</exception>
     public GrainCall CreateCall(string grain, string key, ReadOnlySpan<object?> arguments, string? id)
     {
@@ -67,7 +83,8 @@ internal sealed class GrainMethod
             ServiceState.RequireUnicode(key, "The key of a grain");
             ServiceState.RequireUnicode(id ?? "", "The id of a call");
             var written = new JsonElement[Parameters.Length];
-            for (var i = 0; i < written.Length; i++) written[i] = _writers[i](arguments[i]);
+            for (var i = 0; i < written.Length; i++)
+                written[i] = _writers[i](arguments[i]);
             return new(grain, key, Name, written, id);
         }
         catch (OperationRejectedException refusal) when (ExecutionScope.Current is null)
@@ -80,7 +97,8 @@ internal sealed class GrainMethod
     /// <exception cref="OperationRejectedException">They are not those of this method.</exception>
     public object?[] Read(JsonElement[] arguments)
     {
-        if (arguments.Length != Parameters.Length) throw Refusal($"not {arguments.Length} arguments");
+        if (arguments.Length != Parameters.Length)
+            throw Refusal($"not {arguments.Length} arguments");
         var values = new object?[arguments.Length + (_takesToken ? 1 : 0)];
         for (var i = 0; i < arguments.Length; i++)
         {
@@ -88,15 +106,19 @@ internal sealed class GrainMethod
             {
                 values[i] = arguments[i].Deserialize(Parameters[i].ParameterType, GrainClient.Json);
             }
-            catch (Exception problem) when (problem is JsonException or NotSupportedException or InvalidOperationException)
+            catch (Exception problem)
+                when (problem is JsonException or NotSupportedException or InvalidOperationException)
             {
-                throw Refusal($"and argument {i + 1} is something else"); // the exception's message may differ between runtimes
+                // The exception's message may differ between runtimes.
+                throw Refusal($"and argument {i + 1} is something else");
             }
 
-            if (values[i] is null && _isNeverNull[i]) throw Refusal($"and argument {i + 1} is null");
+            if (values[i] is null && _isNeverNull[i])
+                throw Refusal($"and argument {i + 1} is null");
         }
 
-        if (_takesToken) values[^1] = CancellationToken.None;
+        if (_takesToken)
+            values[^1] = CancellationToken.None;
         return values;
     }
 
@@ -104,7 +126,9 @@ internal sealed class GrainMethod
     public Task Invoke(object grain, object?[] arguments) => Answer.ToTask(_invoker.Invoke(grain, arguments.AsSpan())!);
 
     private static Func<object?, JsonElement> WriterOf(Type type) =>
-        typeof(GrainMethod).GetMethod(nameof(Write), 1, BindingFlags.NonPublic | BindingFlags.Static, null, [typeof(object)], null)!.MakeGenericMethod(type)
+        typeof(GrainMethod)
+            .GetMethod(nameof(Write), 1, BindingFlags.NonPublic | BindingFlags.Static, null, [typeof(object)], null)!
+            .MakeGenericMethod(type)
             .CreateDelegate<Func<object?, JsonElement>>();
 
     private static JsonElement Write<T>(object? argument) => GrainAnswer.WriteElement((T)argument!, "An argument");

@@ -18,14 +18,20 @@ internal class GrainProxy : DispatchProxy
         ArgumentNullException.ThrowIfNull(key);
         var proxy = Create<TGrain, GrainProxy>();
         var own = (GrainProxy)(object)proxy;
-        (own._caller, own._grain, own._key, own._hasTransientKey) = (caller, GrainClass.NameOf(typeof(TGrain)), key, hasTransientKey);
+        (own._caller, own._grain, own._key, own._hasTransientKey) = (
+            caller,
+            GrainClass.NameOf(typeof(TGrain)),
+            key,
+            hasTransientKey
+        );
         return proxy;
     }
 
     /// <summary>The same grain, with an id for its call.</summary>
     public GrainProxy With(string id)
     {
-        if (_hasTransientKey) throw new NotSupportedException(ITransientKeyClient.NoCallIds);
+        if (_hasTransientKey)
+            throw new NotSupportedException(ITransientKeyClient.NoCallIds);
         var copy = (GrainProxy)MemberwiseClone();
         copy._id = id;
         return copy;
@@ -37,7 +43,9 @@ internal class GrainProxy : DispatchProxy
         {
             var method = GrainMethod.Of(targetMethod!);
             var token = args is [.., CancellationToken last] ? last : CancellationToken.None;
-            return method.Answer.ToCaller(_caller.CallAsync(method.CreateCall(_grain, _key, args, _id), method.IsReadOnly, token));
+            return method.Answer.ToCaller(
+                _caller.CallAsync(method.CreateCall(_grain, _key, args, _id), method.IsReadOnly, token)
+            );
         }
         catch (Exception problem) when (_caller is GrainTurn turn)
         {
@@ -47,7 +55,10 @@ internal class GrainProxy : DispatchProxy
     }
 }
 
-/// <summary>Sends an id with a call through Orleans. It is in the request context only while that call is sent, so later calls do not inherit it.</summary>
+/// <summary>
+/// Sends an id with a call through Orleans. It is in the request context only while that call is sent, so later calls
+/// do not inherit it.
+/// </summary>
 internal class CallIdProxy : DispatchProxy
 {
     private const string Entry = "OrleansPbft.CallId";
@@ -68,7 +79,8 @@ internal class CallIdProxy : DispatchProxy
     public static string? Take()
     {
         var id = RequestContext.Get(Entry) as string;
-        if (id is not null) RequestContext.Remove(Entry); // or it would travel on with the silo's messages
+        if (id is not null)
+            RequestContext.Remove(Entry); // or it would travel on with the silo's messages
         return id;
     }
 
@@ -100,10 +112,15 @@ public static class ReplicatedGrainExtensions
     /// <summary>Gets a replicated grain.</summary>
     /// <param name="client">The client that signs the calls. The grain sees it as the caller.</param>
     /// <param name="key">The grain's key.</param>
-    /// <param name="callId">A name for one call that changes something, of 1 to 200 characters. Every call through the returned grain has it, so get a grain for each call.
-    /// Repeat the call if you do not know whether it was executed: within a day, it returns the first result instead of being executed twice. Another call with
-    /// that name is refused. A call that failed has changed nothing, and is executed again.</param>
-    /// <exception cref="NotSupportedException">There is an id, and the client is from <c>GetPbftClient</c>, whose key does not last.</exception>
+    /// <param name="callId">
+    /// A name for one call that changes something, of 1 to 200 characters. Every call through the returned grain has
+    /// it, so get a grain for each call. Repeat the call if you do not know whether it was executed: within a day, it
+    /// returns the first result instead of being executed twice. Another call with that name is refused. A call that
+    /// failed has changed nothing, and is executed again.
+    /// </param>
+    /// <exception cref="NotSupportedException">
+    /// There is an id, and the client is from <c>GetPbftClient</c>, whose key does not last.
+    /// </exception>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
     public static TGrain GetGrain<TGrain>(this IPbftClient client, string key, string? callId = null)
         where TGrain : class, IReplicatedGrain
@@ -113,10 +130,16 @@ public static class ReplicatedGrainExtensions
         return callId is null ? grain : grain.WithCallId(callId);
     }
 
-    /// <summary>Gives a call an id, so that it can be repeated safely: <c>grains.GetGrain&lt;IAccount&gt;("alice").WithCallId("invoice-4711").Deposit(100)</c>.</summary>
+    /// <summary>
+    /// Gives a call an id, so that it can be repeated safely:
+    /// <c>grains.GetGrain&lt;IAccount&gt;("alice").WithCallId("invoice-4711").Deposit(100)</c>.
+    /// </summary>
     /// <param name="grain">A grain from Orleans, from a client or from a tester. It does not change.</param>
-    /// <param name="callId">As for <see cref="GetGrain"/>. For a grain from Orleans it belongs to the silo's key, so it is refused in an Orleans cluster
-    /// with replicas on several silos. It is also refused in calls between replicated grains, and in read-only calls.</param>
+    /// <param name="callId">
+    /// As for <see cref="GetGrain"/>. For a grain from Orleans it belongs to the silo's key, so it is refused in an
+    /// Orleans cluster with replicas on several silos. It is also refused in calls between replicated grains, and in
+    /// read-only calls.
+    /// </param>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
     public static TGrain WithCallId<TGrain>(this TGrain grain, string callId)
         where TGrain : class, IReplicatedGrain

@@ -15,12 +15,14 @@ internal readonly record struct GrainId(string Name, string Key)
     public string Path { get; } = $"{Name}/{Key}";
 }
 
-/// <summary>One transaction at one replica: the grains that it called, and their calls to each other, all on one thread.</summary>
+/// <summary>
+/// One transaction at one replica: the grains that it called, and their calls to each other, all on one thread.
+/// </summary>
 internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
 {
     /// <summary>How deep grains may call each other.</summary>
-    private const int DepthMax = 32;
-    private const int KeyCharsMax = 1024;
+    private const int MaxDepth = 32;
+    private const int MaxKeyChars = 1024;
     private const int StepsOfCall = 200; // it takes some microseconds
     private const int StepsOfReminder = 1000; // it changes four entries of the state
 
@@ -37,7 +39,13 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
     private bool _isOver;
 
     /// <summary>Begins a transaction. From here on, the steps of this thread count for it.</summary>
-    public GrainTurn(GrainClasses classes, ServiceState state, OperationContext? context, ClientId? caller, GrainCount count)
+    public GrainTurn(
+        GrainClasses classes,
+        ServiceState state,
+        OperationContext? context,
+        ClientId? caller,
+        GrainCount count
+    )
     {
         (_classes, State, Context, Caller, _count) = (classes, state, context, caller, count);
         _countedBefore = GrainMeter.Use(_count);
@@ -64,14 +72,20 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
     /// <exception cref="OperationRejectedException">There is no such grain or method, or it failed.</exception>
     public JsonElement Run(GrainCall call)
     {
-        var grain = _classes.Find(call.Grain) ?? throw new OperationRejectedException($"There is no grain {call.Grain}.");
-        var method = grain.Find(call.Call) ?? throw new OperationRejectedException($"The grain {call.Grain} has no method {call.Call}.");
-        if (Context is null && _reader is null && !method.IsReadOnly) throw new OperationRejectedException($"{call.Grain}.{call.Call} is not read-only.");
-        if (!method.IsReadOnly) RequireWriter($"call {call.Grain}.{call.Call}, which is not");
+        var grain = _classes.Find(call.Grain)
+            ?? throw new OperationRejectedException($"There is no grain {call.Grain}.");
+        var method = grain.Find(call.Call)
+            ?? throw new OperationRejectedException($"The grain {call.Grain} has no method {call.Call}.");
+        if (Context is null && _reader is null && !method.IsReadOnly)
+            throw new OperationRejectedException($"{call.Grain}.{call.Call} is not read-only.");
+        if (!method.IsReadOnly)
+            RequireWriter($"call {call.Grain}.{call.Call}, which is not");
         var arguments = method.Read(call.Args);
         var active = Activate(grain, new(call.Grain, call.Key));
         active.MayChange |= !method.IsReadOnly;
-        var answer = method.Answer.Write(method.IsReadOnly ? Read(active, method, arguments) : Run(active, call.Call, method, arguments));
+        var answer = method.Answer.Write(
+            method.IsReadOnly ? Read(active, method, arguments) : Run(active, call.Call, method, arguments)
+        );
         return _depth > 0 || _problem is null ? answer : throw Refusal("The call", _problem);
     }
 
@@ -79,13 +93,17 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
     /// <exception cref="OperationRejectedException">It failed.</exception>
     public void Remind(GrainId id, string reminder)
     {
-        var grain = _classes.Find(id.Name) ?? throw new OperationRejectedException($"There is no grain {id.Name} any more.");
+        var grain = _classes.Find(id.Name)
+            ?? throw new OperationRejectedException($"There is no grain {id.Name} any more.");
         var active = Activate(grain, id);
         active.MayChange = true;
         Run(active, reminder, method: null, []);
     }
 
-    /// <summary>Changes a reminder when the call has succeeded. It counts now, because <see cref="Save"/> must not fail after its first write.</summary>
+    /// <summary>
+    /// Changes a reminder when the call has succeeded. It counts now, because <see cref="Save"/> must not fail after
+    /// its first write.
+    /// </summary>
     public void Plan(Reminder reminder, Action<Reminders, Reminder> change)
     {
         RequireWriter("change a reminder");
@@ -94,41 +112,55 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
         _reminders.Add(reminders => change(reminders, reminder));
     }
 
-    /// <summary>Refuses the transaction if a grain that it only read has another state now. That change would be dropped, while the rest stayed.</summary>
+    /// <summary>
+    /// Refuses the transaction if a grain that it only read has another state now. That change would be dropped, while
+    /// the rest stayed.
+    /// </summary>
     /// <exception cref="OperationRejectedException">A read-only method has changed a state.</exception>
     public void RequireReadsUnchanged()
     {
         foreach (var grain in _grains.Values)
         {
-            if (grain.MayChange || grain.IsUnchanged()) continue;
-            throw new OperationRejectedException($"A [ReadOnly] method of {grain.Id.Name} changed its state. Remove the attribute.");
+            if (grain.MayChange || grain.IsUnchanged())
+                continue;
+            throw new OperationRejectedException(
+                $"A [ReadOnly] method of {grain.Id.Name} changed its state. Remove the attribute."
+            );
         }
     }
 
-    /// <summary>Writes the states of all grains that were called, or nothing at all. Returns true if reminders have changed.</summary>
+    /// <summary>
+    /// Writes the states of all grains that were called, or nothing at all. Returns true if reminders have changed.
+    /// </summary>
     /// <exception cref="OperationRejectedException">One of the calls failed, or a state is too large.</exception>
     public bool Save()
     {
-        if (_problem is not null) throw Refusal("The call", _problem);
+        if (_problem is not null)
+            throw Refusal("The call", _problem);
         RequireReadsUnchanged();
         var changes = new (ReplicatedGrain Grain, ReadOnlyMemory<byte>? Json)[_grains.Count];
         var count = 0;
         foreach (var grain in _grains.Values)
         {
-            if (grain.MayChange) changes[count++].Grain = grain;
+            if (grain.MayChange)
+                changes[count++].Grain = grain;
         }
 
         var changed = changes.AsSpan(0, count);
         changed.Sort(static (one, other) => string.CompareOrdinal(one.Grain.Id.Path, other.Grain.Id.Path));
-        foreach (ref var change in changed) change.Json = change.Grain.Save();
+        foreach (ref var change in changed)
+            change.Json = change.Grain.Save();
         ExecutionScope.Current?.ThrowIfEscaped();
         foreach (var (grain, json) in changed)
         {
-            if (json is { IsEmpty: true }) State.Delete(grain.Id.Path);
-            else if (json is { } bytes) State.PutJson(grain.Id.Path, bytes.Span);
+            if (json is { IsEmpty: true })
+                State.Delete(grain.Id.Path);
+            else if (json is { } bytes)
+                State.PutJson(grain.Id.Path, bytes.Span);
         }
 
-        foreach (var change in _reminders) change(new(State));
+        foreach (var change in _reminders)
+            change(new(State));
         return _reminders.Count > 0;
     }
 
@@ -144,17 +176,24 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
     /// <summary>Fails the whole transaction, even if a grain catches the exception.</summary>
     public void Fail(Exception problem)
     {
-        if (IsOpen) _problem ??= problem;
+        if (IsOpen)
+            _problem ??= problem;
     }
 
-    /// <summary>A call from one grain to another. Arguments and result are copies, because both go through JSON.</summary>
+    /// <summary>
+    /// A call from one grain to another. Arguments and result are copies, because both go through JSON.
+    /// </summary>
     Task<JsonElement> IGrainCaller.CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken)
     {
-        if (!IsOpen) throw ReplicatedGrain.IsOver();
+        if (!IsOpen)
+            throw ReplicatedGrain.IsOver();
         try
         {
             _count.Take(StepsOfCall);
-            if (call.Id is not null) throw new OperationRejectedException("A call between replicated grains cannot have an id. Give the id to the call from outside.");
+            if (call.Id is not null)
+                throw new OperationRejectedException(
+                    "A call between replicated grains cannot have an id. Give the id to the call from outside."
+                );
             return Task.FromResult(Run(call));
         }
         catch (Exception problem) // for whoever waits for the task
@@ -181,13 +220,17 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
 
     private void RequireWriter(string change)
     {
-        if (_reader is not null) throw new OperationRejectedException($"{_reader} is [ReadOnly], so it cannot {change}. Remove the attribute.");
+        if (_reader is not null)
+            throw new OperationRejectedException(
+                $"{_reader} is [ReadOnly], so it cannot {change}. Remove the attribute."
+            );
     }
 
     /// <summary>Runs a method, or else the reminder that is called <paramref name="name"/>.</summary>
     private Task Run(ReplicatedGrain grain, string name, GrainMethod? method, object?[] arguments)
     {
-        if (_depth == DepthMax) throw new OperationRejectedException($"Grains called each other {DepthMax} times deep.");
+        if (_depth == MaxDepth)
+            throw new OperationRejectedException($"Grains called each other {MaxDepth} times deep.");
         _depth++;
         var methods = _count.Depth;
         var before = GrainMeter.Use(_count);
@@ -195,7 +238,10 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
         try
         {
             var answer = method is null ? grain.Remind(name).AsTask() : method.Invoke(grain, arguments);
-            if (!answer.IsCompleted) throw new OperationRejectedException($"{What()} waits for something outside. A replicated grain may only wait for other replicated grains.");
+            if (!answer.IsCompleted)
+                throw new OperationRejectedException(
+                    $"{What()} waits for something outside. A replicated grain may only wait for other replicated grains."
+                );
             answer.GetAwaiter().GetResult(); // does not wait: it is complete, and this throws its exception
             return _count.Problem is null ? answer : throw _count.Problem; // the grain may have caught it
         }
@@ -215,33 +261,49 @@ internal sealed class GrainTurn : IReplicatedGrains, IGrainCaller, IDisposable
         string What() => $"{grain.Id.Name}.{name}";
     }
 
-    /// <summary>Makes the same answer of an exception at every replica. A library may word its messages differently in each version.</summary>
+    /// <summary>
+    /// Makes the same answer of an exception at every replica. A library may word its messages differently in each
+    /// version.
+    /// </summary>
     private Exception Refusal(string what, Exception problem)
     {
-        if (problem is TargetInvocationException { InnerException: { } inner }) problem = inner;
-        if (ReplicatedState.IsOfThisMachine(problem)) return problem;
-        if (_count.Problem is { } ended) return ended;
-        if (problem is OperationRejectedException refusal) return refusal;
+        if (problem is TargetInvocationException { InnerException: { } inner })
+            problem = inner;
+        if (ReplicatedState.IsOfThisMachine(problem))
+            return problem;
+        if (_count.Problem is { } ended)
+            return ended;
+        if (problem is OperationRejectedException refusal)
+            return refusal;
         var isOfGrain = ReferenceEquals(problem, _count.Thrown);
-        return new OperationRejectedException(isOfGrain ? problem.Message.ReplaceLineEndings("\n") : $"{what} failed with {problem.GetType().Name}.", problem);
+        return new OperationRejectedException(
+            isOfGrain ? problem.Message.ReplaceLineEndings("\n") : $"{what} failed with {problem.GetType().Name}.",
+            problem
+        );
     }
 
     private ReplicatedGrain Activate(GrainClass grain, GrainId id)
     {
-        if (_grains.TryGetValue(id.Path, out var active)) return active;
-        if (id.Key.Length > KeyCharsMax) throw new OperationRejectedException($"The key of a grain has at most {KeyCharsMax} characters.");
+        if (_grains.TryGetValue(id.Path, out var active))
+            return active;
+        if (id.Key.Length > MaxKeyChars)
+            throw new OperationRejectedException($"The key of a grain has at most {MaxKeyChars} characters.");
         active = grain.Create();
         (active.Id, active.Turn) = (id, this);
         _grains.Add(id.Path, active);
         return active;
     }
 
-    /// <summary>Runs at once what the code leaves for later, as long as the turn lasts. So an exception in an async void method ends the call, and not the process.</summary>
+    /// <summary>
+    /// Runs at once what the code leaves for later, as long as the turn lasts. So an exception in an async void method
+    /// ends the call, and not the process.
+    /// </summary>
     private sealed class OneThread(GrainTurn turn) : SynchronizationContext
     {
         public override void Post(SendOrPostCallback d, object? state)
         {
-            if (!turn.IsOpen) return;
+            if (!turn.IsOpen)
+                return;
             try
             {
                 d(state);

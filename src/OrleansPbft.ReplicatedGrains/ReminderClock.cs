@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Knows when this process should ask the cluster to run a reminder. All replicas of the process share it.</summary>
+/// <summary>
+/// Knows when this process should ask the cluster to run a reminder. All replicas of the process share it.
+/// </summary>
 internal sealed class ReminderClock
 {
     private readonly Lock _gate = new();
@@ -14,17 +16,23 @@ internal sealed class ReminderClock
     {
         get
         {
-            lock (_gate) return (_due, _changed.Task);
+            lock (_gate)
+                return (_due, _changed.Task);
         }
     }
 
-    /// <summary>A replica has executed a call, after which this reminder is the first. Another replica may be further, so it only counts if it is sooner.</summary>
+    /// <summary>
+    /// A replica has executed a call, after which this reminder is the first. Another replica may be further, so it
+    /// only counts if it is sooner.
+    /// </summary>
     public void Follow(Reminder? first)
     {
-        if (first is null) return;
+        if (first is null)
+            return;
         lock (_gate)
         {
-            if (first.Due < _due.Microseconds) Become(new(first.Due));
+            if (first.Due < _due.Microseconds)
+                Become(new(first.Due));
         }
     }
 
@@ -36,7 +44,8 @@ internal sealed class ReminderClock
         var due = next is null ? Instant.Never : new Instant(next.Due);
         lock (_gate)
         {
-            if (hasRun || due != _due) Become(due);
+            if (hasRun || due != _due)
+                Become(due);
         }
     }
 

@@ -12,8 +12,12 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Period">After how many more it is due again; 0 if it is not.</param>
 internal sealed record Reminder(string Grain, string Key, string Name, long Due, long Period)
 {
-    /// <summary>The same reminder when it is due next after <paramref name="now"/>; null if it is not. What was missed is not made up for.</summary>
-    public Reminder? After(Instant now) => Period == 0 ? null : this with { Due = Due + ((((now.Microseconds - Due) / Period) + 1) * Period) };
+    /// <summary>
+    /// The same reminder when it is due next after <paramref name="now"/>; null if it is not. What was missed is not
+    /// made up for.
+    /// </summary>
+    public Reminder? After(Instant now) =>
+        Period == 0 ? null : this with { Due = Due + ((((now.Microseconds - Due) / Period) + 1) * Period) };
 }
 
 /// <summary>The reminders of all grains, which are part of the replicated state.</summary>
@@ -38,13 +42,16 @@ internal sealed class Reminders(ServiceState state)
     /// <summary>Forgets a reminder, if there is one with its name.</summary>
     public void Cancel(Reminder reminder)
     {
-        if (!state.Contains(ById(reminder))) return;
+        if (!state.Contains(ById(reminder)))
+            return;
         state.Delete(InOrder(reminder, state.Get<long>(ById(reminder))));
         state.Delete(ById(reminder));
     }
 
     // The length of the name separates it from the key, which can have any character.
-    private static string ById(Reminder reminder) => $"~reminder/{reminder.Grain}/{reminder.Name.Length.ToString(CultureInfo.InvariantCulture)}/{reminder.Name}{reminder.Key}";
+    private static string ById(Reminder reminder) =>
+        $"~reminder/{reminder.Grain}/{reminder.Name.Length.ToString(CultureInfo.InvariantCulture)}/{reminder.Name}{reminder.Key}";
 
-    private static string InOrder(Reminder reminder, long due) => string.Create(CultureInfo.InvariantCulture, $"{ByTime}{due:D20}{ById(reminder)}");
+    private static string InOrder(Reminder reminder, long due) =>
+        string.Create(CultureInfo.InvariantCulture, $"{ByTime}{due:D20}{ById(reminder)}");
 }

@@ -5,26 +5,37 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The service that runs replicated grains. Each grain's state is one value of the replicated state, and each call from outside one transaction.</summary>
+/// <summary>
+/// The service that runs replicated grains. Each grain's state is one value of the replicated state, and each call from
+/// outside one transaction.
+/// </summary>
 /// <param name="classes">The grains that exist.</param>
 /// <param name="clock">Is told when reminders are due; null if nobody waits for them.</param>
-internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null) : StateMachine<GrainCall, JsonElement>, ICountedService
+internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
+    : StateMachine<GrainCall, JsonElement>,
+        ICountedService
 {
-    private const int ProblemCharsMax = 1000; // a reminder whose result never fits would block all others
+    private const int MaxProblemChars = 1000; // a reminder whose result never fits would block all others
 
     private Action? _tellClock; // when the current call is committed
 
     public override string Name => "ReplicatedGrains/1";
 
-    /// <summary>How many steps the calls of the current request took. The same at every replica, because each request begins anew.</summary>
+    /// <summary>
+    /// How many steps the calls of the current request took. The same at every replica, because each request begins
+    /// anew.
+    /// </summary>
     public int Steps { get; private set; }
 
-    /// <summary>Is told the name and the exception of each reminder that fails, for the log. It must not throw.</summary>
+    /// <summary>
+    /// Is told the name and the exception of each reminder that fails, for the log. It must not throw.
+    /// </summary>
     public Action<string, Exception>? OnReminderFailed { get; init; }
 
     public override bool Restore(StateTree state)
     {
-        if (!base.Restore(state)) return false;
+        if (!base.Restore(state))
+            return false;
         clock?.Follow(new Reminders(Values).First);
         return true;
     }
@@ -36,23 +47,30 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     protected override JsonElement Apply(GrainCall command, ServiceState state, in OperationContext context)
     {
         _tellClock = null;
-        if (command.Grain.Length == 0 && command.Call == nameof(GrainCall.Remind)) return JsonSerializer.SerializeToElement(Remind(state, context), Json);
+        if (command.Grain.Length == 0 && command.Call == nameof(GrainCall.Remind))
+            return JsonSerializer.SerializeToElement(Remind(state, context), Json);
         if (command is { Grain: "", Call: nameof(GrainCall.Describe) })
         {
             // An ordered result becomes part of the state, and this one differs while the silos are replaced.
-            throw new OperationRejectedException("The replicas did not agree in time on which grains there are. Try again.");
+            throw new OperationRejectedException(
+                "The replicas did not agree in time on which grains there are. Try again."
+            );
         }
 
-        if (IsReadOnly(command)) return Query(command, state); // the replicas did not agree on the read in time, so it was ordered
+        // The replicas did not agree on the read in time, so it was ordered.
+        if (IsReadOnly(command))
+            return Query(command, state);
         return command.Id is null ? Execute(command, context) : new CallLedger(state, context).Once(command, Execute);
     }
 
-    private JsonElement Execute(GrainCall call, OperationContext context) => Run(Values, context, context.Client, turn =>
-    {
-        var result = turn.Run(call);
-        if (turn.Save()) _tellClock = () => clock?.Follow(new Reminders(Values).First);
-        return result;
-    });
+    private JsonElement Execute(GrainCall call, OperationContext context) =>
+        Run(Values, context, context.Client, turn =>
+        {
+            var result = turn.Run(call);
+            if (turn.Save())
+                _tellClock = () => clock?.Follow(new Reminders(Values).First);
+            return result;
+        });
 
     protected override JsonElement Query(GrainCall command, ServiceState state)
     {
@@ -63,7 +81,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                 : throw new OperationRejectedException("The call names no grain.");
         }
 
-        if (command.Id is not null) throw new OperationRejectedException($"A call id is for calls that change something. Call {command.Call} without one.");
+        if (command.Id is not null)
+            throw new OperationRejectedException(
+                $"A call id is for calls that change something. Call {command.Call} without one."
+            );
         return Run(state, context: null, caller: null, turn =>
         {
             var result = turn.Run(command);
@@ -81,11 +102,13 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             using var turn = new GrainTurn(classes, state, context, caller, count);
             return run(turn);
         }
-        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure) && ExecutionScope.Current?.TakeRefusal() is { } escape)
+        catch (Exception failure)
+            when (!ReplicatedState.IsOfThisMachine(failure) && ExecutionScope.Current?.TakeRefusal() is { } escape)
         {
             throw count.Problem ?? escape; // the cause of whatever followed
         }
-        catch (Exception failure) when (count.Problem is { } stopped && failure != stopped && !ReplicatedState.IsOfThisMachine(failure))
+        catch (Exception failure)
+            when (count.Problem is { } stopped && failure != stopped && !ReplicatedState.IsOfThisMachine(failure))
         {
             throw stopped; // a library has wrapped it
         }
@@ -95,7 +118,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
     }
 
-    private bool IsReadOnly(GrainCall call) => call.Grain.Length == 0 || classes.Find(call.Grain)?.Find(call.Call)?.IsReadOnly == true;
+    private bool IsReadOnly(GrainCall call) =>
+        call.Grain.Length == 0 || classes.Find(call.Grain)?.Find(call.Call)?.IsReadOnly == true;
 
     private ReminderAnswer Remind(ServiceState state, in OperationContext context)
     {
@@ -105,7 +129,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         if (isDue && reminders.First is { } due)
         {
             reminders.Cancel(due);
-            if (due.After(context.Timestamp) is { } next) reminders.Set(next);
+            if (due.After(context.Timestamp) is { } next)
+                reminders.Set(next);
             try
             {
                 Run(state, context, caller: null, turn =>
@@ -114,16 +139,23 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                     return turn.Save();
                 });
             }
-            catch (Exception failure) when (failure is not ResultTooLargeException && !ReplicatedState.IsOfThisMachine(failure)) // otherwise it stays due
+            // Otherwise it stays due.
+            catch (Exception failure)
+                when (failure is not ResultTooLargeException && !ReplicatedState.IsOfThisMachine(failure))
             {
                 // It has changed nothing, and must not stop the reminders after it.
-                ExecutionScope.RunOutside(() => OnReminderFailed?.Invoke($"The reminder {due.Grain}/{due.Key}.{due.Name}", failure));
-                problem = failure is OperationRejectedException ? failure.Message : $"{due.Grain}.{due.Name} failed with {failure.GetType().Name}.";
+                ExecutionScope.RunOutside(() =>
+                    OnReminderFailed?.Invoke($"The reminder {due.Grain}/{due.Key}.{due.Name}", failure)
+                );
+                problem =
+                    failure is OperationRejectedException
+                        ? failure.Message
+                        : $"{due.Grain}.{due.Name} failed with {failure.GetType().Name}.";
             }
         }
 
         var first = reminders.First;
         _tellClock = () => clock?.Fired(first, isDue);
-        return new(first?.Due, problem?[..Math.Min(problem.Length, ProblemCharsMax)]);
+        return new(first?.Due, problem?[..Math.Min(problem.Length, MaxProblemChars)]);
     }
 }

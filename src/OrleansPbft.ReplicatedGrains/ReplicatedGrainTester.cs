@@ -6,18 +6,23 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Runs replicated grains in a unit test, without a cluster. Each call is executed by two replicas. If they disagree, the test fails.</summary>
+/// <summary>
+/// Runs replicated grains in a unit test, without a cluster. Each call is executed by two replicas. If they disagree,
+/// the test fails.
+/// </summary>
 /// <param name="services">What the grains' constructors ask for.</param>
 /// <param name="grains">The classes of the grains.</param>
-public sealed class ReplicatedGrainTester(IServiceProvider? services, params Type[] grains) : IReplicatedGrains, IGrainCaller
+public sealed class ReplicatedGrainTester(IServiceProvider? services, params Type[] grains)
+    : IReplicatedGrains,
+        IGrainCaller
 {
-    private readonly ServiceTester<GrainCall, JsonElement> _tester = CreateTester(new(grains, services ?? new ServiceCollection().BuildServiceProvider()));
+    private readonly ServiceTester<GrainCall, JsonElement> _tester = CreateTester(
+        new(grains, services ?? new ServiceCollection().BuildServiceProvider())
+    );
 
     /// <summary>Runs grains whose constructors ask for nothing.</summary>
     public ReplicatedGrainTester(params Type[] grains)
-        : this(null, grains)
-    {
-    }
+        : this(null, grains) { }
 
     /// <inheritdoc cref="ServiceTester{TCommand, TResult}.Time"/>
     public DateTimeOffset Time
@@ -45,9 +50,9 @@ public sealed class ReplicatedGrainTester(IServiceProvider? services, params Typ
         do
         {
             answer = Run(GrainCall.Remind, isReadOnly: false).Deserialize<ReminderAnswer>(GrainClient.Json)!;
-            if (answer.Problem is not null) throw new OperationRejectedException(answer.Problem);
-        }
-        while (answer.Next <= (Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
+            if (answer.Problem is not null)
+                throw new OperationRejectedException(answer.Problem);
+        } while (answer.Next <= (Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
     }
 
     Task<JsonElement> IGrainCaller.CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken)
@@ -62,7 +67,9 @@ public sealed class ReplicatedGrainTester(IServiceProvider? services, params Typ
         }
     }
 
-    internal JsonElement Run(GrainCall call, bool isReadOnly) => isReadOnly ? _tester.Query(call) : _tester.Submit(call);
+    internal JsonElement Run(GrainCall call, bool isReadOnly) =>
+        isReadOnly ? _tester.Query(call) : _tester.Submit(call);
 
-    private static ServiceTester<GrainCall, JsonElement> CreateTester(GrainClasses classes) => new(() => new ReplicatedGrainService(classes));
+    private static ServiceTester<GrainCall, JsonElement> CreateTester(GrainClasses classes) =>
+        new(() => new ReplicatedGrainService(classes));
 }

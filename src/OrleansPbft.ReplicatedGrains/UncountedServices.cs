@@ -3,18 +3,25 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Gives grains what their constructors ask for. Making a service is no part of the call, because another replica may have made it already.</summary>
+/// <summary>
+/// Gives grains what their constructors ask for. Making a service is no part of the call, because another replica may
+/// have made it already.
+/// </summary>
 internal sealed class UncountedServices(IServiceProvider services) : IKeyedServiceProvider
 {
-    public object? GetService(Type serviceType) => serviceType == typeof(IServiceProvider) ? this : Resolve(() => services.GetService(serviceType));
+    public object? GetService(Type serviceType) =>
+        serviceType == typeof(IServiceProvider) ? this : Resolve(() => services.GetService(serviceType));
 
-    public object? GetKeyedService(Type serviceType, object? serviceKey) => Resolve(() => services.GetKeyedService(serviceType, serviceKey));
+    public object? GetKeyedService(Type serviceType, object? serviceKey) =>
+        Resolve(() => services.GetKeyedService(serviceType, serviceKey));
 
-    public object GetRequiredKeyedService(Type serviceType, object? serviceKey) => Resolve(() => services.GetRequiredKeyedService(serviceType, serviceKey));
+    public object GetRequiredKeyedService(Type serviceType, object? serviceKey) =>
+        Resolve(() => services.GetRequiredKeyedService(serviceType, serviceKey));
 
     private static T Resolve<T>(Func<T> resolve)
     {
-        using var flow = ExecutionContext.SuppressFlow(); // background work that a new singleton starts is not part of this call
+        // Background work that a new singleton starts is not part of this call.
+        using var flow = ExecutionContext.SuppressFlow();
         return ExecutionScope.RunOutside(() => GrainMeter.Paused(resolve));
     }
 }

@@ -30,27 +30,37 @@ internal sealed record ListClients(string After) : ClientCommand;
 /// <summary>A client on the list.</summary>
 /// <param name="Client">Its id, in 32 hexadecimal digits.</param>
 /// <param name="Name">Its name for people.</param>
-/// <param name="MayChange">True if it may change the list, and always stays on it. These are the clients in the cluster file.</param>
-/// <param name="By">The id of the client that allowed it, and that alone can remove it. Empty for the clients in the cluster file.</param>
+/// <param name="MayChange">
+/// True if it may change the list, and always stays on it. These are the clients in the cluster file.
+/// </param>
+/// <param name="By">
+/// The id of the client that allowed it, and that alone can remove it. Empty for the clients in the cluster file.
+/// </param>
 internal sealed record ListedEntry(string Client, string Name, bool MayChange = false, string By = "");
 
-/// <summary>The list of the clients that may use the cluster, as a replicated service. So a change takes effect at all replicas at the same point of the order.</summary>
+/// <summary>
+/// The list of the clients that may use the cluster, as a replicated service. So a change takes effect at all replicas
+/// at the same point of the order.
+/// </summary>
 internal sealed class ClientRegister : IStateMachine, IClientList
 {
     /// <summary>The most clients on the list.</summary>
-    public const int ClientsMax = 65_536;
+    public const int MaxClients = 65_536;
 
-    private const int ListedMax = 300; // in one answer
+    private const int MaxListed = 300; // in one answer
 
     private readonly OrderedStore _store = new();
-    private readonly Dictionary<string, int> _places = new(StringComparer.Ordinal); // how many clients each of those in the cluster file has allowed
+
+    // How many clients each of those in the cluster file has allowed.
+    private readonly Dictionary<string, int> _places = new(StringComparer.Ordinal);
     private volatile ConcurrentDictionary<ClientId, bool> _allowed = []; // what the store has, for other threads
 
     /// <summary>Starts with the clients in the cluster file, which must be the same at all replicas.</summary>
     public ClientRegister(IEnumerable<(ClientId Client, string Name)> first)
     {
         ArgumentNullException.ThrowIfNull(first);
-        foreach (var (client, name) in first) _store.Put(Encoding.UTF8.GetBytes($"{client}"), Write(new($"{client}", name, MayChange: true)));
+        foreach (var (client, name) in first)
+            _store.Put(Encoding.UTF8.GetBytes($"{client}"), Write(new($"{client}", name, MayChange: true)));
         ReadAllowed();
     }
 
@@ -74,23 +84,32 @@ internal sealed class ClientRegister : IStateMachine, IClientList
         }
 
         var by = $"{context.Client}";
-        if (Find(by) is not { MayChange: true }) throw new OperationRejectedException("Only the clients in the cluster file may change the list.");
-        if (command is AllowClient { Client: var id, Name: var name }) Allow(new(id, name, By: by), result);
-        else if (command is RemoveClient former) Remove(former.Client, by, result);
+        if (Find(by) is not { MayChange: true })
+            throw new OperationRejectedException("Only the clients in the cluster file may change the list.");
+        if (command is AllowClient { Client: var id, Name: var name })
+            Allow(new(id, name, By: by), result);
+        else if (command is RemoveClient former)
+            Remove(former.Client, by, result);
     }
 
     /// <inheritdoc/>
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
     {
-        if (StateMachine<ClientCommand, ListedEntry[]>.Read(operation) is not ListClients { After: var after }) throw new OperationRejectedException("Only listing is a query.");
-        var entries = _store.From(Encoding.UTF8.GetBytes(after)).Select(Read).Where(entry => entry.Client != after).Take(ListedMax);
+        if (StateMachine<ClientCommand, ListedEntry[]>.Read(operation) is not ListClients { After: var after })
+            throw new OperationRejectedException("Only listing is a query.");
+        var entries = _store
+            .From(Encoding.UTF8.GetBytes(after))
+            .Select(Read)
+            .Where(entry => entry.Client != after)
+            .Take(MaxListed);
         StateMachine<ClientCommand, ListedEntry[]>.Write([.. entries], result);
     }
 
     /// <inheritdoc/>
     public bool Restore(StateTree state)
     {
-        if (!_store.Restore(state)) return false;
+        if (!_store.Restore(state))
+            return false;
         ReadAllowed();
         return true;
     }
@@ -101,14 +120,18 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     // Both write the result first, because that may throw.
     private void Allow(ListedEntry client, IBufferWriter<byte> result)
     {
-        if (!TryParse(client.Client, out var id)) throw new OperationRejectedException("A client's id has 32 hexadecimal digits, in lower case.");
-        if (!IClientList.IsName(client.Name)) throw new OperationRejectedException($"A client's name has {IClientList.NameRule}.");
+        if (!TryParse(client.Client, out var id))
+            throw new OperationRejectedException("A client's id has 32 hexadecimal digits, in lower case.");
+        if (!IClientList.IsName(client.Name))
+            throw new OperationRejectedException($"A client's name has {IClientList.NameRule}.");
         var isNew = FindOwn(client.Client, client.By) is null;
-        var places = ClientsMax / _places.Count;
-        if (isNew && _places[client.By] >= places) throw new OperationRejectedException($"You have allowed {places} clients, which is the most.");
+        var places = MaxClients / _places.Count;
+        if (isNew && _places[client.By] >= places)
+            throw new OperationRejectedException($"You have allowed {places} clients, which is the most.");
         StateMachine<ClientCommand, ListedEntry[]>.Write([client], result);
         _store.Put(Encoding.UTF8.GetBytes(client.Client), Write(client));
-        if (!isNew) return;
+        if (!isNew)
+            return;
         _places[client.By]++;
         _allowed[id] = true;
     }
@@ -117,31 +140,49 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     {
         var known = FindOwn(client, by);
         StateMachine<ClientCommand, ListedEntry[]>.Write(known is null ? [] : [known], result);
-        if (known is null) return;
+        if (known is null)
+            return;
         _store.Delete(Encoding.UTF8.GetBytes(client));
         _places[by]--;
         _allowed.TryRemove(Parse(client), out _);
     }
 
-    /// <summary>Finds a client that <paramref name="by"/> may change. Otherwise one organisation could lock out the clients of the others.</summary>
-    private ListedEntry? FindOwn(string client, string by) => Find(client) switch
-    {
-        { MayChange: true } first => throw new OperationRejectedException($"{first.Name} is in the cluster file, and stays on the list."),
-        { } other when other.By != by => throw new OperationRejectedException($"{other.Name} was allowed by {Find(other.By)?.Name}, and only that client can change this."),
-        var own => own,
-    };
+    /// <summary>
+    /// Finds a client that <paramref name="by"/> may change. Otherwise one organisation could lock out the clients of
+    /// the others.
+    /// </summary>
+    private ListedEntry? FindOwn(string client, string by) =>
+        Find(client) switch
+        {
+            { MayChange: true } first => throw new OperationRejectedException(
+                $"{first.Name} is in the cluster file, and stays on the list."
+            ),
+            { } other when other.By != by => throw new OperationRejectedException(
+                $"{other.Name} was allowed by {Find(other.By)?.Name}, and only that client can change this."
+            ),
+            var own => own,
+        };
 
-    private ListedEntry? Find(string client) => _store.Find(Encoding.UTF8.GetBytes(client)) is { } entry ? Read(entry) : null;
+    private ListedEntry? Find(string client) =>
+        _store.Find(Encoding.UTF8.GetBytes(client)) is { } entry ? Read(entry) : null;
 
-    private static ListedEntry Read(StoreEntry entry) => JsonSerializer.Deserialize<ListedEntry>(entry.Value.Span, StateMachine<ClientCommand, ListedEntry[]>.Json)!;
+    private static ListedEntry Read(StoreEntry entry) =>
+        JsonSerializer.Deserialize<ListedEntry>(entry.Value.Span, StateMachine<ClientCommand, ListedEntry[]>.Json)!;
 
-    private static byte[] Write(ListedEntry entry) => JsonSerializer.SerializeToUtf8Bytes(entry, StateMachine<ClientCommand, ListedEntry[]>.Json);
+    private static byte[] Write(ListedEntry entry) =>
+        JsonSerializer.SerializeToUtf8Bytes(entry, StateMachine<ClientCommand, ListedEntry[]>.Json);
 
-    private static ClientId Parse(string client) => TryParse(client, out var id) ? id : throw new FormatException($"{client} is not the id of a client.");
+    private static ClientId Parse(string client) =>
+        TryParse(client, out var id) ? id : throw new FormatException($"{client} is not the id of a client.");
 
     private static bool TryParse(string client, out ClientId id)
     {
-        var isNumber = UInt128.TryParse(client, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number);
+        var isNumber = UInt128.TryParse(
+            client,
+            NumberStyles.AllowHexSpecifier,
+            CultureInfo.InvariantCulture,
+            out var number
+        );
         id = new(number);
         return isNumber && $"{id}" == client;
     }
@@ -150,7 +191,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     {
         var all = _store.From([]).Select(Read).ToArray();
         _places.Clear();
-        foreach (var first in all.Where(static one => one.MayChange)) _places[first.Client] = all.Count(one => one.By == first.Client);
+        foreach (var first in all.Where(static one => one.MayChange))
+            _places[first.Client] = all.Count(one => one.By == first.Client);
         _allowed = new(all.Select(static one => KeyValuePair.Create(Parse(one.Client), true)));
     }
 }

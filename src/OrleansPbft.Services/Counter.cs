@@ -5,7 +5,10 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services;
 
 /// <summary>The smallest useful service: one number. Each operation adds to it and returns the sum.</summary>
-/// <remarks>An operation is the amount to add, 8 bytes, little-endian; 0 only reads. The result is the number in the same format.</remarks>
+/// <remarks>
+/// An operation is the amount to add, 8 bytes, little-endian; 0 only reads. The result is the number in the same
+/// format.
+/// </remarks>
 public sealed class Counter : IStateMachine
 {
     private readonly StateTree _state = new(); // without entries: the header is enough for one number
@@ -46,7 +49,8 @@ public sealed class Counter : IStateMachine
     {
         ArgumentNullException.ThrowIfNull(result);
         var sum = (Int128)_value + Amount(operation);
-        if (sum > long.MaxValue || sum < long.MinValue) throw new OperationRejectedException("The sum does not fit into 64 bits.");
+        if (sum > long.MaxValue || sum < long.MinValue)
+            throw new OperationRejectedException("The sum does not fit into 64 bits.");
         Write(result, (long)sum);
         _value = (long)sum; // last, because writing the result may throw
     }
@@ -55,7 +59,8 @@ public sealed class Counter : IStateMachine
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
     {
         ArgumentNullException.ThrowIfNull(result);
-        if (Amount(operation) != 0) throw new OperationRejectedException("Only adding 0 is read-only.");
+        if (Amount(operation) != 0)
+            throw new OperationRejectedException("Only adding 0 is read-only.");
         Write(result, _value);
     }
 
@@ -63,14 +68,16 @@ public sealed class Counter : IStateMachine
     public bool Restore(StateTree state)
     {
         ArgumentNullException.ThrowIfNull(state);
-        if (state.Count > 0 || !TryRead(state.Header, out var value)) return false;
+        if (state.Count > 0 || !TryRead(state.Header, out var value))
+            return false;
         _value = value;
         return true;
     }
 
-    private static long Amount(ReadOnlySpan<byte> operation) => operation.Length == sizeof(long)
-        ? BinaryPrimitives.ReadInt64LittleEndian(operation)
-        : throw new OperationRejectedException($"An amount has 8 bytes, not {operation.Length}.");
+    private static long Amount(ReadOnlySpan<byte> operation) =>
+        operation.Length == sizeof(long)
+            ? BinaryPrimitives.ReadInt64LittleEndian(operation)
+            : throw new OperationRejectedException($"An amount has 8 bytes, not {operation.Length}.");
 
     private static void Write(IBufferWriter<byte> result, long value)
     {

@@ -4,8 +4,10 @@ namespace OrleansPbft.Services;
 
 #pragma warning disable PBFT003, PBFT005, PBFT009 // it guards replicated code, and is none
 
-/// <summary>Marks code that a replica runs for an operation, and the tasks that it starts. Such code must not call out: every replica would send its own call,
-/// and no rollback could take those back.</summary>
+/// <summary>
+/// Marks code that a replica runs for an operation, and the tasks that it starts. Such code must not call out: every
+/// replica would send its own call, and no rollback could take those back.
+/// </summary>
 internal sealed class ExecutionScope : IDisposable
 {
     private static readonly AsyncLocal<ExecutionScope?> Ambient = new();
@@ -22,7 +24,10 @@ internal sealed class ExecutionScope : IDisposable
     /// <summary>Begins a scope, which lasts until it is disposed.</summary>
     public static ExecutionScope Enter() => new();
 
-    /// <summary>Runs code that belongs to the process and not to the operation, because other replicas may not run it at this point.</summary>
+    /// <summary>
+    /// Runs code that belongs to the process and not to the operation, because other replicas may not run it at this
+    /// point.
+    /// </summary>
     public static T RunOutside<T>(Func<T> code)
     {
         var scope = Ambient.Value;
@@ -38,11 +43,12 @@ internal sealed class ExecutionScope : IDisposable
     }
 
     /// <inheritdoc cref="RunOutside{T}"/>
-    public static void RunOutside(Action code) => RunOutside(() =>
-    {
-        code();
-        return true;
-    });
+    public static void RunOutside(Action code) =>
+        RunOutside(() =>
+        {
+            code();
+            return true;
+        });
 
     /// <summary>Refuses a call before it is sent. The operation then fails, even if it catches the exception.</summary>
     /// <param name="call">What was called, such as "IBank.Deposit through Orleans".</param>
@@ -51,15 +57,19 @@ internal sealed class ExecutionScope : IDisposable
     {
         var refusal = new OperationRejectedException(
             $"Replicated code called {call}. The call was not sent, because every replica would send it, outside of the transaction. "
-            + "A replicated grain calls other replicated grains through its GrainFactory property.");
-        if (Environment.CurrentManagedThreadId == _thread) _refusal ??= refusal; // when another thread gets here differs between replicas
+                + "A replicated grain calls other replicated grains through its GrainFactory property."
+        );
+        // When another thread gets here differs between replicas.
+        if (Environment.CurrentManagedThreadId == _thread)
+            _refusal ??= refusal;
         return refusal;
     }
 
     /// <exception cref="OperationRejectedException">A call was refused in this scope.</exception>
     public void ThrowIfEscaped()
     {
-        if (TakeRefusal() is { } refusal) throw refusal;
+        if (TakeRefusal() is { } refusal)
+            throw refusal;
     }
 
     /// <summary>Returns the first refusal since the last time; null if there was none.</summary>

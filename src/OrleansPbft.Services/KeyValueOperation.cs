@@ -5,8 +5,9 @@ namespace OrleansPbft.Services;
 
 /// <summary>Encodes the operations of a <see cref="KeyValueStore"/>.</summary>
 /// <remarks>
-/// The format is opcode (u8) ‖ key or prefix (u16 length ‖ bytes) ‖ the opcode's fields, little-endian (docs/reference/wire-format.md). Encoding checks only
-/// what the format cannot hold. The store refuses invalid operations, in the same way on every replica.
+/// The format is opcode (u8) ‖ key or prefix (u16 length ‖ bytes) ‖ the opcode's fields, little-endian
+/// (docs/reference/wire-format.md). Encoding checks only what the format cannot hold. The store refuses invalid
+/// operations, in the same way on every replica.
 /// </remarks>
 public static class KeyValueOperation
 {
@@ -22,8 +23,10 @@ public static class KeyValueOperation
 
     /// <summary>Writes one entry. The outcome is Written or VersionMismatch.</summary>
     /// <param name="key">1 to 1024 bytes in UTF-8, no control characters.</param>
-    /// <param name="value">At most <see cref="KeyValueStore.ValueBytesMax"/> bytes.</param>
-    /// <param name="ifVersion">Write only if the entry has this version. 0 means: only if there is no entry; null means: in any case.</param>
+    /// <param name="value">At most <see cref="KeyValueStore.MaxValueBytes"/> bytes.</param>
+    /// <param name="ifVersion">
+    /// Write only if the entry has this version. 0 means: only if there is no entry; null means: in any case.
+    /// </param>
     public static byte[] Put(string key, ReadOnlySpan<byte> value, long? ifVersion = null)
     {
         var operation = Start(PutCode, key, ConditionBytes + sizeof(uint) + value.Length, out var rest);
@@ -41,7 +44,10 @@ public static class KeyValueOperation
         return operation;
     }
 
-    /// <summary>Adds to an entry that holds a decimal number. A missing entry counts as 0. The outcome is Written, NotANumber or Overflow.</summary>
+    /// <summary>
+    /// Adds to an entry that holds a decimal number. A missing entry counts as 0. The outcome is Written, NotANumber or
+    /// Overflow.
+    /// </summary>
     public static byte[] Increment(string key, long by = 1)
     {
         var operation = Start(IncrementCode, key, sizeof(long), out var rest);
@@ -52,12 +58,18 @@ public static class KeyValueOperation
     /// <summary>Reads entries in the order of their keys' bytes. The outcome is Range.</summary>
     /// <param name="prefix">Only keys that start with this; empty for all.</param>
     /// <param name="after">Only keys after this one; null for all.</param>
-    /// <param name="limit">The most entries to return, 1 to <see cref="KeyValueStore.RangeItemsMax"/>.</param>
+    /// <param name="limit">The most entries to return, 1 to <see cref="KeyValueStore.MaxRangeItems"/>.</param>
     public static byte[] Range(string prefix, string? after = null, int limit = 100)
     {
         var afterBytes = Encoding.UTF8.GetBytes(after ?? "");
-        if (afterBytes.Length > ushort.MaxValue) throw new ArgumentException("The key is too long to encode.", nameof(after));
-        var operation = Start(RangeCode, prefix, sizeof(byte) + sizeof(ushort) + afterBytes.Length + sizeof(uint), out var rest);
+        if (afterBytes.Length > ushort.MaxValue)
+            throw new ArgumentException("The key is too long to encode.", nameof(after));
+        var operation = Start(
+            RangeCode,
+            prefix,
+            sizeof(byte) + sizeof(ushort) + afterBytes.Length + sizeof(uint),
+            out var rest
+        );
         rest[0] = after is null ? (byte)0 : (byte)1;
         BinaryPrimitives.WriteUInt16LittleEndian(rest[1..], (ushort)afterBytes.Length);
         afterBytes.CopyTo(rest[3..]);
@@ -71,7 +83,8 @@ public static class KeyValueOperation
     {
         ArgumentNullException.ThrowIfNull(key);
         var length = Encoding.UTF8.GetByteCount(key);
-        if (length > ushort.MaxValue) throw new ArgumentException("The key is too long to encode.", nameof(key));
+        if (length > ushort.MaxValue)
+            throw new ArgumentException("The key is too long to encode.", nameof(key));
         var operation = new byte[sizeof(byte) + sizeof(ushort) + length + more];
         operation[0] = code;
         BinaryPrimitives.WriteUInt16LittleEndian(operation.AsSpan(1), (ushort)length);

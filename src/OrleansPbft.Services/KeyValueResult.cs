@@ -23,13 +23,19 @@ public enum KeyValueOutcome : byte
     /// <summary>The entry was deleted. The result has the version that it had.</summary>
     Deleted = 4,
 
-    /// <summary>Nothing changed, because the entry has another version. The result has that version, or 0 if there is no entry.</summary>
+    /// <summary>
+    /// Nothing changed, because the entry has another version. The result has that version, or 0 if there is no entry.
+    /// </summary>
     VersionMismatch = 5,
 
-    /// <summary>Nothing changed, because the entry is not a decimal number of 64 bits. The result has its version.</summary>
+    /// <summary>
+    /// Nothing changed, because the entry is not a decimal number of 64 bits. The result has its version.
+    /// </summary>
     NotANumber = 6,
 
-    /// <summary>Nothing changed, because the sum would not fit into 64 bits. The result has the entry's version.</summary>
+    /// <summary>
+    /// Nothing changed, because the sum would not fit into 64 bits. The result has the entry's version.
+    /// </summary>
     Overflow = 7,
 
     /// <summary>Entries were read. See <see cref="KeyValueResult.Items"/>.</summary>
@@ -45,7 +51,13 @@ public sealed record KeyValueItem(string Key, ReadOnlyMemory<byte> Value, long V
 /// <summary>A decoded result of a <see cref="KeyValueStore"/>.</summary>
 public sealed class KeyValueResult
 {
-    private KeyValueResult(KeyValueOutcome outcome, long version, ReadOnlyMemory<byte> value, ImmutableArray<KeyValueItem> items, string? next)
+    private KeyValueResult(
+        KeyValueOutcome outcome,
+        long version,
+        ReadOnlyMemory<byte> value,
+        ImmutableArray<KeyValueItem> items,
+        string? next
+    )
     {
         Outcome = outcome;
         Version = version;
@@ -69,55 +81,84 @@ public sealed class KeyValueResult
     /// <summary>If a range is not complete, the key to continue after; else null.</summary>
     public string? Next { get; }
 
-    /// <summary>The value that was read or counted, the entries of a range on a line each, or else the outcome.</summary>
-    public override string ToString() => Outcome switch
-    {
-        KeyValueOutcome.Range => string.Join('\n', Items.Select(static item => $"{item.Key} = {Show(item.Value)}")),
-        KeyValueOutcome.Found => Show(Value),
-        KeyValueOutcome.Written when Value.Length > 0 => Show(Value),
-        _ => Outcome.ToString(),
-    };
+    /// <summary>
+    /// The value that was read or counted, the entries of a range on a line each, or else the outcome.
+    /// </summary>
+    public override string ToString() =>
+        Outcome switch
+        {
+            KeyValueOutcome.Range => string.Join('\n', Items.Select(static item => $"{item.Key} = {Show(item.Value)}")),
+            KeyValueOutcome.Found => Show(Value),
+            KeyValueOutcome.Written when Value.Length > 0 => Show(Value),
+            _ => Outcome.ToString(),
+        };
 
-    private static string Show(ReadOnlyMemory<byte> value) => new OperationResult(OperationStatus.Done, value).ToString();
+    private static string Show(ReadOnlyMemory<byte> value) =>
+        new OperationResult(OperationStatus.Done, value).ToString();
 
     /// <summary>Reads only the outcome of an encoded result. None if the bytes are not valid.</summary>
     internal static KeyValueOutcome OutcomeOf(ReadOnlySpan<byte> encoding) =>
-        !encoding.IsEmpty && encoding[0] <= (byte)KeyValueOutcome.Range ? (KeyValueOutcome)encoding[0] : KeyValueOutcome.None;
+        !encoding.IsEmpty && encoding[0] <= (byte)KeyValueOutcome.Range
+            ? (KeyValueOutcome)encoding[0]
+            : KeyValueOutcome.None;
 
     /// <summary>Reads a result. False if the bytes are not valid.</summary>
     internal static bool TryRead(ReadOnlyMemory<byte> encoding, out KeyValueResult result)
     {
         result = new(KeyValueOutcome.None, 0, default, [], null);
         var reader = new OperationReader(encoding.Span);
-        if (!reader.TryReadByte(out var code)) return false;
+        if (!reader.TryReadByte(out var code))
+            return false;
         var outcome = (KeyValueOutcome)code;
-        if (outcome == KeyValueOutcome.Range) return TryReadRange(encoding, ref reader, ref result);
-        if (outcome is < KeyValueOutcome.Found or > KeyValueOutcome.Overflow) return false;
-        if (!reader.TryReadInt64(out var version) || !reader.TryReadLong(out var value) || !reader.IsAtEnd) return false;
+        if (outcome == KeyValueOutcome.Range)
+            return TryReadRange(encoding, ref reader, ref result);
+        if (outcome is < KeyValueOutcome.Found or > KeyValueOutcome.Overflow)
+            return false;
+        if (!reader.TryReadInt64(out var version) || !reader.TryReadLong(out var value) || !reader.IsAtEnd)
+            return false;
         result = new(outcome, version, LastRead(encoding, reader, value.Length), [], null);
         return true;
     }
 
-    private static bool TryReadRange(ReadOnlyMemory<byte> encoding, ref OperationReader reader, ref KeyValueResult result)
+    private static bool TryReadRange(
+        ReadOnlyMemory<byte> encoding,
+        ref OperationReader reader,
+        ref KeyValueResult result
+    )
     {
-        if (!reader.TryReadUInt32(out var count) || count > KeyValueStore.RangeItemsMax) return false;
+        if (!reader.TryReadUInt32(out var count) || count > KeyValueStore.MaxRangeItems)
+            return false;
         var items = ImmutableArray.CreateBuilder<KeyValueItem>((int)count);
         for (var i = 0; i < count; i++)
         {
-            if (!reader.TryReadShort(out var key) || !reader.TryReadInt64(out var version) || !reader.TryReadLong(out var value)) return false;
+            if (
+                !reader.TryReadShort(out var key)
+                || !reader.TryReadInt64(out var version)
+                || !reader.TryReadLong(out var value)
+            )
+                return false;
             items.Add(new(Encoding.UTF8.GetString(key), LastRead(encoding, reader, value.Length), version));
         }
 
-        if (!reader.TryReadByte(out var more) || more > 1 || !reader.IsAtEnd || (more == 1 && count == 0)) return false;
+        if (!reader.TryReadByte(out var more) || more > 1 || !reader.IsAtEnd || (more == 1 && count == 0))
+            return false;
         var read = items.MoveToImmutable();
         result = new(KeyValueOutcome.Range, 0, default, read, more == 1 ? read[^1].Key : null);
         return true;
     }
 
-    private static ReadOnlyMemory<byte> LastRead(ReadOnlyMemory<byte> encoding, in OperationReader reader, int length) =>
-        encoding.Slice(reader.Position - length, length);
+    private static ReadOnlyMemory<byte> LastRead(
+        ReadOnlyMemory<byte> encoding,
+        in OperationReader reader,
+        int length
+    ) => encoding.Slice(reader.Position - length, length);
 
-    internal static void Write(System.Buffers.IBufferWriter<byte> writer, KeyValueOutcome outcome, long version, ReadOnlySpan<byte> value = default)
+    internal static void Write(
+        System.Buffers.IBufferWriter<byte> writer,
+        KeyValueOutcome outcome,
+        long version,
+        ReadOnlySpan<byte> value = default
+    )
     {
         var bytes = sizeof(byte) + sizeof(long) + sizeof(uint) + value.Length;
         var span = writer.GetSpan(bytes);

@@ -7,24 +7,30 @@ namespace OrleansPbft.Services;
 
 /// <summary>A replicated map from text keys to byte values, with versions, conditions, counters and ranges.</summary>
 /// <remarks>
-/// An entry's version is the store's revision when the entry was written. The revision grows with every write to any key. So an entry that is deleted
-/// and written again never gets a version that it had before, and a condition on a version matches only one value.
+/// An entry's version is the store's revision when the entry was written. The revision grows with every write to any
+/// key. So an entry that is deleted and written again never gets a version that it had before, and a condition on a
+/// version matches only one value.
 /// </remarks>
 public sealed class KeyValueStore : IStateMachine
 {
     /// <summary>The longest key, in bytes of UTF-8.</summary>
-    public const int KeyBytesMax = 1024;
+    public const int MaxKeyBytes = 1024;
 
     /// <summary>The longest value, in bytes.</summary>
-    public const int ValueBytesMax = 64 << 10;
+    public const int MaxValueBytes = 64 << 10;
 
     /// <summary>The most entries that one range returns.</summary>
-    public const int RangeItemsMax = 1000;
+    public const int MaxRangeItems = 1000;
 
-    /// <summary>The most bytes of keys and values that one range returns. If there are any entries, it returns at least one.</summary>
-    public const int RangeBytesMax = 96 << 10;
+    /// <summary>
+    /// The most bytes of keys and values that one range returns. If there are any entries, it returns at least one.
+    /// </summary>
+    public const int MaxRangeBytes = 96 << 10;
 
-    private static readonly SearchValues<byte> ControlCharacters = SearchValues.Create([.. Enumerable.Range(0, 0x20).Select(static c => (byte)c), 0x7F]);
+    private static readonly SearchValues<byte> ControlCharacters = SearchValues.Create([
+        .. Enumerable.Range(0, 0x20).Select(static c => (byte)c),
+        0x7F,
+    ]);
 
     private readonly OrderedStore _store = new();
     private readonly List<StoreEntry> _range = [];
@@ -72,7 +78,8 @@ public sealed class KeyValueStore : IStateMachine
     private void Run(ReadOnlySpan<byte> operation, IBufferWriter<byte> result, bool mayWrite)
     {
         var reader = new OperationReader(operation);
-        if (!reader.TryReadByte(out var code)) throw new OperationRejectedException("The operation is empty.");
+        if (!reader.TryReadByte(out var code))
+            throw new OperationRejectedException("The operation is empty.");
         if (!mayWrite && code is not (KeyValueOperation.GetCode or KeyValueOperation.RangeCode))
         {
             throw new OperationRejectedException("The operation is not read-only.");
@@ -80,12 +87,23 @@ public sealed class KeyValueStore : IStateMachine
 
         switch (code)
         {
-            case KeyValueOperation.GetCode: Get(ref reader, result); break;
-            case KeyValueOperation.PutCode: Put(ref reader, result); break;
-            case KeyValueOperation.DeleteCode: Delete(ref reader, result); break;
-            case KeyValueOperation.IncrementCode: Increment(ref reader, result); break;
-            case KeyValueOperation.RangeCode: Range(ref reader, result); break;
-            default: throw new OperationRejectedException($"The operation code {code} is unknown.");
+            case KeyValueOperation.GetCode:
+                Get(ref reader, result);
+                break;
+            case KeyValueOperation.PutCode:
+                Put(ref reader, result);
+                break;
+            case KeyValueOperation.DeleteCode:
+                Delete(ref reader, result);
+                break;
+            case KeyValueOperation.IncrementCode:
+                Increment(ref reader, result);
+                break;
+            case KeyValueOperation.RangeCode:
+                Range(ref reader, result);
+                break;
+            default:
+                throw new OperationRejectedException($"The operation code {code} is unknown.");
         }
     }
 
@@ -93,21 +111,27 @@ public sealed class KeyValueStore : IStateMachine
     {
         var key = ReadKey(ref reader);
         RequireEnd(ref reader);
-        if (_store.Find(key) is { } entry) KeyValueResult.Write(result, KeyValueOutcome.Found, entry.Version, entry.Value.Span);
-        else KeyValueResult.Write(result, KeyValueOutcome.NotFound, 0);
+        if (_store.Find(key) is { } entry)
+            KeyValueResult.Write(result, KeyValueOutcome.Found, entry.Version, entry.Value.Span);
+        else
+            KeyValueResult.Write(result, KeyValueOutcome.NotFound, 0);
     }
 
     private void Put(ref OperationReader reader, IBufferWriter<byte> result)
     {
         var key = ReadKey(ref reader);
         var condition = ReadCondition(ref reader);
-        if (!reader.TryReadLong(out var value)) throw Malformed();
+        if (!reader.TryReadLong(out var value))
+            throw Malformed();
         RequireEnd(ref reader);
-        if (value.Length > ValueBytesMax) throw new OperationRejectedException($"The value has {value.Length} bytes; {ValueBytesMax} is the most.");
+        if (value.Length > MaxValueBytes)
+            throw new OperationRejectedException($"The value has {value.Length} bytes; {MaxValueBytes} is the most.");
 
         var version = _store.Find(key)?.Version ?? 0;
-        if (condition is { } expected && expected != version) KeyValueResult.Write(result, KeyValueOutcome.VersionMismatch, version);
-        else KeyValueResult.Write(result, KeyValueOutcome.Written, _store.Put(key, value).Version);
+        if (condition is { } expected && expected != version)
+            KeyValueResult.Write(result, KeyValueOutcome.VersionMismatch, version);
+        else
+            KeyValueResult.Write(result, KeyValueOutcome.Written, _store.Put(key, value).Version);
     }
 
     private void Delete(ref OperationReader reader, IBufferWriter<byte> result)
@@ -117,15 +141,19 @@ public sealed class KeyValueStore : IStateMachine
         RequireEnd(ref reader);
 
         var version = _store.Find(key)?.Version ?? 0;
-        if (condition is { } expected && expected != version) KeyValueResult.Write(result, KeyValueOutcome.VersionMismatch, version);
-        else if (_store.Delete(key) is { } deleted) KeyValueResult.Write(result, KeyValueOutcome.Deleted, deleted);
-        else KeyValueResult.Write(result, KeyValueOutcome.NotFound, 0);
+        if (condition is { } expected && expected != version)
+            KeyValueResult.Write(result, KeyValueOutcome.VersionMismatch, version);
+        else if (_store.Delete(key) is { } deleted)
+            KeyValueResult.Write(result, KeyValueOutcome.Deleted, deleted);
+        else
+            KeyValueResult.Write(result, KeyValueOutcome.NotFound, 0);
     }
 
     private void Increment(ref OperationReader reader, IBufferWriter<byte> result)
     {
         var key = ReadKey(ref reader);
-        if (!reader.TryReadInt64(out var by)) throw Malformed();
+        if (!reader.TryReadInt64(out var by))
+            throw Malformed();
         RequireEnd(ref reader);
 
         var entry = _store.Find(key);
@@ -151,12 +179,18 @@ public sealed class KeyValueStore : IStateMachine
 
     private void Range(ref OperationReader reader, IBufferWriter<byte> result)
     {
-        if (!reader.TryReadShort(out var prefix)
-            || !reader.TryReadByte(out var hasAfter) || hasAfter > 1
-            || !reader.TryReadShort(out var after) || (hasAfter == 0 && !after.IsEmpty)
-            || !reader.TryReadUInt32(out var limit)) throw Malformed();
+        if (
+            !reader.TryReadShort(out var prefix)
+            || !reader.TryReadByte(out var hasAfter)
+            || hasAfter > 1
+            || !reader.TryReadShort(out var after)
+            || (hasAfter == 0 && !after.IsEmpty)
+            || !reader.TryReadUInt32(out var limit)
+        )
+            throw Malformed();
         RequireEnd(ref reader);
-        if (limit is < 1 or > RangeItemsMax) throw new OperationRejectedException($"The limit is {limit}; 1 to {RangeItemsMax} is allowed.");
+        if (limit is < 1 or > MaxRangeItems)
+            throw new OperationRejectedException($"The limit is {limit}; 1 to {MaxRangeItems} is allowed.");
 
         _range.Clear();
         var bytes = 0;
@@ -164,11 +198,14 @@ public sealed class KeyValueStore : IStateMachine
         var start = hasAfter == 1 && after.SequenceCompareTo(prefix) > 0 ? after : prefix;
         foreach (var entry in _store.From(start))
         {
-            if (!entry.Key.Span.StartsWith(prefix)) break;
-            if (hasAfter == 1 && entry.Key.Span.SequenceCompareTo(after) <= 0) continue;
+            if (!entry.Key.Span.StartsWith(prefix))
+                break;
+            if (hasAfter == 1 && entry.Key.Span.SequenceCompareTo(after) <= 0)
+                continue;
             bytes += KeyValueResult.ItemHeaderBytes + entry.Key.Length + entry.Value.Length;
-            more = _range.Count == limit || (bytes > RangeBytesMax && _range.Count > 0);
-            if (more) break;
+            more = _range.Count == limit || (bytes > MaxRangeBytes && _range.Count > 0);
+            if (more)
+                break;
             _range.Add(entry);
         }
 
@@ -178,25 +215,33 @@ public sealed class KeyValueStore : IStateMachine
 
     private static ReadOnlySpan<byte> ReadKey(ref OperationReader reader)
     {
-        if (!reader.TryReadShort(out var key)) throw Malformed();
-        if (key.IsEmpty) throw new OperationRejectedException("The key is empty.");
-        if (key.Length > KeyBytesMax) throw new OperationRejectedException($"The key has {key.Length} bytes; {KeyBytesMax} is the most.");
-        if (!Utf8.IsValid(key)) throw new OperationRejectedException("The key is not UTF-8.");
+        if (!reader.TryReadShort(out var key))
+            throw Malformed();
+        if (key.IsEmpty)
+            throw new OperationRejectedException("The key is empty.");
+        if (key.Length > MaxKeyBytes)
+            throw new OperationRejectedException($"The key has {key.Length} bytes; {MaxKeyBytes} is the most.");
+        if (!Utf8.IsValid(key))
+            throw new OperationRejectedException("The key is not UTF-8.");
         var control = key.IndexOfAny(ControlCharacters);
-        if (control >= 0) throw new OperationRejectedException($"The key has the control character U+{key[control]:X4}.");
+        if (control >= 0)
+            throw new OperationRejectedException($"The key has the control character U+{key[control]:X4}.");
         return key;
     }
 
     private static long? ReadCondition(ref OperationReader reader)
     {
-        if (!reader.TryReadByte(out var present) || present > 1 || !reader.TryReadInt64(out var version) || version < 0) throw Malformed();
-        if (present == 0 && version != 0) throw Malformed();
+        if (!reader.TryReadByte(out var present) || present > 1 || !reader.TryReadInt64(out var version) || version < 0)
+            throw Malformed();
+        if (present == 0 && version != 0)
+            throw Malformed();
         return present == 1 ? version : null;
     }
 
     private static void RequireEnd(ref OperationReader reader)
     {
-        if (!reader.IsAtEnd) throw Malformed();
+        if (!reader.IsAtEnd)
+            throw Malformed();
     }
 
     private static OperationRejectedException Malformed() => new("The operation is malformed.");

@@ -8,16 +8,27 @@ namespace OrleansPbft.Services;
 /// <summary>Makes random numbers that are the same at every replica.</summary>
 public static class OperationContextExtensions
 {
-    /// <summary>Makes a generator for one operation. Each operation of a cluster gets another sequence, from a seed of 256 bits, so ids drawn from it do not repeat.</summary>
-    /// <remarks>Two generators for the same operation give the same numbers. They are predictable, and a faulty primary can influence them: do not use them
-    /// for secrets or to draw lots. The algorithm is xoshiro256** (Blackman and Vigna, 2018).</remarks>
+    /// <summary>
+    /// Makes a generator for one operation. Each operation of a cluster gets another sequence, from a seed of 256 bits,
+    /// so ids drawn from it do not repeat.
+    /// </summary>
+    /// <remarks>
+    /// Two generators for the same operation give the same numbers. They are predictable, and a faulty primary can
+    /// influence them: do not use them for secrets or to draw lots. The algorithm is xoshiro256** (Blackman and Vigna,
+    /// 2018).
+    /// </remarks>
     public static Random CreateRandom(this OperationContext context) => new OperationRandom(context);
 }
 
-/// <summary>A generator of our own, because <c>new Random(seed)</c> has only 2^31 sequences, and another .NET may change them.</summary>
+/// <summary>
+/// A generator of our own, because <c>new Random(seed)</c> has only 2^31 sequences, and another .NET may change them.
+/// </summary>
 internal sealed class OperationRandom : Random
 {
-    private ulong _s0, _s1, _s2, _s3;
+    private ulong _s0,
+        _s1,
+        _s2,
+        _s3;
 
     public OperationRandom(in OperationContext context)
         : base(0) // not used: every virtual method is overridden
@@ -28,8 +39,14 @@ internal sealed class OperationRandom : Random
         BinaryPrimitives.WriteInt32LittleEndian(seed[16..], context.Position);
         Span<byte> state = stackalloc byte[SHA256.HashSizeInBytes];
         SHA256.HashData(seed, state);
-        (_s0, _s1) = (BinaryPrimitives.ReadUInt64LittleEndian(state), BinaryPrimitives.ReadUInt64LittleEndian(state[8..]));
-        (_s2, _s3) = (BinaryPrimitives.ReadUInt64LittleEndian(state[16..]), BinaryPrimitives.ReadUInt64LittleEndian(state[24..]));
+        (_s0, _s1) = (
+            BinaryPrimitives.ReadUInt64LittleEndian(state),
+            BinaryPrimitives.ReadUInt64LittleEndian(state[8..])
+        );
+        (_s2, _s3) = (
+            BinaryPrimitives.ReadUInt64LittleEndian(state[16..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(state[24..])
+        );
     }
 
     public override int Next() => Next(int.MaxValue);
@@ -50,12 +67,14 @@ internal sealed class OperationRandom : Random
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(minValue, maxValue);
         var range = unchecked((ulong)(maxValue - minValue));
-        if (range == 0) return minValue;
+        if (range == 0)
+            return minValue;
         var biased = (0 - range) % range; // Lemire, "Fast Random Integer Generation in an Interval", 2019
         while (true)
         {
             var high = Math.BigMul(NextUInt64(), range, out var low);
-            if (low >= biased) return unchecked(minValue + (long)high);
+            if (low >= biased)
+                return unchecked(minValue + (long)high);
         }
     }
 

@@ -36,7 +36,8 @@ internal ref struct OperationReader(ReadOnlySpan<byte> bytes)
     public bool TryReadShort(out ReadOnlySpan<byte> value)
     {
         value = default;
-        return TryTake(sizeof(ushort), out var length) && TryTake(BinaryPrimitives.ReadUInt16LittleEndian(length), out value);
+        return TryTake(sizeof(ushort), out var length)
+            && TryTake(BinaryPrimitives.ReadUInt16LittleEndian(length), out value);
     }
 
     /// <summary>Reads a length of 32 bits and as many bytes.</summary>
@@ -49,7 +50,8 @@ internal ref struct OperationReader(ReadOnlySpan<byte> bytes)
     private bool TryTake(int count, out ReadOnlySpan<byte> taken)
     {
         taken = default;
-        if (count > _bytes.Length - Position) return false;
+        if (count > _bytes.Length - Position)
+            return false;
         taken = _bytes.Slice(Position, count);
         Position += count;
         return true;

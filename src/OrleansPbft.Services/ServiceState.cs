@@ -5,33 +5,41 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>The replicated state of a <see cref="StateMachine{TCommand, TResult}"/>: values by key, in the order of the keys' bytes.</summary>
+/// <summary>
+/// The replicated state of a <see cref="StateMachine{TCommand, TResult}"/>: values by key, in the order of the keys'
+/// bytes.
+/// </summary>
 public sealed class ServiceState
 {
-    // A large value is split, because an entry must fit into one chunk of a state transfer. All parts but the last have PartBytes. The first one is at the key, and the
-    // others are where no text can be.
+    // A large value is split, because an entry must fit into one chunk of a state transfer. All parts but the last have
+    // PartBytes. The first one is at the key, and the others are where no text can be.
     private const byte FurtherPart = 0xFF;
     private const int PartBytes = 128 << 10;
-    private const int PartsMax = 64;
-    internal const int BytesMax = PartBytes * PartsMax; // of a value
-    private const int KeyBytesMax = PartBytes - 2; // of which a further part has two more
+    private const int MaxParts = 64;
+    internal const int MaxBytes = PartBytes * MaxParts; // of a value
+    private const int MaxKeyBytes = PartBytes - 2; // of which a further part has two more
 
     private readonly OrderedStore _store;
 
     internal ServiceState(OrderedStore store) => _store = store;
 
-    /// <summary>The value at <paramref name="key"/>, or the default of <typeparamref name="T"/> if there is none.</summary>
+    /// <summary>
+    /// The value at <paramref name="key"/>, or the default of <typeparamref name="T"/> if there is none.
+    /// </summary>
     public T? Get<T>(string key) => FindJson(key) is { } json ? FromJson<T>(json) : default;
 
     /// <summary>True if there is a value at <paramref name="key"/>.</summary>
     public bool Contains(string key) => _store.Find(BytesOf(key)) is not null;
 
     /// <summary>Sets the value at <paramref name="key"/>.</summary>
-    /// <exception cref="OperationRejectedException">The value takes more than 8 MiB as JSON, or would not be read back as the same. Or the key takes almost
-    /// 128 KiB, or is not valid Unicode.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// The value takes more than 8 MiB as JSON, or would not be read back as the same. Or the key takes almost 128 KiB,
+    /// or is not valid Unicode.
+    /// </exception>
     public void Put<T>(string key, T value)
     {
-        if (Encoding.UTF8.GetByteCount(key) > KeyBytesMax) throw new OperationRejectedException($"A key has more than {KeyBytesMax} bytes.");
+        if (Encoding.UTF8.GetByteCount(key) > MaxKeyBytes)
+            throw new OperationRejectedException($"A key has more than {MaxKeyBytes} bytes.");
         PutJson(key, LimitedJson.Write(value, ServiceJson.Stored, "The value at ", key).Span);
     }
 
@@ -40,7 +48,8 @@ public sealed class ServiceState
 
     /// <summary>All keys that start with <paramref name="prefix"/>, with their values, in order.
     /// Do not change the state during the enumeration.</summary>
-    public IEnumerable<KeyValuePair<string, T?>> Range<T>(string prefix) => RangeJson(prefix).Select(static one => KeyValuePair.Create(one.Key, FromJson<T>(one.Json)));
+    public IEnumerable<KeyValuePair<string, T?>> Range<T>(string prefix) =>
+        RangeJson(prefix).Select(static one => KeyValuePair.Create(one.Key, FromJson<T>(one.Json)));
 
     /// <summary>As <see cref="Range"/>, with the values as they are stored.</summary>
     internal IEnumerable<(string Key, ReadOnlyMemory<byte> Json)> RangeJson(string prefix)
@@ -48,16 +57,22 @@ public sealed class ServiceState
         var from = BytesOf(prefix);
         foreach (var entry in _store.From(from))
         {
-            if (!entry.Key.Span.StartsWith(from) || entry.Key.Span is [FurtherPart, ..]) yield break;
+            if (!entry.Key.Span.StartsWith(from) || entry.Key.Span is [FurtherPart, ..])
+                yield break;
             yield return (Encoding.UTF8.GetString(entry.Key.Span), JsonOf(entry));
         }
     }
 
     /// <summary>The value at <paramref name="key"/> as it is stored; null if there is none.</summary>
     internal ReadOnlyMemory<byte>? FindJson(string key) =>
-        _store.Find(BytesOf(key)) is { } entry ? JsonOf(entry) : default(ReadOnlyMemory<byte>?); // a mere null would become an empty value
+        // A mere null would become an empty value.
+        _store.Find(BytesOf(key))
+            is { } entry
+            ? JsonOf(entry)
+            : default(ReadOnlyMemory<byte>?);
 
-    internal static T? FromJson<T>(ReadOnlyMemory<byte> json) => JsonSerializer.Deserialize<T>(json.Span, ServiceJson.Stored);
+    internal static T? FromJson<T>(ReadOnlyMemory<byte> json) =>
+        JsonSerializer.Deserialize<T>(json.Span, ServiceJson.Stored);
 
     internal void PutJson(string key, ReadOnlySpan<byte> json)
     {
@@ -67,19 +82,27 @@ public sealed class ServiceState
         {
             PutPart(PartKey(bytes, part++), json[..Math.Min(PartBytes, json.Length)]);
             json = json[Math.Min(PartBytes, json.Length)..];
-        }
-        while (json.Length > 0);
+        } while (json.Length > 0);
         DeleteParts(bytes, part);
     }
 
-    /// <summary>Refuses a name with half a surrogate pair. In UTF-8 it would become U+FFFD, and so the same as another name.</summary>
+    /// <summary>
+    /// Refuses a name with half a surrogate pair. In UTF-8 it would become U+FFFD, and so the same as another name.
+    /// </summary>
     /// <exception cref="OperationRejectedException">It is not valid Unicode.</exception>
     internal static void RequireUnicode(string name, string what)
     {
-        for (var rest = name.AsSpan(); rest.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var at; rest = rest[(at + 2)..])
+        for (
+            var rest = name.AsSpan();
+            rest.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var at;
+            rest = rest[(at + 2)..]
+        )
         {
-            if (Rune.DecodeFromUtf16(rest[at..], out _, out _) == System.Buffers.OperationStatus.Done) continue;
-            throw new OperationRejectedException($"{what} is not valid Unicode, perhaps because a surrogate pair was cut.");
+            if (Rune.DecodeFromUtf16(rest[at..], out _, out _) == System.Buffers.OperationStatus.Done)
+                continue;
+            throw new OperationRejectedException(
+                $"{what} is not valid Unicode, perhaps because a surrogate pair was cut."
+            );
         }
     }
 
@@ -93,22 +116,26 @@ public sealed class ServiceState
 
     private ReadOnlyMemory<byte> JsonOf(StoreEntry first)
     {
-        if (first.Value.Length != PartBytes) return first.Value;
+        if (first.Value.Length != PartBytes)
+            return first.Value;
         var value = new ArrayBufferWriter<byte>(2 * PartBytes);
         var (key, part) = (first.Key.ToArray(), 0);
-        for (StoreEntry? next = first; next is not null; next = _store.Find(PartKey(key, ++part))) value.Write(next.Value.Span);
+        for (StoreEntry? next = first; next is not null; next = _store.Find(PartKey(key, ++part)))
+            value.Write(next.Value.Span);
         return value.WrittenMemory;
     }
 
     private void PutPart(byte[] key, ReadOnlySpan<byte> value)
     {
-        if (_store.Find(key) is not { } entry || !entry.Value.Span.SequenceEqual(value)) _store.Put(key, value);
+        if (_store.Find(key) is not { } entry || !entry.Value.Span.SequenceEqual(value))
+            _store.Put(key, value);
     }
 
     private bool DeleteParts(byte[] key, int from)
     {
         var part = from;
-        while (_store.Delete(PartKey(key, part)) is not null) part++;
+        while (_store.Delete(PartKey(key, part)) is not null)
+            part++;
         return part > from;
     }
 }

@@ -3,8 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Runs a service in a unit test, without a cluster. Each command is executed by two replicas, one of which has just got the other's state. If they
-/// disagree, the service is not deterministic, and the test fails.</summary>
+/// <summary>
+/// Runs a service in a unit test, without a cluster. Each command is executed by two replicas, one of which has just
+/// got the other's state. If they disagree, the service is not deterministic, and the test fails.
+/// </summary>
 /// <param name="create">Makes the service.</param>
 /// <typeparam name="TCommand">The commands of the service.</typeparam>
 /// <typeparam name="TResult">Their results.</typeparam>
@@ -25,25 +27,40 @@ public sealed class ServiceTester<TCommand, TResult>(Func<StateMachine<TCommand,
     /// <exception cref="InvalidOperationException">Two replicas would disagree.</exception>
     public TResult Submit(TCommand command)
     {
-        var context = new OperationContext(Client, new((Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond), new(++_executed), 0, Seed: (ulong)_executed);
+        var context = new OperationContext(
+            Client,
+            new((Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond),
+            new(++_executed),
+            0,
+            Seed: (ulong)_executed
+        );
         return Run(command, (service, operation, result) => service.Apply(operation, context, result));
     }
 
     /// <summary>Answers a read-only command.</summary>
     /// <inheritdoc cref="Submit"/>
-    public TResult Query(TCommand command) => Run(command, static (service, operation, result) => service.Query(operation, result));
+    public TResult Query(TCommand command) =>
+        Run(command, static (service, operation, result) => service.Query(operation, result));
 
     private TResult Run(TCommand command, Action<IStateMachine, byte[], IBufferWriter<byte>> execute)
     {
         var other = create();
-        if (!other.Restore(_service.State.Fork())) throw new InvalidOperationException($"A replica of {_service.Name} cannot take over the state of another one.");
+        if (!other.Restore(_service.State.Fork()))
+            throw new InvalidOperationException(
+                $"A replica of {_service.Name} cannot take over the state of another one."
+            );
         var (mine, its) = (Run(_service), Run(other));
         if (mine.Result != its.Result || _service.State.Root != other.State.Root)
         {
             throw new InvalidOperationException(
                 $"Two replicas of {_service.Name} would disagree on {command}. "
-                + (mine.Result == its.Result ? "Both answer the same, but their states differ." : $"One answers {mine.Result}, and the other {its.Result}.")
-                + " A service may use only the command, its state and the context: no clock, random values or fields of its own.");
+                    + (
+                        mine.Result == its.Result
+                            ? "Both answer the same, but their states differ."
+                            : $"One answers {mine.Result}, and the other {its.Result}."
+                    )
+                    + " A service may use only the command, its state and the context: no clock, random values or fields of its own."
+            );
         }
 
         return mine.Refusal is null ? StateMachine<TCommand, TResult>.Decode(mine.Data.Span)! : throw mine.Refusal;
@@ -55,7 +72,11 @@ public sealed class ServiceTester<TCommand, TResult>(Func<StateMachine<TCommand,
             try
             {
                 execute(service, StateMachine<TCommand, TResult>.Encode(command), result);
-                return (new OperationResult(Core.OperationStatus.Done, result.WrittenMemory).ToString(), result.WrittenMemory, null);
+                return (
+                    new OperationResult(Core.OperationStatus.Done, result.WrittenMemory).ToString(),
+                    result.WrittenMemory,
+                    null
+                );
             }
             catch (Exception refusal) // whatever the service throws is its answer
             {

@@ -6,14 +6,18 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Base class for a service that is written as records and one method. Commands come in, results go out, and the state is in a
-/// <see cref="ServiceState"/>.</summary>
+/// <summary>
+/// Base class for a service that is written as records and one method. Commands come in, results go out, and the state
+/// is in a <see cref="ServiceState"/>.
+/// </summary>
 /// <remarks>
-/// <para>Commands and results travel as strict JSON: no unknown members, no comments, at most 32 levels deep. For several kinds of commands, make
-/// <typeparamref name="TCommand"/> an abstract record with <see cref="JsonDerivedTypeAttribute"/>s.</para>
-/// <para>Keep all state in the <see cref="ServiceState"/> that <see cref="Apply(TCommand, ServiceState, in OperationContext)"/> gets. Then the Merkle
-/// root, state transfer and rollback work without further code. Fields of your own class are not replicated, so they must not influence a result.
-/// Neither may the clock, randomness, culture or the environment: use the context. An analyzer checks this (docs/guides/determinism.md).</para>
+/// <para>Commands and results travel as strict JSON: no unknown members, no comments, at most 32 levels deep. For
+/// several kinds of commands, make <typeparamref name="TCommand"/> an abstract record with
+/// <see cref="JsonDerivedTypeAttribute"/>s.</para> <para>Keep all state in the <see cref="ServiceState"/> that
+/// <see cref="Apply(TCommand, ServiceState, in OperationContext)"/> gets. Then the Merkle root, state transfer and
+/// rollback work without further code. Fields of your own class are not replicated, so they must not influence a
+/// result. Neither may the clock, randomness, culture or the environment: use the context. An analyzer checks this
+/// (docs/guides/determinism.md).</para>
 /// </remarks>
 /// <typeparam name="TCommand">The commands that clients send.</typeparam>
 /// <typeparam name="TResult">The results that they get.</typeparam>
@@ -27,7 +31,9 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     protected StateMachine() => _state = new(_store);
 
     /// <inheritdoc/>
-    /// <remarks>By default the name of the class. Change it when commands or state get another format, such as to "Ledger/2".</remarks>
+    /// <remarks>
+    /// By default the name of the class. Change it when commands or state get another format, such as to "Ledger/2".
+    /// </remarks>
     public virtual string Name => GetType().Name;
 
     /// <inheritdoc/>
@@ -38,8 +44,14 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     internal static JsonSerializerOptions Json => ServiceJson.Messages;
 
     /// <summary>Encodes a command as an operation.</summary>
-    /// <exception cref="ArgumentException">The replicas would read it as something else, such as without a private field.</exception>
-    [SuppressMessage("Design", "CA1000", Justification = "Called on the service, a class that is not generic: Library.Encode(command).")]
+    /// <exception cref="ArgumentException">
+    /// The replicas would read it as something else, such as without a private field.
+    /// </exception>
+    [SuppressMessage(
+        "Design",
+        "CA1000",
+        Justification = "Called on the service, a class that is not generic: Library.Encode(command)."
+    )]
     public static byte[] Encode(TCommand command)
     {
         var json = JsonSerializer.SerializeToUtf8Bytes(command, Json);
@@ -56,7 +68,11 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
 
     /// <summary>Reads a result.</summary>
     /// <exception cref="JsonException">The bytes are not a result of this service.</exception>
-    [SuppressMessage("Design", "CA1000", Justification = "Called on the service, a class that is not generic: Library.Encode(command).")]
+    [SuppressMessage(
+        "Design",
+        "CA1000",
+        Justification = "Called on the service, a class that is not generic: Library.Encode(command)."
+    )]
     public static TResult? Decode(ReadOnlySpan<byte> result) => JsonSerializer.Deserialize<TResult>(result, Json);
 
     /// <inheritdoc/>
@@ -80,10 +96,10 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
         OnCommitted();
     }
 
-    /// <summary>The last command can no longer be taken back. Until now, its result could still have been too large.</summary>
-    internal virtual void OnCommitted()
-    {
-    }
+    /// <summary>
+    /// The last command can no longer be taken back. Until now, its result could still have been too large.
+    /// </summary>
+    internal virtual void OnCommitted() { }
 
     /// <inheritdoc/>
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
@@ -108,13 +124,20 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     /// <inheritdoc/>
     public void Rehash() => _store.Rehash();
 
-    /// <summary>Applies one command. If this throws, its changes are taken back, and every replica returns the same error.</summary>
-    /// <exception cref="OperationRejectedException">Throw this to refuse a command with a reason for the client.</exception>
+    /// <summary>
+    /// Applies one command. If this throws, its changes are taken back, and every replica returns the same error.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">
+    /// Throw this to refuse a command with a reason for the client.
+    /// </exception>
     protected abstract TResult Apply(TCommand command, ServiceState state, in OperationContext context);
 
     /// <summary>Answers a read-only command. Unless you override this, all of them are refused.</summary>
-    /// <remarks>If the replicas do not agree in time, the command is ordered after all, and <see cref="Apply(TCommand, ServiceState, in OperationContext)"/> gets it. So that
-    /// must answer it alike, and change nothing.</remarks>
+    /// <remarks>
+    /// If the replicas do not agree in time, the command is ordered after all, and
+    /// <see cref="Apply(TCommand, ServiceState, in OperationContext)"/> gets it. So that must answer it alike, and
+    /// change nothing.
+    /// </remarks>
     protected virtual TResult Query(TCommand command, ServiceState state) =>
         throw new OperationRejectedException("This service answers no queries.");
 
@@ -122,13 +145,15 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     {
         try
         {
-            return JsonSerializer.Deserialize<TCommand>(operation, Json) ?? throw new OperationRejectedException("The command is null.");
+            return JsonSerializer.Deserialize<TCommand>(operation, Json)
+                ?? throw new OperationRejectedException("The command is null.");
         }
         catch (Exception problem) when (problem is JsonException or NotSupportedException)
         {
             // The exception's own message may differ between runtimes, but all replicas must return the same.
             throw new OperationRejectedException(
-                "The command is not valid JSON for this service. Names begin with a small letter, none may be missing or unknown, and $type comes first.");
+                "The command is not valid JSON for this service. Names begin with a small letter, none may be missing or unknown, and $type comes first."
+            );
         }
     }
 

@@ -19,8 +19,13 @@ internal sealed class ClientGateway(PbftCluster cluster, ReplyRouter replies, Re
 
     public IClientLink Attach(IReplyReceiver receiver) => new Link(replicas, replies, receiver);
 
-    /// <summary>Serves one connection of clients: delivers their requests to the replicas, and gets their replies from the router.</summary>
-    private sealed class Link(ReplicaGrains replicas, ReplyRouter replies, IReplyReceiver receiver) : IClientLink, IReplySink
+    /// <summary>
+    /// Serves one connection of clients: delivers their requests to the replicas, and gets their replies from the
+    /// router.
+    /// </summary>
+    private sealed class Link(ReplicaGrains replicas, ReplyRouter replies, IReplyReceiver receiver)
+        : IClientLink,
+            IReplySink
     {
         public void Register(ClientId client) => replies.Register(client, this);
 

@@ -6,19 +6,25 @@ internal sealed class HttpOptions
     /// <summary>The section's name under <c>Pbft</c>.</summary>
     public const string Section = "Http";
 
-    private const int TokenLengthMin = 16;
-    private const int TokenLengthMax = 256;
+    private const int MinTokenLength = 16;
+    private const int MaxTokenLength = 256;
 
-    /// <summary>The most connections at each address of the silo, including those of clients. One more replaces the least useful one.</summary>
+    /// <summary>
+    /// The most connections at each address of the silo, including those of clients. One more replaces the least useful
+    /// one.
+    /// </summary>
     /// <value>2,048 by default; 16 to 65,536.</value>
-    public int ConnectionsMax { get; set; } = 2048;
+    public int MaxConnections { get; set; } = 2048;
 
-    /// <summary>The most operations that the HTTP API has under way for the operator, and as many again for everybody else. One more is answered with 429.</summary>
+    /// <summary>
+    /// The most operations that the HTTP API has under way for the operator, and as many again for everybody else. One
+    /// more is answered with 429.
+    /// </summary>
     /// <value>512 by default; 1 to 65,536.</value>
-    public int OperationsInFlightMax { get; set; } = 512;
+    public int MaxOperationsInFlight { get; set; } = 512;
 
     /// <summary>How many sessions the callers of the HTTP API share.</summary>
-    /// <value>8 by default; 1 to 256, and at most the cluster's SessionsMax.</value>
+    /// <value>8 by default; 1 to 256, and at most the cluster's MaxSessions.</value>
     public int Sessions { get; set; } = 8;
 
     /// <summary>How long a connection may take to send the header of a request.</summary>
@@ -31,47 +37,74 @@ internal sealed class HttpOptions
 
     /// <summary>The most listeners to <c>/v1/events</c> at a time. One more is answered with 429.</summary>
     /// <value>16 by default; 1 to 1,024.</value>
-    public int EventStreamsMax { get; set; } = 16;
+    public int MaxEventStreams { get; set; } = 16;
 
-    /// <summary>The token that callers must send to change something over HTTP, in the header <c>Authorization: Bearer</c>.</summary>
-    /// <value>Empty by default. Then only programs on the silo's machine can change something. Otherwise 16 to 256 visible ASCII characters, which
-    /// programs on that machine must send too.</value>
+    /// <summary>
+    /// The token that callers must send to change something over HTTP, in the header <c>Authorization: Bearer</c>.
+    /// </summary>
+    /// <value>
+    /// Empty by default. Then only programs on the silo's machine can change something. Otherwise 16 to 256 visible
+    /// ASCII characters, which programs on that machine must send too.
+    /// </value>
     public string Token { get; set; } = "";
 
-    /// <summary>The host names, separated by ';', that requests may use for the silo beside <c>localhost</c>. Examples are the names of its machine or
-    /// of a proxy.</summary>
-    /// <value>Empty by default. Addresses are always allowed. Callers who use such a name need the token to change something.</value>
+    /// <summary>
+    /// The host names, separated by ';', that requests may use for the silo beside <c>localhost</c>. Examples are the
+    /// names of its machine or of a proxy.
+    /// </summary>
+    /// <value>
+    /// Empty by default. Addresses are always allowed. Callers who use such a name need the token to change something.
+    /// </value>
     public string Hosts { get; set; } = "";
 
     /// <summary>The names in <see cref="Hosts"/>.</summary>
-    internal string[] HostNames => Hosts.Split(';', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+    internal string[] HostNames =>
+        Hosts.Split(';', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 
-    /// <summary>Lists everything that is wrong with these options, as sentences for people. Empty if nothing is.</summary>
+    /// <summary>
+    /// Lists everything that is wrong with these options, as sentences for people. Empty if nothing is.
+    /// </summary>
     public IReadOnlyList<string> Problems()
     {
         var problems = new List<string>();
-        Require(ConnectionsMax is >= 16 and <= 65_536, $"Http:ConnectionsMax ({ConnectionsMax}) must be 16 to 65536.");
-        Require(OperationsInFlightMax is >= 1 and <= 65_536, $"Http:OperationsInFlightMax ({OperationsInFlightMax}) must be 1 to 65536.");
+        Require(MaxConnections is >= 16 and <= 65_536, $"Http:MaxConnections ({MaxConnections}) must be 16 to 65536.");
+        Require(
+            MaxOperationsInFlight is >= 1 and <= 65_536,
+            $"Http:MaxOperationsInFlight ({MaxOperationsInFlight}) must be 1 to 65536."
+        );
         Require(Sessions is >= 1 and <= 256, $"Http:Sessions ({Sessions}) must be 1 to 256.");
-        Require(EventStreamsMax is >= 1 and <= 1024, $"Http:EventStreamsMax ({EventStreamsMax}) must be 1 to 1024.");
+        Require(MaxEventStreams is >= 1 and <= 1024, $"Http:MaxEventStreams ({MaxEventStreams}) must be 1 to 1024.");
         RequireTime(HeadersTimeout, nameof(HeadersTimeout), TimeSpan.FromMinutes(10));
         RequireTime(KeepAliveTimeout, nameof(KeepAliveTimeout), TimeSpan.FromHours(1));
         Require(
-            Token.Length == 0 || (Token.Length is >= TokenLengthMin and <= TokenLengthMax && Token.All(static letter => letter is > ' ' and <= '~')),
-            $"Http:Token must be {TokenLengthMin} to {TokenLengthMax} visible ASCII characters without spaces. To make one: openssl rand -hex 24"); // never the token
+            Token.Length == 0
+                || (
+                    Token.Length is >= MinTokenLength and <= MaxTokenLength
+                    && Token.All(static letter => letter is > ' ' and <= '~')
+                ),
+            // Never the token.
+            $"Http:Token must be {MinTokenLength} to {MaxTokenLength} visible ASCII characters without spaces. To make one: openssl rand -hex 24"
+        );
         foreach (var host in HostNames)
         {
-            Require(Uri.CheckHostName(host) != UriHostNameType.Unknown, $"Http:Hosts ('{host}') must be host names without ports, separated by ';'.");
+            Require(
+                Uri.CheckHostName(host) != UriHostNameType.Unknown,
+                $"Http:Hosts ('{host}') must be host names without ports, separated by ';'."
+            );
         }
 
         return problems;
 
         void RequireTime(TimeSpan value, string name, TimeSpan most) =>
-            Require(value > TimeSpan.Zero && value <= most, $"Http:{name} ({value}) must be above 0, and at most {most}.");
+            Require(
+                value > TimeSpan.Zero && value <= most,
+                $"Http:{name} ({value}) must be above 0, and at most {most}."
+            );
 
         void Require(bool holds, string problem)
         {
-            if (!holds) problems.Add(problem);
+            if (!holds)
+                problems.Add(problem);
         }
     }
 }

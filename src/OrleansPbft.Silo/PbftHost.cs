@@ -3,7 +3,10 @@ using OrleansPbft.Telemetry;
 
 namespace OrleansPbft.Silo;
 
-/// <summary>Runs a silo with replicas of your service, the dashboard, the HTTP API, and the port for clients. With <c>--config</c> it takes part in a federation.</summary>
+/// <summary>
+/// Runs a silo with replicas of your service, the dashboard, the HTTP API, and the port for clients. With
+/// <c>--config</c> it takes part in a federation.
+/// </summary>
 public static class PbftHost
 {
     /// <summary>Runs one service until the process is asked to stop.</summary>
@@ -21,6 +24,9 @@ public static class PbftHost
     {
         // Some libraries write to the console themselves, with text from peers and clients that must be escaped.
         Console.SetOut(new TerminalWriter(Console.Out) { IsByLine = true });
-        return SiloHost.RunAsync(args, configure, Console.Out, new TerminalWriter(Console.Error)).GetAwaiter().GetResult();
+        return SiloHost
+            .RunAsync(args, configure, Console.Out, new TerminalWriter(Console.Error))
+            .GetAwaiter()
+            .GetResult();
     }
 }

@@ -5,8 +5,10 @@ using OrleansPbft.Links;
 
 namespace OrleansPbft.Silo;
 
-/// <summary>The settings that the host itself uses, and every problem that it found in the configuration. The grains and the client port check their own
-/// settings.</summary>
+/// <summary>
+/// The settings that the host itself uses, and every problem that it found in the configuration. The grains and the
+/// client port check their own settings.
+/// </summary>
 internal sealed class Settings
 {
     private const string UrlsKey = "Urls";
@@ -32,7 +34,9 @@ internal sealed class Settings
         ReadUrls(configuration[UrlsKey]);
         if (configuration.GetSection("Kestrel:Endpoints").Exists())
         {
-            Problems.Add($"Kestrel:Endpoints is not supported, because the silo must know all its addresses. Use {UrlsKey}.");
+            Problems.Add(
+                $"Kestrel:Endpoints is not supported, because the silo must know all its addresses. Use {UrlsKey}."
+            );
         }
 
         StrictConfiguration.Bind(Section(HttpOptions.Section), Http, Problems);
@@ -46,11 +50,15 @@ internal sealed class Settings
         StrictConfiguration.Bind(Section(SilosOptions.Section), Silos, Problems);
         Problems.AddRange(Silos.Problems());
         var faults = new FaultInjectionOptions();
-        StrictConfiguration.Bind(Section(nameof(PbftOptions.FaultInjection)), faults, []); // the grains report its problems
+        // The grains report its problems.
+        StrictConfiguration.Bind(Section(nameof(PbftOptions.FaultInjection)), faults, []);
         ClockOffset = faults.ClockOffset;
-        if (links.Listen.Length == 0) return;
-        if (ReplicaAddress.TryParse(links.Listen, out var listen)) Listen = listen;
-        else Problems.Add($"Links:Listen ('{links.Listen}') must be an address and a port, such as 0.0.0.0:7000.");
+        if (links.Listen.Length == 0)
+            return;
+        if (ReplicaAddress.TryParse(links.Listen, out var listen))
+            Listen = listen;
+        else
+            Problems.Add($"Links:Listen ('{links.Listen}') must be an address and a port, such as 0.0.0.0:7000.");
     }
 
     /// <summary>All problems, as sentences for the author of the configuration.</summary>
@@ -59,7 +67,10 @@ internal sealed class Settings
     /// <summary>The addresses where the silo listens.</summary>
     public List<Uri> Urls { get; } = [];
 
-    /// <summary>The address where the silo of a federation listens for peers and clients; null for its address in the cluster file.</summary>
+    /// <summary>
+    /// The address where the silo of a federation listens for peers and clients; null for its address in the cluster
+    /// file.
+    /// </summary>
     public ReplicaAddress? Listen { get; }
 
     /// <summary>How far the clock is off on purpose.</summary>
@@ -71,8 +82,11 @@ internal sealed class Settings
     /// <summary>The section <c>Pbft:Silos</c>.</summary>
     public SilosOptions Silos { get; } = new();
 
-    /// <summary>Applies the section <c>Pbft:ClientPort</c>. Its problems are already in <see cref="Problems"/>.</summary>
-    public void BindClientPort(ClientPortOptions port) => StrictConfiguration.Bind(Section(ClientPortSection), port, []);
+    /// <summary>
+    /// Applies the section <c>Pbft:ClientPort</c>. Its problems are already in <see cref="Problems"/>.
+    /// </summary>
+    public void BindClientPort(ClientPortOptions port) =>
+        StrictConfiguration.Bind(Section(ClientPortSection), port, []);
 
     /// <summary>Applies the section <c>Pbft:Links</c>. Its problems are already in <see cref="Problems"/>.</summary>
     public void BindLinks(ReplicaLinkOptions links) => StrictConfiguration.Bind(Section(LinksSection), links, []);
@@ -95,12 +109,17 @@ internal sealed class Settings
             var root = key.Split(':')[0];
             if (!KnownRoots.Contains(root, StringComparer.OrdinalIgnoreCase))
             {
-                Problems.Add($"--{key} is not a setting of this program. Did you mean --{PbftOptions.Section}:{key}? --help lists more.");
+                Problems.Add(
+                    $"--{key} is not a setting of this program. Did you mean --{PbftOptions.Section}:{key}? --help lists more."
+                );
             }
 
-            if (equals >= 0) continue;
-            if (i + 1 < arguments.Count && !arguments[i + 1].StartsWith("--", StringComparison.Ordinal)) i++;
-            else Problems.Add($"--{key} has no value. Write --{key}=value.");
+            if (equals >= 0)
+                continue;
+            if (i + 1 < arguments.Count && !arguments[i + 1].StartsWith("--", StringComparison.Ordinal))
+                i++;
+            else
+                Problems.Add($"--{key} has no value. Write --{key}=value.");
         }
     }
 
@@ -114,8 +133,11 @@ internal sealed class Settings
             }
             else if (!Enum.TryParse<LogLevel>(child.Value, ignoreCase: true, out _))
             {
-                Problems.Add($"{child.Path} ('{child.Value}') must be one of {string.Join(", ", Enum.GetNames<LogLevel>())}.");
-                child.Value = nameof(LogLevel.Information); // otherwise the logger would throw before the other problems are found
+                Problems.Add(
+                    $"{child.Path} ('{child.Value}') must be one of {string.Join(", ", Enum.GetNames<LogLevel>())}."
+                );
+                // Otherwise the logger would throw before the other problems are found.
+                child.Value = nameof(LogLevel.Information);
             }
         }
     }
@@ -123,18 +145,35 @@ internal sealed class Settings
     private void ReadUrls(string? text)
     {
         var urls = (text ?? "").Split(';', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-        if (urls.Length == 0) Problems.Add($"{UrlsKey} is empty. It must have the address where the silo listens, such as http://127.0.0.1:5080.");
+        if (urls.Length == 0)
+            Problems.Add(
+                $"{UrlsKey} is empty. It must have the address where the silo listens, such as http://127.0.0.1:5080."
+            );
         foreach (var url in urls)
         {
-            var isAddress = Uri.TryCreate(url, UriKind.Absolute, out var uri)
-                && uri.Scheme == Uri.UriSchemeHttp && uri.AbsolutePath == "/" && uri.Query.Length == 0;
-            if (isAddress && BindingAddress.Parse(url).Host is var host && !IPAddress.TryParse(host, out _) && !host.Equals("localhost", StringComparison.OrdinalIgnoreCase))
+            var isAddress =
+                Uri.TryCreate(url, UriKind.Absolute, out var uri)
+                && uri.Scheme == Uri.UriSchemeHttp
+                && uri.AbsolutePath == "/"
+                && uri.Query.Length == 0;
+            if (
+                isAddress
+                && BindingAddress.Parse(url).Host is var host
+                && !IPAddress.TryParse(host, out _)
+                && !host.Equals("localhost", StringComparison.OrdinalIgnoreCase)
+            )
             {
-                Problems.Add($"{UrlsKey} ('{url}') must have an IP address or localhost. "
-                    + $"With another name the silo would listen on all addresses. If you want that, write http://0.0.0.0:{uri!.Port}.");
+                Problems.Add(
+                    $"{UrlsKey} ('{url}') must have an IP address or localhost. "
+                        + $"With another name the silo would listen on all addresses. If you want that, write http://0.0.0.0:{uri!.Port}."
+                );
             }
-            else if (isAddress) Urls.Add(uri!);
-            else Problems.Add($"{UrlsKey} ('{url}') must be an address such as http://127.0.0.1:5080, or several separated by ';'.");
+            else if (isAddress)
+                Urls.Add(uri!);
+            else
+                Problems.Add(
+                    $"{UrlsKey} ('{url}') must be an address such as http://127.0.0.1:5080, or several separated by ';'."
+                );
         }
     }
 }

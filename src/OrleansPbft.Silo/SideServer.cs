@@ -9,14 +9,23 @@ using OrleansPbft.Silo.Api;
 
 namespace OrleansPbft.Silo;
 
-/// <summary>The web server for our endpoints, beside whatever an application serves itself (ADR 0035). It starts and stops with the application.</summary>
+/// <summary>
+/// The web server for our endpoints, beside whatever an application serves itself (ADR 0035). It starts and stops with
+/// the application.
+/// </summary>
 internal sealed class SideServer : IHostedService, IAsyncDisposable
 {
     /// <summary>What the endpoints use of the application's services.</summary>
     private static readonly Type[] Shared =
     [
-        typeof(PbftCluster), typeof(IOptions<PbftOptions>), typeof(IGrainFactory), typeof(ProtocolHistory), typeof(ClusterJournals), typeof(GrainClasses),
-        typeof(TimeProvider), typeof(ILoggerFactory),
+        typeof(PbftCluster),
+        typeof(IOptions<PbftOptions>),
+        typeof(IGrainFactory),
+        typeof(ProtocolHistory),
+        typeof(ClusterJournals),
+        typeof(GrainClasses),
+        typeof(TimeProvider),
+        typeof(ILoggerFactory),
     ];
 
     private readonly WebApplication _server;
@@ -27,18 +36,33 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         var folder = application.GetService<ReplicaFolder>();
         var links = application.GetService<ReplicaLinks>();
         var federation = links is null ? null : folder;
-        var builder = WebApplication.CreateEmptyBuilder(new() { ContentRootPath = AppContext.BaseDirectory, EnvironmentName = Environments.Production });
-        builder.Configuration.AddConfiguration(Configuration(application.GetRequiredService<IConfiguration>(), urls ?? folder?.Urls ?? PbftEndpoints.DefaultUrls));
+        var builder = WebApplication.CreateEmptyBuilder(
+            new() { ContentRootPath = AppContext.BaseDirectory, EnvironmentName = Environments.Production }
+        );
+        builder.Configuration.AddConfiguration(
+            Configuration(
+                application.GetRequiredService<IConfiguration>(),
+                urls ?? folder?.Urls ?? PbftEndpoints.DefaultUrls
+            )
+        );
         var settings = new Settings(builder.Configuration, [], []);
-        if (settings.Problems.Count > 0) throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), settings.Problems);
+        if (settings.Problems.Count > 0)
+            throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), settings.Problems);
 
         builder.WebHost.UseKestrel();
         var services = builder.Services.AddRouting().AddSingleton<IHostLifetime, NoSignals>();
-        foreach (var type in Shared) services.AddSingleton(type, application.GetRequiredService(type)); // as instances, so that only the application disposes them
+        // As instances, so that only the application disposes them.
+        foreach (var type in Shared)
+            services.AddSingleton(type, application.GetRequiredService(type));
         services.AddSingleton<IClientGateway>(ActivatorUtilities.CreateInstance<ClientGateway>(application));
-        services.AddSingleton(_ => application.GetRequiredService<GrainClient>()); // not yet, because it needs a cluster with grains
+        // Not yet, because it needs a cluster with grains.
+        services.AddSingleton(_ => application.GetRequiredService<GrainClient>());
         services.AddSingleton(_ => new OrderingClients(application, settings.Http.Sessions));
-        if (links is not null) services.AddSingleton(links).AddSingleton(application.GetRequiredService<LinkIdentity>()).AddSingleton<IStartupFilter, HandshakeLog.Filter>();
+        if (links is not null)
+            services
+                .AddSingleton(links)
+                .AddSingleton(application.GetRequiredService<LinkIdentity>())
+                .AddSingleton<IStartupFilter, HandshakeLog.Filter>();
         builder.AddEndpoints(settings, federation);
         _server = builder.Build();
         _server.MapEndpoints(federation);
@@ -47,9 +71,17 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
     /// <summary>Where it listens, once it has started.</summary>
     public ICollection<string> Urls => _server.Urls;
 
-    /// <summary>Takes only the section <c>Pbft</c> of the application's configuration. Its addresses and its settings for Kestrel are for its own server.</summary>
+    /// <summary>
+    /// Takes only the section <c>Pbft</c> of the application's configuration. Its addresses and its settings for
+    /// Kestrel are for its own server.
+    /// </summary>
     public static IConfiguration Configuration(IConfiguration application, string urls) =>
-        new ConfigurationBuilder().AddInMemoryCollection([.. application.GetSection(PbftOptions.Section).AsEnumerable(), new(WebHostDefaults.ServerUrlsKey, urls)]).Build();
+        new ConfigurationBuilder()
+            .AddInMemoryCollection([
+                .. application.GetSection(PbftOptions.Section).AsEnumerable(),
+                new(WebHostDefaults.ServerUrlsKey, urls),
+            ])
+            .Build();
 
     public Task StartAsync(CancellationToken cancellationToken) => _server.StartAsync(cancellationToken);
 

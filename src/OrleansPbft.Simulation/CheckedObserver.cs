@@ -74,24 +74,31 @@ internal sealed class CheckedObserver : Observer
     public bool IsHonest(ReplicaId replica) => !_plan.Faults.TryGetValue(replica, out var fault) || fault.IsHonest();
 
     /// <summary>True if the replica is honest and its state never becomes corrupt.</summary>
-    private bool MustBeRight(ReplicaId replica) => IsHonest(replica) && !(_plan.DiskLoss is { IsRot: true } rot && rot.Replica == replica);
+    private bool MustBeRight(ReplicaId replica) =>
+        IsHonest(replica) && !(_plan.DiskLoss is { IsRot: true } rot && rot.Replica == replica);
 
     /// <summary>After the run, compares the results that clients accepted with the agreed order,
     /// and with what a single store could have returned.</summary>
     public void CheckHistory()
     {
-        if (_report[Occurrence.TransfersCompleted] > 0) _report.Count(Occurrence.RunsWithTransfer);
-        if (_viewsEntered > 0) _report.Count(Occurrence.RunsWithViewChange);
-        if (_viewsEntered > 1) _report.Count(Occurrence.RunsWithSeveralViewChanges);
-        if (_wasSuspected && !_wasLeft) _report.Count(Occurrence.RunsWithSuspicionOnly);
+        if (_report[Occurrence.TransfersCompleted] > 0)
+            _report.Count(Occurrence.RunsWithTransfer);
+        if (_viewsEntered > 0)
+            _report.Count(Occurrence.RunsWithViewChange);
+        if (_viewsEntered > 1)
+            _report.Count(Occurrence.RunsWithSeveralViewChanges);
+        if (_wasSuspected && !_wasLeft)
+            _report.Count(Occurrence.RunsWithSuspicionOnly);
         _replies.Check(History, _plan.Options);
         _linearizability.Check();
     }
 
     public override void OnEffect(SimulatedReplica replica, in Effect effect)
     {
-        if (effect.Kind is EffectKind.Broadcast or EffectKind.Send && IsHonest(replica.Id)) _learners.Says(replica.Id, effect.AsInput());
-        if (effect.Kind == EffectKind.Persist && IsHonest(replica.Id)) _company.Writes(replica.Id, effect.Record);
+        if (effect.Kind is EffectKind.Broadcast or EffectKind.Send && IsHonest(replica.Id))
+            _learners.Says(replica.Id, effect.AsInput());
+        if (effect.Kind == EffectKind.Persist && IsHonest(replica.Id))
+            _company.Writes(replica.Id, effect.Record);
         switch (effect.Kind)
         {
             case EffectKind.Report:
@@ -103,7 +110,8 @@ internal sealed class CheckedObserver : Observer
             case EffectKind.Accuse when IsHonest(replica.Id):
                 _accusations.Accused(replica.Id, effect.Evidence);
                 break;
-            case EffectKind.Broadcast when !effect.IsVote && effect.Message is Checkpoint own && replica.Service.IsRotten:
+            case EffectKind.Broadcast
+                when !effect.IsVote && effect.Message is Checkpoint own && replica.Service.IsRotten:
                 _rotten.Add(own);
                 break;
             case EffectKind.Broadcast when !effect.IsVote && effect.Message is Checkpoint own && IsHonest(replica.Id):
@@ -112,10 +120,14 @@ internal sealed class CheckedObserver : Observer
             case EffectKind.Broadcast when !effect.IsVote && effect.Message is Status:
                 _report.Count(Occurrence.StatusesSent);
                 break;
-            case EffectKind.Persist when effect.Record is { Kind: JournalRecordKind.ViewLeft, Subject: ViewChange own } && IsHonest(replica.Id):
+            case EffectKind.Persist
+                when effect.Record is { Kind: JournalRecordKind.ViewLeft, Subject: ViewChange own }
+                    && IsHonest(replica.Id):
                 _accounts.Made(replica.Id, own);
                 break;
-            case EffectKind.Persist when effect.Record is { Kind: JournalRecordKind.ViewEntered, Subject: NewView entered } && IsHonest(replica.Id):
+            case EffectKind.Persist
+                when effect.Record is { Kind: JournalRecordKind.ViewEntered, Subject: NewView entered }
+                    && IsHonest(replica.Id):
                 _accounts.Shown(entered); // a liar may have sent another one than its machine decided
                 break;
             case EffectKind.Relay when effect.Request is not null:
@@ -124,34 +136,48 @@ internal sealed class CheckedObserver : Observer
         }
     }
 
-    public override void OnApplied(SimulatedReplica replica, in OperationContext context, ReadOnlySpan<byte> operation) =>
-        _applied[replica.Id].Add((context, operation.ToArray()));
+    public override void OnApplied(
+        SimulatedReplica replica,
+        in OperationContext context,
+        ReadOnlySpan<byte> operation
+    ) => _applied[replica.Id].Add((context, operation.ToArray()));
 
     public override void OnSent(int from, ReplicaSet to, in Input message)
     {
-        if (message.Kind == InputKind.NewView) _accounts.Shown(message.NewView);
-        if (from >= _plan.Options.Cluster.Replicas || !IsHonest(new(from))) return;
-        if (message.Kind == InputKind.Checkpoint && _rotten.Contains(message.Checkpoint)) return; // it did not know better
+        if (message.Kind == InputKind.NewView)
+            _accounts.Shown(message.NewView);
+        if (from >= _plan.Options.Cluster.Replicas || !IsHonest(new(from)))
+            return;
+        // It did not know better.
+        if (message.Kind == InputKind.Checkpoint && _rotten.Contains(message.Checkpoint))
+            return;
         _doubleVotes.Sent(new(from), message);
         _accounts.Sent(new(from), message);
-        if (message.Kind == InputKind.Checkpoint) Shadows.Vouched(new(from), message.Checkpoint.Sequence, $"{message.Checkpoint}");
+        if (message.Kind == InputKind.Checkpoint)
+            Shadows.Vouched(new(from), message.Checkpoint.Sequence, $"{message.Checkpoint}");
         _learners.Sent(new(from), message);
     }
 
     public override void OnRestarted(SimulatedReplica replica)
     {
         _report.Count(Occurrence.Restarts);
-        if (replica.Machine.LastExecuted > SequenceNumber.Zero) _report.Count(Occurrence.RestartsFromSnapshot);
-        if (replica.Machine is { IsActive: true, View.Number: > 0 }) _report.Count(Occurrence.RestartsInLaterView);
-        if (replica.Disk is JournalDisk { Torn: not null }) _report.Count(Occurrence.TornTailsCut);
-        if (replica.Disk is JournalDisk { HasSnapshot: true }) _report.Count(Occurrence.SnapshotsRecovered);
-        if (_doubted.Contains(replica.Id)) _report.Count(Occurrence.RestartsAfterDoubt);
+        if (replica.Machine.LastExecuted > SequenceNumber.Zero)
+            _report.Count(Occurrence.RestartsFromSnapshot);
+        if (replica.Machine is { IsActive: true, View.Number: > 0 })
+            _report.Count(Occurrence.RestartsInLaterView);
+        if (replica.Disk is JournalDisk { Torn: not null })
+            _report.Count(Occurrence.TornTailsCut);
+        if (replica.Disk is JournalDisk { HasSnapshot: true })
+            _report.Count(Occurrence.SnapshotsRecovered);
+        if (_doubted.Contains(replica.Id))
+            _report.Count(Occurrence.RestartsAfterDoubt);
         var executed = replica.Machine.LastExecuted;
         _applied[replica.Id].Clear();
         _digested[replica.Id] = executed;
         _doubleVotes.Restarted(replica.Id);
         _accounts.Restarted(replica.Id);
-        if (!IsHonest(replica.Id)) return;
+        if (!IsHonest(replica.Id))
+            return;
         _agreement.Restored(replica.Id, executed);
         _atMostOnce.Restarted(replica.Id, executed);
     }
@@ -160,32 +186,50 @@ internal sealed class CheckedObserver : Observer
     /// in contrast, finds everything that was written.</remarks>
     public override void OnRecovered(SimulatedReplica replica)
     {
-        if (!_plan.Faults.ContainsKey(replica.Id)) Shadows.RequireRebuilt(replica.Id, replica.Machine.LastExecuted);
+        if (!_plan.Faults.ContainsKey(replica.Id))
+            Shadows.RequireRebuilt(replica.Id, replica.Machine.LastExecuted);
     }
 
     public override void OnStepped(SimulatedReplica replica, in Input input)
     {
         _bounds.Check(replica);
         _accounts.Stepped(replica.Id, input);
-        if (input.Kind == InputKind.StateSaved && input.Saved < replica.Machine.LastExecuted) _report.Count(Occurrence.StatesKeptLate);
-        if (input.Kind == InputKind.Vote && !_prePrepared[replica.Id].Contains(input.Vote.Sequence) && input.Vote.Sequence > replica.Machine.LastExecuted)
+        if (input.Kind == InputKind.StateSaved && input.Saved < replica.Machine.LastExecuted)
+            _report.Count(Occurrence.StatesKeptLate);
+        if (
+            input.Kind == InputKind.Vote
+            && !_prePrepared[replica.Id].Contains(input.Vote.Sequence)
+            && input.Vote.Sequence > replica.Machine.LastExecuted
+        )
         {
             _report.Count(Occurrence.VotesBeforeProposal);
         }
 
-        if (replica.Leader.Queued > 0 && replica.Leader.Outstanding < _plan.Options.Pipeline &&
-            _agreement.History.Count >= replica.Machine.StableCheckpoint.Value + _plan.Options.LogWindow) _report.Count(Occurrence.WindowFull);
+        if (
+            replica.Leader.Queued > 0
+            && replica.Leader.Outstanding < _plan.Options.Pipeline
+            && _agreement.History.Count >= replica.Machine.StableCheckpoint.Value + _plan.Options.LogWindow
+        )
+            _report.Count(Occurrence.WindowFull);
 
         var executed = replica.Machine.LastExecuted;
-        if (!_plan.ComparesEveryState || !IsHonest(replica.Id) || replica.Service.IsRotten || executed == _digested[replica.Id]) return;
+        if (
+            !_plan.ComparesEveryState
+            || !IsHonest(replica.Id)
+            || replica.Service.IsRotten
+            || executed == _digested[replica.Id]
+        )
+            return;
         _digested[replica.Id] = executed;
         _digests.Digested(replica.Id, executed, replica.State.ComputeDigest());
     }
 
     public override void OnReplied(SimulatedReplica replica, Reply reply)
     {
-        if (reply.Status == ReplyStatus.Executed) Shadows.Vouched(replica.Id, reply.Sequence, $"the answer to {reply.Request} at {reply.Sequence}");
-        if (reply.Status == ReplyStatus.Executed && !_answered.Add((replica.Id, reply.Request))) _report.Count(Occurrence.AnsweredFromCache);
+        if (reply.Status == ReplyStatus.Executed)
+            Shadows.Vouched(replica.Id, reply.Sequence, $"the answer to {reply.Request} at {reply.Sequence}");
+        if (reply.Status == ReplyStatus.Executed && !_answered.Add((replica.Id, reply.Request)))
+            _report.Count(Occurrence.AnsweredFromCache);
     }
 
     public override void OnSubmitted(SimulatedClient client, Request request)
@@ -203,7 +247,8 @@ internal sealed class CheckedObserver : Observer
 
         // Several requests may have the same number, and any of them may have taken effect.
         // Nobody waits for them, so each is a call without an answer.
-        if (!_madeUp.TryGetValue(request.Id, out var calls)) _madeUp.Add(request.Id, calls = []);
+        if (!_madeUp.TryGetValue(request.Id, out var calls))
+            _madeUp.Add(request.Id, calls = []);
         calls.Add((request, AddCall(request)));
     }
 
@@ -228,7 +273,11 @@ internal sealed class CheckedObserver : Observer
 
     public override void OnReadBegun(SimulatedClient client, Read read)
     {
-        var call = new ClientCall($"{read}", _time.Now.Microseconds, [.. read.Operations.Select(static operation => Workload.Describe(operation.Span))]);
+        var call = new ClientCall(
+            $"{read}",
+            _time.Now.Microseconds,
+            [.. read.Operations.Select(static operation => Workload.Describe(operation.Span))]
+        );
         _reads.Add((read.Client, read.Number), call);
         _linearizability.Add(call);
     }
@@ -236,26 +285,35 @@ internal sealed class CheckedObserver : Observer
     public override void OnReadEnded(SimulatedClient client, Read read, AcceptedRead? accepted)
     {
         _report.Count(accepted is null ? Occurrence.ReadsOrdered : Occurrence.ReadsAccepted);
-        if (accepted is null) return;
+        if (accepted is null)
+            return;
         var call = _reads[(read.Client, read.Number)];
-        call.Suggest((accepted.Sequence.Value << 16) + ushort.MaxValue); // after its batch. A read may be the first to show a version, and is then a choice like a write
+        // After its batch. A read may be the first to show a version, and is then a choice like a write.
+        call.Suggest((accepted.Sequence.Value << 16) + ushort.MaxValue);
         Complete(call, accepted.Results);
     }
 
     /// <summary>Compares the final state of a replica.</summary>
-    public void Digested(SimulatedReplica replica) => _digests.Digested(replica.Id, replica.Machine.LastExecuted, replica.State.ComputeDigest());
+    public void Digested(SimulatedReplica replica) =>
+        _digests.Digested(replica.Id, replica.Machine.LastExecuted, replica.State.ComputeDigest());
 
     private ClientCall AddCall(Request request)
     {
-        var call = new ClientCall($"{request.Id}", _time.Now.Microseconds, [.. request.Operations.Select(static operation => Workload.Describe(operation.Span))]);
+        var call = new ClientCall(
+            $"{request.Id}",
+            _time.Now.Microseconds,
+            [.. request.Operations.Select(static operation => Workload.Describe(operation.Span))]
+        );
         _linearizability.Add(call);
         return call;
     }
 
     private ClientCall? CallOf(Request request)
     {
-        if (_calls.TryGetValue(request.Id, out var call)) return call;
-        if (!_madeUp.TryGetValue(request.Id, out var calls)) return null;
+        if (_calls.TryGetValue(request.Id, out var call))
+            return call;
+        if (!_madeUp.TryGetValue(request.Id, out var calls))
+            return null;
         _report.Count(Occurrence.FaultyRequestsExecuted);
         return calls.Find(one => SealedPart.Of(one.Request).SequenceEqual(SealedPart.Of(request))).Call;
     }
@@ -264,10 +322,18 @@ internal sealed class CheckedObserver : Observer
     {
         if (!OperationResults.TryRead(encoding, out var results) || results.Length != call.Operations.Count)
         {
-            throw new SimulationFailedException($"Linearizability: {call.Name} was answered with what are not the results of its operations.");
+            throw new SimulationFailedException(
+                $"Linearizability: {call.Name} was answered with what are not the results of its operations."
+            );
         }
 
-        ModelResult[] read = [.. results.Select(static result => ModelResult.Of(result) ?? throw new SimulationFailedException("Linearizability: a result makes no sense."))];
+        ModelResult[] read =
+        [
+            .. results.Select(static result =>
+                ModelResult.Of(result)
+                ?? throw new SimulationFailedException("Linearizability: a result makes no sense.")
+            ),
+        ];
         call.Complete(_time.Now.Microseconds, read);
     }
 
@@ -275,26 +341,40 @@ internal sealed class CheckedObserver : Observer
     {
         switch (what.Kind)
         {
-            case ProtocolEventKind.PrePrepared: _prePrepared[replica.Id].Add(what.Sequence); break;
+            case ProtocolEventKind.PrePrepared:
+                _prePrepared[replica.Id].Add(what.Sequence);
+                break;
             case ProtocolEventKind.Prepared:
                 _prepared[replica.Id].Add(what.Sequence);
                 _accounts.Prepared(replica.Id, what.View, what.Sequence, what.Digest);
                 break;
-            case ProtocolEventKind.Executed when IsHonest(replica.Id): OnExecuted(replica, what); break;
-            case ProtocolEventKind.CheckpointStable when IsHonest(replica.Id): _report.Count(Occurrence.CheckpointsStable); break;
-            case ProtocolEventKind.RefusedBusy: _report.Count(Occurrence.RefusedBusy); break;
-            case ProtocolEventKind.Resent: _report.Count(Occurrence.Resent); break;
+            case ProtocolEventKind.Executed when IsHonest(replica.Id):
+                OnExecuted(replica, what);
+                break;
+            case ProtocolEventKind.CheckpointStable when IsHonest(replica.Id):
+                _report.Count(Occurrence.CheckpointsStable);
+                break;
+            case ProtocolEventKind.RefusedBusy:
+                _report.Count(Occurrence.RefusedBusy);
+                break;
+            case ProtocolEventKind.Resent:
+                _report.Count(Occurrence.Resent);
+                break;
             case ProtocolEventKind.TransferCompleted when IsHonest(replica.Id):
                 _report.Count(Occurrence.TransfersCompleted);
                 _agreement.Restored(replica.Id, what.Sequence);
                 _atMostOnce.Restarted(replica.Id, what.Sequence); // a repaired state may be older than the corrupt one
                 _digests.Digested(replica.Id, what.Sequence, what.Digest);
                 break;
-            case ProtocolEventKind.Suspected: OnSuspected((SuspicionCause)what.Amount); break;
+            case ProtocolEventKind.Suspected:
+                OnSuspected((SuspicionCause)what.Amount);
+                break;
             case ProtocolEventKind.ViewChangeStarted when IsHonest(replica.Id):
                 if (_plan.Changes.IsCalm == true && !_plan.Faults.ContainsKey(replica.Id))
                 {
-                    throw new SimulationFailedException($"False alarm: {replica.Id} left the view of a healthy primary.");
+                    throw new SimulationFailedException(
+                        $"False alarm: {replica.Id} left the view of a healthy primary."
+                    );
                 }
 
                 _wasLeft = true;
@@ -303,12 +383,21 @@ internal sealed class CheckedObserver : Observer
             case ProtocolEventKind.ViewEntered when IsHonest(replica.Id):
                 _viewsEntered = Math.Max(_viewsEntered, what.View.Number);
                 _report.Count(Occurrence.ViewsEntered);
-                if (what.Amount > 0) _report.Count(Occurrence.ChoicesCarriedOver);
+                if (what.Amount > 0)
+                    _report.Count(Occurrence.ChoicesCarriedOver);
                 break;
-            case ProtocolEventKind.RecoveryStarted when IsHonest(replica.Id): _learners.Joined(replica.Id); break;
-            case ProtocolEventKind.RecoveryCompleted when IsHonest(replica.Id): _learners.RecoveryCompleted(replica.Id, (IncarnationStage)what.Amount, what.View, what.Sequence); break;
-            case ProtocolEventKind.BatchFetched: _report.Count(Occurrence.BatchesFetched); break;
-            case ProtocolEventKind.Ignored: OnIgnored(replica, (IgnoreReason)what.Amount); break;
+            case ProtocolEventKind.RecoveryStarted when IsHonest(replica.Id):
+                _learners.Joined(replica.Id);
+                break;
+            case ProtocolEventKind.RecoveryCompleted when IsHonest(replica.Id):
+                _learners.RecoveryCompleted(replica.Id, (IncarnationStage)what.Amount, what.View, what.Sequence);
+                break;
+            case ProtocolEventKind.BatchFetched:
+                _report.Count(Occurrence.BatchesFetched);
+                break;
+            case ProtocolEventKind.Ignored:
+                OnIgnored(replica, (IgnoreReason)what.Amount);
+                break;
             case ProtocolEventKind.StateDiverged:
                 _accusations.Diverged(replica.Id, what.Sequence);
                 _report.Count(Occurrence.ActedCorruptState);
@@ -319,28 +408,40 @@ internal sealed class CheckedObserver : Observer
     private void OnSuspected(SuspicionCause cause)
     {
         _wasSuspected = true;
-        if (cause == SuspicionCause.MayHaveLeft) return; // takes more lost disks than a run has
-        _report.Count(cause switch
-        {
-            SuspicionCause.NoProgress => Occurrence.SuspectedForRequest,
-            SuspicionCause.TermEnded => Occurrence.SuspectedForTerm,
-            SuspicionCause.Equivocation => Occurrence.SuspectedForEquivocation,
-            SuspicionCause.PrimaryResigned => Occurrence.SuspectedForResignation,
-            SuspicionCause.PrimaryGone => Occurrence.SuspectedForRefusal,
-            SuspicionCause.PrimarySilent => Occurrence.SuspectedForSilence,
-            _ => Occurrence.SuspectedForNewView,
-        });
+        if (cause == SuspicionCause.MayHaveLeft)
+            return; // takes more lost disks than a run has
+        _report.Count(
+            cause switch
+            {
+                SuspicionCause.NoProgress => Occurrence.SuspectedForRequest,
+                SuspicionCause.TermEnded => Occurrence.SuspectedForTerm,
+                SuspicionCause.Equivocation => Occurrence.SuspectedForEquivocation,
+                SuspicionCause.PrimaryResigned => Occurrence.SuspectedForResignation,
+                SuspicionCause.PrimaryGone => Occurrence.SuspectedForRefusal,
+                SuspicionCause.PrimarySilent => Occurrence.SuspectedForSilence,
+                _ => Occurrence.SuspectedForNewView,
+            }
+        );
     }
 
     private void OnIgnored(SimulatedReplica replica, IgnoreReason reason)
     {
         switch (reason)
         {
-            case IgnoreReason.Duplicate: _report.Count(Occurrence.DuplicatesIgnored); break;
-            case IgnoreReason.WrongNewView: _report.Count(Occurrence.NewViewsRefused); break;
-            case IgnoreReason.UnauthenticatedRequest: _doubted.Add(replica.Id); break;
-            case IgnoreReason.BelowWindow: _report.Count(Occurrence.BelowWindowIgnored); break;
-            case IgnoreReason.TimestampOutOfBounds when _plan.Faults.GetValueOrDefault(replica.Id) == FaultKind.ClockFarOff:
+            case IgnoreReason.Duplicate:
+                _report.Count(Occurrence.DuplicatesIgnored);
+                break;
+            case IgnoreReason.WrongNewView:
+                _report.Count(Occurrence.NewViewsRefused);
+                break;
+            case IgnoreReason.UnauthenticatedRequest:
+                _doubted.Add(replica.Id);
+                break;
+            case IgnoreReason.BelowWindow:
+                _report.Count(Occurrence.BelowWindowIgnored);
+                break;
+            case IgnoreReason.TimestampOutOfBounds
+                when _plan.Faults.GetValueOrDefault(replica.Id) == FaultKind.ClockFarOff:
                 _report.Count(Occurrence.ActedClockFarOff);
                 break;
         }
@@ -352,9 +453,12 @@ internal sealed class CheckedObserver : Observer
         var isFirst = what.Sequence.Value > History.Count;
         _agreement.Executed(replica.Id, what.Sequence, batch);
         _report.Count(Occurrence.BatchesExecuted);
-        if (batch.Digest == BatchEncoding.Null.Digest) _report.Count(Occurrence.NullBatchesExecuted);
-        if (batch.Requests.Length > 1) _report.Count(Occurrence.BatchesOfSeveralExecuted);
-        if (!_prepared[replica.Id].Contains(what.Sequence)) _report.Count(Occurrence.ExecutedUnprepared);
+        if (batch.Digest == BatchEncoding.Null.Digest)
+            _report.Count(Occurrence.NullBatchesExecuted);
+        if (batch.Requests.Length > 1)
+            _report.Count(Occurrence.BatchesOfSeveralExecuted);
+        if (!_prepared[replica.Id].Contains(what.Sequence))
+            _report.Count(Occurrence.ExecutedUnprepared);
 
         var sequence = what.Sequence;
         var applied = _applied[replica.Id].FindAll(one => one.Context.Sequence == sequence);
@@ -368,7 +472,8 @@ internal sealed class CheckedObserver : Observer
             {
                 if (next == applied.Count || applied[next].Context.Position != position)
                 {
-                    if (i == 0 && _atMostOnce.WasApplied(replica.Id, request.Id)) _report.Count(Occurrence.OrderedTwiceExecutedOnce);
+                    if (i == 0 && _atMostOnce.WasApplied(replica.Id, request.Id))
+                        _report.Count(Occurrence.OrderedTwiceExecutedOnce);
                     continue;
                 }
 
@@ -380,7 +485,11 @@ internal sealed class CheckedObserver : Observer
             }
         }
 
-        if (next != applied.Count) throw new SimulationFailedException($"Validity: {replica.Id} applied operations at {sequence} that its batch does not hold.");
-        if (isFirst) _agreedTime.Executed(sequence, batch, _time.Now);
+        if (next != applied.Count)
+            throw new SimulationFailedException(
+                $"Validity: {replica.Id} applied operations at {sequence} that its batch does not hold."
+            );
+        if (isFirst)
+            _agreedTime.Executed(sequence, batch, _time.Now);
     }
 }

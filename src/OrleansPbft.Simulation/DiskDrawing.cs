@@ -18,22 +18,32 @@ internal sealed class DiskDrawing
         _crashes = random.Fork();
     }
 
-    /// <summary>Segments are small, so that there are many. Snapshots come often or rarely, and are written at once or over many flushes.</summary>
-    public DiskConditions DrawConditions() => new()
-    {
-        SegmentBytes = _conditions.Pick(8 << 10, 8 << 10, 16 << 10, 64 << 10),
-        SnapshotLogBytesMin = _conditions.Pick(0, 0, 4 << 10, 40 << 10),
-        SnapshotStepBytes = _conditions.Pick(300, 2000, 1 << 20),
-    };
+    /// <summary>
+    /// Segments are small, so that there are many. Snapshots come often or rarely, and are written at once or over many
+    /// flushes.
+    /// </summary>
+    public DiskConditions DrawConditions() =>
+        new()
+        {
+            SegmentBytes = _conditions.Pick(8 << 10, 8 << 10, 16 << 10, 64 << 10),
+            MinSnapshotLogBytes = _conditions.Pick(0, 0, 4 << 10, 40 << 10),
+            SnapshotStepBytes = _conditions.Pick(300, 2000, 1 << 20),
+        };
 
-    /// <summary>In some runs one replica's disk is damaged. It counts as a faulty replica, in addition to the others or instead of one.</summary>
+    /// <summary>
+    /// In some runs one replica's disk is damaged. It counts as a faulty replica, in addition to the others or instead
+    /// of one.
+    /// </summary>
     public void DrawDamage(SortedDictionary<ReplicaId, FaultKind> faults, ClusterSize cluster)
     {
         var isWanted = _damage.Chance(300);
         var replica = new ReplicaId(_damage.Between(0, cluster.Replicas - 1));
-        if (!isWanted || cluster.MaxFaulty == 0) return;
-        if (faults.Count < cluster.MaxFaulty || faults.ContainsKey(replica)) faults[replica] = FaultKind.DamagedDisk;
-        else faults[faults.First().Key] = FaultKind.DamagedDisk;
+        if (!isWanted || cluster.MaxFaulty == 0)
+            return;
+        if (faults.Count < cluster.MaxFaulty || faults.ContainsKey(replica))
+            faults[replica] = FaultKind.DamagedDisk;
+        else
+            faults[faults.First().Key] = FaultKind.DamagedDisk;
     }
 
     /// <summary>One, some or all replicas lose power while a disk is working.</summary>
@@ -43,7 +53,8 @@ internal sealed class DiskDrawing
         for (var i = _crashes.Pick(1, 2, 4, 8) * every; i > 0; i--)
         {
             var some = ReplicaSet.Empty;
-            for (var k = _crashes.Between(0, cluster.Replicas - 1); k > 0; k--) some = some.With(new(_crashes.Between(0, cluster.Replicas - 1)));
+            for (var k = _crashes.Between(0, cluster.Replicas - 1); k > 0; k--)
+                some = some.With(new(_crashes.Between(0, cluster.Replicas - 1)));
             yield return new PowerLost(
                 _crashes.Between(TimeSpan.Zero, safetyPhase),
                 _crashes.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(_crashes.Pick(200, 1500))),
@@ -51,8 +62,16 @@ internal sealed class DiskDrawing
                 _crashes.Pick(ReplicaSet.Empty, ReplicaSet.Empty, some, cluster.All),
                 _crashes.Between(0, _crashes.Pick(12, 60)),
                 _crashes.Chance(500),
-                _crashes.Pick<CrashOutcome>(CrashOutcome.Torn, CrashOutcome.Torn, CrashOutcome.Lost, CrashOutcome.Kept, CrashOutcome.NamesOnly, CrashOutcome.Killed),
-                _crashes.Chance(300) ? _crashes.Between(0, 12) : null);
+                _crashes.Pick<CrashOutcome>(
+                    CrashOutcome.Torn,
+                    CrashOutcome.Torn,
+                    CrashOutcome.Lost,
+                    CrashOutcome.Kept,
+                    CrashOutcome.NamesOnly,
+                    CrashOutcome.Killed
+                ),
+                _crashes.Chance(300) ? _crashes.Between(0, 12) : null
+            );
         }
     }
 }

@@ -12,10 +12,23 @@ namespace OrleansPbft.Simulation;
 /// <param name="DownAgain">How long after its return it crashes again; null if it does not.</param>
 /// <param name="HeldBack">A replica whose fault must wait until this one takes part again, because f others
 /// would be faulty at the same time; null if fewer are.</param>
-internal sealed record DiskLoss(TimeSpan At, TimeSpan For, ReplicaId Replica, bool IsRot, TimeSpan? DownAgain, ReplicaId? HeldBack)
+internal sealed record DiskLoss(
+    TimeSpan At,
+    TimeSpan For,
+    ReplicaId Replica,
+    bool IsRot,
+    TimeSpan? DownAgain,
+    ReplicaId? HeldBack
+)
 {
     /// <summary>Draws one. Null for most seeds, and if the cluster could not recover from it.</summary>
-    public static DiskLoss? Draw(ulong seed, ProtocolOptions options, IReadOnlyDictionary<ReplicaId, FaultKind> faults, TimeSpan safetyPhase, bool? wanted)
+    public static DiskLoss? Draw(
+        ulong seed,
+        ProtocolOptions options,
+        IReadOnlyDictionary<ReplicaId, FaultKind> faults,
+        TimeSpan safetyPhase,
+        bool? wanted
+    )
     {
         var random = new Prng(seed ^ 0xD15C_1055); // its own generator, so that everything else is drawn as before
         var isDrawn = random.Chance(300);
@@ -23,26 +36,44 @@ internal sealed record DiskLoss(TimeSpan At, TimeSpan For, ReplicaId Replica, bo
         var span = random.Between(TimeSpan.FromMilliseconds(5), TimeSpan.FromMilliseconds(500));
         var drawn = random.Between(0, options.Cluster.Replicas - 1);
         var isRot = random.Chance(400) && wanted is null;
-        TimeSpan? downAgain = random.Chance(500) ? random.Between(TimeSpan.Zero, TimeSpan.FromMilliseconds(random.Pick(1, 20, 200))) : null;
-        if (!(wanted ?? isDrawn) || options.CheckpointInterval > IntervalMax || faults.Count > options.Cluster.MaxFaulty || options.Cluster.MaxFaulty == 0) return null;
+        TimeSpan? downAgain = random.Chance(500)
+            ? random.Between(TimeSpan.Zero, TimeSpan.FromMilliseconds(random.Pick(1, 20, 200)))
+            : null;
+        if (
+            !(wanted ?? isDrawn)
+            || options.CheckpointInterval > MaxInterval
+            || faults.Count > options.Cluster.MaxFaulty
+            || options.Cluster.MaxFaulty == 0
+        )
+            return null;
 
         ReplicaId? heldBack = null;
         if (faults.Count == options.Cluster.MaxFaulty)
         {
             // A slow disk or a wrong clock cannot begin later.
-            var canWait = faults.Where(static fault => fault.Value is not (FaultKind.Slow or FaultKind.ClockFarOff)).Select(static fault => fault.Key).Order().ToArray();
-            if (canWait.Length == 0) return null;
+            var canWait = faults
+                .Where(static fault => fault.Value is not (FaultKind.Slow or FaultKind.ClockFarOff))
+                .Select(static fault => fault.Key)
+                .Order()
+                .ToArray();
+            if (canWait.Length == 0)
+                return null;
             heldBack = canWait[0];
         }
 
-        while (faults.ContainsKey(new(drawn))) drawn = (drawn + 1) % options.Cluster.Replicas;
+        while (faults.ContainsKey(new(drawn)))
+            drawn = (drawn + 1) % options.Cluster.Replicas;
         return new(at, span, new(drawn), isRot, downAgain, heldBack);
     }
 
     // A learner may have to pass up to four checkpoints before it takes part, and each of them takes this many batches.
-    private const int IntervalMax = 8;
+    private const int MaxInterval = 8;
 
     public override string ToString() =>
-        (IsRot ? $"the state of {Replica} rots at {At.TotalMilliseconds} ms" : $"{Replica} loses its disk at {At.TotalMilliseconds} ms, down for {For.TotalMilliseconds} ms")
+        (
+            IsRot
+                ? $"the state of {Replica} rots at {At.TotalMilliseconds} ms"
+                : $"{Replica} loses its disk at {At.TotalMilliseconds} ms, down for {For.TotalMilliseconds} ms"
+        )
         + $"{(DownAgain is { } after ? $", down again {after.TotalMilliseconds} ms after its return" : "")}{(HeldBack is { } late ? $"; {late} faulty only when it is back" : "")}";
 }

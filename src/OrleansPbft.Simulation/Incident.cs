@@ -24,7 +24,8 @@ internal sealed record Partition(TimeSpan At, TimeSpan For, ReplicaSet CutOff) :
 /// <param name="To">The receiver's address.</param>
 /// <param name="Kind">The kind of message that is affected; null for all.</param>
 /// <param name="Delay">How much later messages arrive; null if they are lost.</param>
-internal sealed record BadLink(TimeSpan At, TimeSpan For, int From, int To, MessageKind? Kind, TimeSpan? Delay) : Incident(At, For)
+internal sealed record BadLink(TimeSpan At, TimeSpan For, int From, int To, MessageKind? Kind, TimeSpan? Delay)
+    : Incident(At, For)
 {
     public override string ToString() =>
         $"{(Kind is null ? "all" : Kind)} from {From} to {To} {(Delay is { } late ? $"{late.TotalMilliseconds} ms late" : "lost")} {When}";
@@ -45,7 +46,9 @@ internal sealed record Outage(TimeSpan At, TimeSpan For, ReplicaSet Replicas) : 
 /// <param name="GoesDown">True if it goes down; false if it is cut off.</param>
 internal sealed record PrimaryLost(TimeSpan At, TimeSpan For, bool GoesDown) : Incident(At, For)
 {
-    /// <summary>True if the others find their connections to it refused, as when a process is killed or a firewall rejects them.</summary>
+    /// <summary>
+    /// True if the others find their connections to it refused, as when a process is killed or a firewall rejects them.
+    /// </summary>
     public bool IsNoticed { get; init; }
 
     /// <summary>How long before that it resigns; null if it does not.</summary>
@@ -75,21 +78,34 @@ internal sealed record ClockSet(TimeSpan At, TimeSpan For, ReplicaId Replica, Ti
     public override string ToString() => $"the clock of {Replica} set by {By.TotalSeconds} s {When}";
 }
 
-/// <summary>A machine loses power while its disk is working, and maybe others with it. Each starts again from what is then on its disk.</summary>
+/// <summary>
+/// A machine loses power while its disk is working, and maybe others with it. Each starts again from what is then on
+/// its disk.
+/// </summary>
 /// <param name="At">When the operations of its disk start to count.</param>
 /// <param name="For">How long the machines are down.</param>
 /// <param name="Trigger">The replica whose disk operations are counted.</param>
 /// <param name="With">The replicas that lose power at the same moment.</param>
-/// <param name="Operation">The operation at which it happens, from 0. Writes, flushes, changes of file names and flushes of names all count.</param>
+/// <param name="Operation">
+/// The operation at which it happens, from 0. Writes, flushes, changes of file names and flushes of names all count.
+/// </param>
 /// <param name="IsAfter">True if it happens right after that operation; false if right before it.</param>
 /// <param name="Outcome">What becomes of data that was not flushed.</param>
 /// <param name="Again">At which operation of the restart the trigger's disk crashes again; null if it does not.</param>
 /// <param name="IsNewStart">True if this is the crash during the restart.</param>
 internal sealed record PowerLost(
-    TimeSpan At, TimeSpan For, ReplicaId Trigger, ReplicaSet With, long Operation, bool IsAfter, CrashOutcome Outcome, long? Again = null, bool IsNewStart = false)
-    : Incident(At, For)
+    TimeSpan At,
+    TimeSpan For,
+    ReplicaId Trigger,
+    ReplicaSet With,
+    long Operation,
+    bool IsAfter,
+    CrashOutcome Outcome,
+    long? Again = null,
+    bool IsNewStart = false
+) : Incident(At, For)
 {
     public override string ToString() =>
-        $"{With.With(Trigger)} without power {(IsAfter ? "after" : "before")} operation {Operation} of {Trigger}'s disk, {Outcome}, " +
-        $"{(Again is { } again ? $"and at operation {again} of its new start, " : "")}{When}";
+        $"{With.With(Trigger)} without power {(IsAfter ? "after" : "before")} operation {Operation} of {Trigger}'s disk, {Outcome}, "
+        + $"{(Again is { } again ? $"and at operation {again} of its new start, " : "")}{When}";
 }

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Simulation;
 
-/// <summary>Events that a run can meet. A sweep in which one of them never happened has proven nothing about it.</summary>
+/// <summary>
+/// Events that a run can meet. A sweep in which one of them never happened has proven nothing about it.
+/// </summary>
 internal enum Occurrence
 {
     /// <summary>A batch was executed by one honest replica.</summary>
@@ -47,7 +49,9 @@ internal enum Occurrence
     /// <summary>A client was told that its session had expired, and sent the request again in a new one.</summary>
     SessionsExpired,
 
-    /// <summary>A client was refused, and cannot know the outcome: its clock is wrong, or its session was removed.</summary>
+    /// <summary>
+    /// A client was refused, and cannot know the outcome: its clock is wrong, or its session was removed.
+    /// </summary>
     SessionsLost,
 
     ClientRetransmissions,
@@ -60,7 +64,9 @@ internal enum Occurrence
 
     RefusedBusy,
 
-    /// <summary>A request was ordered but not executed, because its client had caused enough work in that batch.</summary>
+    /// <summary>
+    /// A request was ordered but not executed, because its client had caused enough work in that batch.
+    /// </summary>
     RequestsDeferred,
 
     /// <summary>A backup passed a request on to the primary.</summary>
@@ -235,7 +241,9 @@ internal enum Occurrence
     /// <summary>A faulty client sent a request to backups only.</summary>
     ClientAskedBackupsOnly,
 
-    /// <summary>A faulty client sent an operation that no service understands, or bytes that are not an envelope.</summary>
+    /// <summary>
+    /// A faulty client sent an operation that no service understands, or bytes that are not an envelope.
+    /// </summary>
     ClientSentGarbage,
 
     /// <summary>A faulty client sent one request many times.</summary>
@@ -274,13 +282,21 @@ internal enum Occurrence
     /// <summary>A learner took part at once, because it had never sent anything before.</summary>
     LearnersNew,
 
-    /// <summary>A learner took part again, beyond everything that it could have sent before it lost its journal.</summary>
+    /// <summary>
+    /// A learner took part again, beyond everything that it could have sent before it lost its journal.
+    /// </summary>
     LearnersReturned,
 
-    /// <summary>A replica became faulty after one that had lost its disk was back. Now f replicas were faulty, and the votes of the returned one were needed.</summary>
+    /// <summary>
+    /// A replica became faulty after one that had lost its disk was back. Now f replicas were faulty, and the votes of
+    /// the returned one were needed.
+    /// </summary>
     FaultyAfterReturn,
 
-    /// <summary>A deceiver sent a vote to some peers only. The occurrences up to <see cref="FalseStatusesToLearners"/> are its other tricks.</summary>
+    /// <summary>
+    /// A deceiver sent a vote to some peers only. The occurrences up to <see cref="FalseStatusesToLearners"/> are its
+    /// other tricks.
+    /// </summary>
     VotesToSomeOnly,
 
     /// <summary>It sent a CHECKPOINT to some peers only.</summary>
@@ -331,7 +347,9 @@ internal enum Occurrence
     /// <summary>A replica that had doubted a proposal crashed and started again.</summary>
     RestartsAfterDoubt,
 
-    /// <summary>The state of a correct replica became corrupt. The replica repaired it, and counts as correct again.</summary>
+    /// <summary>
+    /// The state of a correct replica became corrupt. The replica repaired it, and counts as correct again.
+    /// </summary>
     StatesRepaired,
 
     /// <summary>A replica that had just returned crashed again.</summary>
@@ -340,7 +358,10 @@ internal enum Occurrence
     /// <summary>A correct replica started again from its disk while f others were faulty.</summary>
     RestartsBesideFaulty,
 
-    /// <summary>A shadow of a correct replica started from what was durable, and could account for everything that the replica had sent.</summary>
+    /// <summary>
+    /// A shadow of a correct replica started from what was durable, and could account for everything that the replica
+    /// had sent.
+    /// </summary>
     ShadowsStarted,
 
     /// <summary>The process of a correct replica was suspended for a while.</summary>
@@ -349,7 +370,10 @@ internal enum Occurrence
     /// <summary>Somebody set the wall clock of a correct replica.</summary>
     ClocksSet,
 
-    /// <summary>A run in which each replica kept a real journal. The occurrences from here to <see cref="FinalStatesCompared"/> occur only in such runs.</summary>
+    /// <summary>
+    /// A run in which each replica kept a real journal. The occurrences from here to <see cref="FinalStatesCompared"/>
+    /// occur only in such runs.
+    /// </summary>
     DurableRuns,
 
     /// <summary>A machine lost power at an operation of its disk.</summary>

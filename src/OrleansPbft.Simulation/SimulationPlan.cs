@@ -6,8 +6,10 @@ using OrleansPbft.Simulation.Network;
 
 namespace OrleansPbft.Simulation;
 
-/// <summary>Everything that a run consists of, drawn from its seed: cluster, options, network, faults and clients. The same seed and changes always
-/// give the same plan.</summary>
+/// <summary>
+/// Everything that a run consists of, drawn from its seed: cluster, options, network, faults and clients. The same seed
+/// and changes always give the same plan.
+/// </summary>
 internal sealed record SimulationPlan
 {
     internal SimulationPlan(ulong seed, PlanChanges changes, ProtocolOptions options)
@@ -43,29 +45,35 @@ internal sealed record SimulationPlan
     /// shows replicas that are behind what they lack.</summary>
     public int RequestsAfterHealing { get; internal init; }
 
-    /// <summary>True if requests are spread over the safety phase. Otherwise each comes as soon as the ones before are answered.</summary>
+    /// <summary>
+    /// True if requests are spread over the safety phase. Otherwise each comes as soon as the ones before are answered.
+    /// </summary>
     public bool SpreadsRequests { get; internal init; }
 
     /// <summary>How many of a thousand requests only read. They are ordered only if they must be.</summary>
     public int ReadsPerMille { get; internal init; }
 
     /// <summary>The most requests that a client has in flight.</summary>
-    public int InFlightMax { get; internal init; }
+    public int MaxInFlight { get; internal init; }
 
     /// <summary>The most operations in one request.</summary>
-    public int OperationsPerRequestMax { get; internal init; }
+    public int MaxOperationsPerRequest { get; internal init; }
 
     /// <summary>The longest written value in bytes.</summary>
-    public int ValueBytesMax { get; internal init; }
+    public int MaxValueBytes { get; internal init; }
 
     /// <summary>How long the network is bad.</summary>
     public TimeSpan SafetyPhase { get; internal init; }
 
-    /// <summary>True if state digests are compared after every batch. Otherwise they are compared only at checkpoints and at the end.</summary>
+    /// <summary>
+    /// True if state digests are compared after every batch. Otherwise they are compared only at checkpoints and at the
+    /// end.
+    /// </summary>
     public bool ComparesEveryState { get; internal init; }
 
     /// <summary>The faulty replicas, and what is wrong with each.</summary>
-    public IReadOnlyDictionary<ReplicaId, FaultKind> Faults { get; internal init; } = new Dictionary<ReplicaId, FaultKind>();
+    public IReadOnlyDictionary<ReplicaId, FaultKind> Faults { get; internal init; } =
+        new Dictionary<ReplicaId, FaultKind>();
 
     /// <summary>When faults begin, from the start of the run.</summary>
     public TimeSpan FaultsBegin { get; internal init; }
@@ -73,7 +81,9 @@ internal sealed record SimulationPlan
     /// <summary>What happens to the cluster while the network is bad, each with its number.</summary>
     internal IReadOnlyList<(int Number, Incident Incident)> Incidents { get; init; } = [];
 
-    /// <summary>The replica that is set back; null if none is. If one loses its disk, all replicas start as learners.</summary>
+    /// <summary>
+    /// The replica that is set back; null if none is. If one loses its disk, all replicas start as learners.
+    /// </summary>
     internal DiskLoss? DiskLoss { get; init; }
 
     internal NetworkConditions Conditions { get; init; } = NetworkConditions.Good;
@@ -99,7 +109,8 @@ internal sealed record SimulationPlan
     /// <param name="seed">The seed from which everything is drawn.</param>
     /// <param name="changes">Values that replace drawn ones; by default none.</param>
     /// <exception cref="ArgumentException">The changes contradict each other or the protocol's limits.</exception>
-    public static SimulationPlan Draw(ulong seed, PlanChanges? changes = null) => PlanDrawing.Draw(seed, changes ?? PlanChanges.None);
+    public static SimulationPlan Draw(ulong seed, PlanChanges? changes = null) =>
+        PlanDrawing.Draw(seed, changes ?? PlanChanges.None);
 
     /// <summary>Reads the text of <see cref="Argument"/>.</summary>
     /// <exception cref="ArgumentException">The text is not a plan. The message says why.</exception>
@@ -108,7 +119,10 @@ internal sealed record SimulationPlan
         ArgumentNullException.ThrowIfNull(argument);
         var comma = argument.IndexOf(',', StringComparison.Ordinal);
         var head = comma < 0 ? argument : argument[..comma];
-        if (!head.StartsWith("seed=", StringComparison.Ordinal) || !ulong.TryParse(head.AsSpan(5), NumberStyles.None, CultureInfo.InvariantCulture, out var seed))
+        if (
+            !head.StartsWith("seed=", StringComparison.Ordinal)
+            || !ulong.TryParse(head.AsSpan(5), NumberStyles.None, CultureInfo.InvariantCulture, out var seed)
+        )
         {
             throw new ArgumentException($"'{argument}' is not a plan. A plan begins with seed=<number>.");
         }
@@ -120,17 +134,37 @@ internal sealed record SimulationPlan
     public override string ToString()
     {
         var text = new StringBuilder();
-        text.AppendLine(CultureInfo.InvariantCulture, $"seed {Seed}: {Options.Cluster} K={Options.CheckpointInterval} L={Options.LogWindow} W={Options.SessionWindow}" +
-            $" batch {Options.BatchMax} in {Options.BatchDelayMax.TotalMilliseconds} ms, pipeline {Options.Pipeline}, pending {Options.PendingMax}," +
-            $" sessions {Options.SessionsMax}, {(!IsSigned ? "plain" : Options.Authentication == AuthenticationMode.Macs ? "with MACs" : "signed")}");
-        text.AppendLine(CultureInfo.InvariantCulture, $"  {Clients} clients x ({RequestsPerClient} + {RequestsAfterHealing}) requests of up to {OperationsPerRequestMax}" +
-            $" operations, {InFlightMax} in flight, values up to {ValueBytesMax} B{(SpreadsRequests ? ", spread" : "")}, {ReadsPerMille}‰ reads; {FaultyClients} faulty clients");
-        text.AppendLine(CultureInfo.InvariantCulture, $"  network for {SafetyPhase.TotalMilliseconds} ms: {Conditions}");
-        if (Disks is not null) text.AppendLine(CultureInfo.InvariantCulture, $"  {Disks}");
-        else text.AppendLine(CultureInfo.InvariantCulture, $"  a fetched state is on the disk after {StateWriting.TotalMilliseconds} ms");
-        foreach (var (number, incident) in Incidents) text.AppendLine(CultureInfo.InvariantCulture, $"  #{number} {incident}");
-        foreach (var (replica, fault) in Faults) text.AppendLine(CultureInfo.InvariantCulture, $"  {replica} {fault} from {FaultsBegin.TotalMilliseconds} ms");
-        if (DiskLoss is not null) text.AppendLine(CultureInfo.InvariantCulture, $"  {DiskLoss}");
+        text.AppendLine(
+            CultureInfo.InvariantCulture,
+            $"seed {Seed}: {Options.Cluster} K={Options.CheckpointInterval} L={Options.LogWindow} W={Options.SessionWindow}"
+                + $" batch {Options.MaxBatchSize} in {Options.MaxBatchDelay.TotalMilliseconds} ms, pipeline {Options.Pipeline}, pending {Options.MaxPendingRequests},"
+                + $" sessions {Options.MaxSessions}, {(!IsSigned ? "plain" : Options.Authentication == AuthenticationMode.Macs ? "with MACs" : "signed")}"
+        );
+        text.AppendLine(
+            CultureInfo.InvariantCulture,
+            $"  {Clients} clients x ({RequestsPerClient} + {RequestsAfterHealing}) requests of up to {MaxOperationsPerRequest}"
+                + $" operations, {MaxInFlight} in flight, values up to {MaxValueBytes} B{(SpreadsRequests ? ", spread" : "")}, {ReadsPerMille}‰ reads; {FaultyClients} faulty clients"
+        );
+        text.AppendLine(
+            CultureInfo.InvariantCulture,
+            $"  network for {SafetyPhase.TotalMilliseconds} ms: {Conditions}"
+        );
+        if (Disks is not null)
+            text.AppendLine(CultureInfo.InvariantCulture, $"  {Disks}");
+        else
+            text.AppendLine(
+                CultureInfo.InvariantCulture,
+                $"  a fetched state is on the disk after {StateWriting.TotalMilliseconds} ms"
+            );
+        foreach (var (number, incident) in Incidents)
+            text.AppendLine(CultureInfo.InvariantCulture, $"  #{number} {incident}");
+        foreach (var (replica, fault) in Faults)
+            text.AppendLine(
+                CultureInfo.InvariantCulture,
+                $"  {replica} {fault} from {FaultsBegin.TotalMilliseconds} ms"
+            );
+        if (DiskLoss is not null)
+            text.AppendLine(CultureInfo.InvariantCulture, $"  {DiskLoss}");
         return text.ToString();
     }
 }

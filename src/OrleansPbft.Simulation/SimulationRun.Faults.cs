@@ -15,13 +15,17 @@ internal sealed partial class SimulationRun
         {
             var replica = _cluster.Replicas[id.Index];
             var random = _random.Fork();
-            if (_plan.DiskLoss?.HeldBack == id) SpoilAfterReturn(replica, kind, random);
-            else _time.After(_plan.FaultsBegin, () => Spoil(replica, kind, random));
+            if (_plan.DiskLoss?.HeldBack == id)
+                SpoilAfterReturn(replica, kind, random);
+            else
+                _time.After(_plan.FaultsBegin, () => Spoil(replica, kind, random));
         }
 
-        if (_plan.DiskLoss is { } loss) _time.After(loss.At, () => SetBack(loss));
+        if (_plan.DiskLoss is { } loss)
+            _time.After(loss.At, () => SetBack(loss));
 
-        foreach (var (_, incident) in _plan.Incidents) _time.After(incident.At, () => Begin(incident));
+        foreach (var (_, incident) in _plan.Incidents)
+            _time.After(incident.At, () => Begin(incident));
     }
 
     /// <summary>At random moments, checks that a correct replica could crash right then.</summary>
@@ -30,10 +34,12 @@ internal sealed partial class SimulationRun
         for (var i = random.Between(1, 4); i > 0; i--)
         {
             var replica = _cluster.Replicas[random.Between(0, _cluster.Replicas.Count - 1)];
-            if (_plan.Faults.ContainsKey(replica.Id)) continue;
+            if (_plan.Faults.ContainsKey(replica.Id))
+                continue;
             _time.After(random.Between(TimeSpan.Zero, _plan.SafetyPhase), () =>
             {
-                if (!replica.IsCrashed) _observer.Shadows.Check(replica, _time.Now);
+                if (!replica.IsCrashed)
+                    _observer.Shadows.Check(replica, _time.Now);
             });
         }
     }
@@ -47,7 +53,8 @@ internal sealed partial class SimulationRun
                 _disks.Begin(lost);
                 break;
             case Outage outage:
-                if (outage.Replicas == _plan.Options.Cluster.All) _report.Count(Occurrence.AllRestarted);
+                if (outage.Replicas == _plan.Options.Cluster.All)
+                    _report.Count(Occurrence.AllRestarted);
                 TakeDown(outage.Replicas, outage.For);
                 break;
             case PrimaryLost { Notice: { } notice } lost:
@@ -70,7 +77,9 @@ internal sealed partial class SimulationRun
         }
     }
 
-    /// <summary>Makes a replica's state corrupt, or deletes everything that it ever wrote and restarts it on an empty disk.</summary>
+    /// <summary>
+    /// Makes a replica's state corrupt, or deletes everything that it ever wrote and restarts it on an empty disk.
+    /// </summary>
     private void SetBack(DiskLoss loss)
     {
         var replica = _cluster.Replicas[loss.Replica.Index];
@@ -82,7 +91,8 @@ internal sealed partial class SimulationRun
         else
         {
             _report.Count(Occurrence.DisksLost);
-            if (!replica.IsCrashed) replica.Crash();
+            if (!replica.IsCrashed)
+                replica.Crash();
             replica.Disk.Lose();
             _observer.Shadows.LostDisk(replica.Id);
             _time.After(loss.For, () => Restart(replica));
@@ -100,14 +110,18 @@ internal sealed partial class SimulationRun
             return;
         }
 
-        if (loss.IsRot) _report.Count(Occurrence.StatesRepaired);
-        if (loss.DownAgain is not { } after) return;
+        if (loss.IsRot)
+            _report.Count(Occurrence.StatesRepaired);
+        if (loss.DownAgain is not { } after)
+            return;
         _report.Count(Occurrence.CrashedAfterReturn);
         _time.After(after, () => TakeDown(ReplicaSet.Empty.With(replica.Id), loss.For));
     }
 
-    /// <summary>While a replica is set back, f replicas are faulty. So the last fault waits until that replica takes part again. From then on its
-    /// votes are needed.</summary>
+    /// <summary>
+    /// While a replica is set back, f replicas are faulty. So the last fault waits until that replica takes part again.
+    /// From then on its votes are needed.
+    /// </summary>
     private void SpoilAfterReturn(SimulatedReplica replica, FaultKind kind, Prng random)
     {
         if (HasReturned)
@@ -121,37 +135,66 @@ internal sealed partial class SimulationRun
         }
     }
 
-    /// <summary>True if no replica still has to be set back or to return. It has returned when it takes part again and everything is on its disk,
-    /// because it could still forget the rest.</summary>
-    private bool HasReturned => _plan.DiskLoss is not { } loss ||
-        (_isSetBack && _cluster.Replicas[loss.Replica.Index]
-                is { IsCrashed: false, IsFlushing: false, Disk.IsWriting: false, Machine.IsRecovering: false, Service.IsRotten: false } replica
-            && replica.Machine.Condition != ReplicaCondition.Diverged);
+    /// <summary>
+    /// True if no replica still has to be set back or to return. It has returned when it takes part again and
+    /// everything is on its disk, because it could still forget the rest.
+    /// </summary>
+    private bool HasReturned =>
+        _plan.DiskLoss is not { } loss
+        || (
+            _isSetBack
+            && _cluster.Replicas[loss.Replica.Index]
+                is {
+                    IsCrashed: false,
+                    IsFlushing: false,
+                    Disk.IsWriting: false,
+                    Machine.IsRecovering: false,
+                    Service.IsRotten: false
+                } replica
+            && replica.Machine.Condition != ReplicaCondition.Diverged
+        );
 
-    /// <summary>A learner needs traffic to take part again. So clients send requests until it does, and some more after that.</summary>
-    /// <remarks>After a while there are pauses between the requests. A learner on a slower machine could never catch up with a load that does not
-    /// end, and the protocol does not promise that it does.</remarks>
+    /// <summary>
+    /// A learner needs traffic to take part again. So clients send requests until it does, and some more after that.
+    /// </summary>
+    /// <remarks>
+    /// After a while there are pauses between the requests. A learner on a slower machine could never catch up with a
+    /// load that does not end, and the protocol does not promise that it does.
+    /// </remarks>
     private void AskUntilReturned(Instant patience)
     {
         var rounds = 0;
-        for (var more = _plan.RequestsAfterHealing; more > 0 && _plan.DiskLoss is not null && OwesLiveness && _time.Now < patience;)
+        for (
+            var more = _plan.RequestsAfterHealing;
+            more > 0 && _plan.DiskLoss is not null && OwesLiveness && _time.Now < patience;
+
+        )
         {
-            if (HasReturned) more--;
-            foreach (var client in _clients) client.Submit(_workload.Draw(_plan.OperationsPerRequestMax));
-            while (!IsDone && _time.Now < patience) RunUntil(_time.Now.Plus(Afterwards), orUntilDone: true);
-            if (++rounds > RoundsAtFullSpeed && !HasReturned) RunUntil(_time.Now.Plus(Breather), orUntilDone: false);
+            if (HasReturned)
+                more--;
+            foreach (var client in _clients)
+                client.Submit(_workload.Draw(_plan.MaxOperationsPerRequest));
+            while (!IsDone && _time.Now < patience)
+                RunUntil(_time.Now.Plus(Afterwards), orUntilDone: true);
+            if (++rounds > RoundsAtFullSpeed && !HasReturned)
+                RunUntil(_time.Now.Plus(Breather), orUntilDone: false);
         }
     }
 
     private void Lose(ReplicaId primary, PrimaryLost lost)
     {
-        if (_time.Elapsed > _plan.SafetyPhase) return;
+        if (_time.Elapsed > _plan.SafetyPhase)
+            return;
         _report.Count(Occurrence.PrimaryTakenAway);
         var gone = ReplicaSet.Empty.With(primary);
-        if (lost.GoesDown) TakeDown(gone, lost.For);
-        else CutOff(new Partition(lost.At, lost.For, gone));
-        if (!lost.IsNoticed) return;
-        foreach (var replica in _cluster.Replicas) _time.After(_random.Between(TimeSpan.Zero, lost.For), () => replica.OnGone(primary));
+        if (lost.GoesDown)
+            TakeDown(gone, lost.For);
+        else
+            CutOff(new Partition(lost.At, lost.For, gone));
+        if (!lost.IsNoticed)
+            return;
+        foreach (var replica in _cluster.Replicas)
+            _time.After(_random.Between(TimeSpan.Zero, lost.For), () => replica.OnGone(primary));
         foreach (var client in _clients)
         {
             client.OnLost(gone);
@@ -174,7 +217,8 @@ internal sealed partial class SimulationRun
         foreach (var id in replicas)
         {
             var replica = _cluster.Replicas[id.Index];
-            if (replica.IsCrashed || _plan.Faults.ContainsKey(id)) continue;
+            if (replica.IsCrashed || _plan.Faults.ContainsKey(id))
+                continue;
             replica.Crash();
             _time.After(span, () => Restart(replica));
         }
@@ -182,8 +226,10 @@ internal sealed partial class SimulationRun
 
     private void Restart(SimulatedReplica replica)
     {
-        if (!replica.IsCrashed) return;
-        if (_plan.Faults.Count == _plan.Options.Cluster.MaxFaulty && _plan.Faults.Count > 0) _report.Count(Occurrence.RestartsBesideFaulty);
+        if (!replica.IsCrashed)
+            return;
+        if (_plan.Faults.Count == _plan.Options.Cluster.MaxFaulty && _plan.Faults.Count > 0)
+            _report.Count(Occurrence.RestartsBesideFaulty);
         replica.Restart();
     }
 
@@ -220,7 +266,12 @@ internal sealed partial class SimulationRun
     private void AddTwin(SimulatedReplica replica, Prng random)
     {
         var sides = random.Next();
-        var twin = _cluster.AddTwin(replica.Id, static () => new KeyValueStore(), _plan.Loops[replica.Id.Index], address => ((sides >> (address % 64)) & 1) == 0);
+        var twin = _cluster.AddTwin(
+            replica.Id,
+            static () => new KeyValueStore(),
+            _plan.Loops[replica.Id.Index],
+            address => ((sides >> (address % 64)) & 1) == 0
+        );
         twin.Resume();
         Deal();
 
@@ -234,7 +285,9 @@ internal sealed partial class SimulationRun
     /// <summary>Crashes a replica at a moment when it is writing to its disk, if there is one soon.</summary>
     private void CrashWhenBusy(SimulatedReplica replica, int patience)
     {
-        if (replica.IsFlushing || patience == 0) replica.Crash();
-        else _time.After(TimeSpan.FromMicroseconds(500), () => CrashWhenBusy(replica, patience - 1));
+        if (replica.IsFlushing || patience == 0)
+            replica.Crash();
+        else
+            _time.After(TimeSpan.FromMicroseconds(500), () => CrashWhenBusy(replica, patience - 1));
     }
 }

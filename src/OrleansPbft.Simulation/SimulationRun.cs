@@ -12,7 +12,7 @@ namespace OrleansPbft.Simulation;
 internal sealed partial class SimulationRun : IDisposable
 {
     // Far more than any healthy run needs. A run with more events is stuck in a loop.
-    private const long EventsMax = 5_000_000;
+    private const long MaxEvents = 5_000_000;
 
     private static readonly TimeSpan LivenessPhase = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan Afterwards = TimeSpan.FromSeconds(2);
@@ -21,8 +21,8 @@ internal sealed partial class SimulationRun : IDisposable
     private const int RoundsAtFullSpeed = 200;
     private static readonly TimeSpan Breather = TimeSpan.FromMilliseconds(50);
 
-    // How long replicas that are behind may take to catch up after all clients have their answers (rule
-    // VC-9): two time-outs at their upper limit, and some more.
+    // How long replicas that are behind may take to catch up after all clients have their answers: two time-outs at
+    // their upper limit, and some more.
     private static readonly TimeSpan SettlingPhase = TimeSpan.FromSeconds(30);
 
     private readonly SimulationPlan _plan;
@@ -43,16 +43,24 @@ internal sealed partial class SimulationRun : IDisposable
     {
         _plan = plan;
         _random = new Prng(plan.Seed ^ 0x5851F42D4C957F2D);
-        _links = new(_random.Fork(), plan.Conditions, plan.Options.Cluster.Replicas + plan.Clients + plan.FaultyClients, _report);
-        SimulatedWire wire = !plan.IsSigned ? new PlainWire(plan.Options)
+        _links = new(
+            _random.Fork(),
+            plan.Conditions,
+            plan.Options.Cluster.Replicas + plan.Clients + plan.FaultyClients,
+            _report
+        );
+        SimulatedWire wire =
+            !plan.IsSigned ? new PlainWire(plan.Options)
             : plan.Options.Authentication == AuthenticationMode.Macs ? new MacWire(plan.Options, _time, _report)
             : new SignedWire(plan.Options);
         _observer = new(plan, wire.Cluster, _time, _report);
-        if (wire is MacWire) _report.Count(Occurrence.RunsWithMacs);
+        if (wire is MacWire)
+            _report.Count(Occurrence.RunsWithMacs);
         if (trace is not null)
         {
             _trace = new(_time, plan.Options.Cluster.Replicas, trace) { ShowsArrivals = true };
-            for (var i = 0; i < plan.Clients + plan.FaultyClients; i++) _trace.Know(wire.ClientOf(i), i);
+            for (var i = 0; i < plan.Clients + plan.FaultyClients; i++)
+                _trace.Know(wire.ClientOf(i), i);
         }
 
         var disks = new Prng(plan.Seed ^ 0xA0761D6478BD642F);
@@ -66,27 +74,50 @@ internal sealed partial class SimulationRun : IDisposable
             _report,
             id => new ForeignCultureService(new KeyValueStore(), id.Index + _services++),
             id => plan.Loops[id.Index],
-            id => plan.Disks is null ? new SimulatedDisk(_time, plan.StateWriting) : new JournalDisk(wire.Cluster, id, plan.Disks, disks.Fork()))
+            id =>
+                plan.Disks is null
+                    ? new SimulatedDisk(_time, plan.StateWriting)
+                    : new JournalDisk(wire.Cluster, id, plan.Disks, disks.Fork())
+        )
         {
             HasIncarnations = plan.DiskLoss is { IsRot: false },
         };
         _disks = new(plan, _cluster, line => _trace?.Note(line));
-        _clients = [.. Enumerable.Range(0, plan.Clients).Select(i => new SimulatedClient(_cluster, i, plan.ClientOptions, plan.InFlightMax, ClockErrorOf(i)))];
-        _workload = new(_random.Fork(), plan.ValueBytesMax);
-        _faultyClients = [.. Enumerable.Range(plan.Clients, plan.FaultyClients).Select(i => new FaultyClient(
-            _cluster, i, _clients, new(_random.Fork(), plan.ValueBytesMax), _random.Fork()))];
+        _clients =
+        [
+            .. Enumerable
+                .Range(0, plan.Clients)
+                .Select(i => new SimulatedClient(_cluster, i, plan.ClientOptions, plan.MaxInFlight, ClockErrorOf(i))),
+        ];
+        _workload = new(_random.Fork(), plan.MaxValueBytes);
+        _faultyClients =
+        [
+            .. Enumerable
+                .Range(plan.Clients, plan.FaultyClients)
+                .Select(i => new FaultyClient(
+                    _cluster,
+                    i,
+                    _clients,
+                    new(_random.Fork(), plan.MaxValueBytes),
+                    _random.Fork()
+                )),
+        ];
     }
 
     /// <summary>Runs the plan of a seed and checks every property.</summary>
     /// <returns>What happened in the run, and how often.</returns>
-    /// <exception cref="SimulationFailedException">A property does not hold. The message says how to run it again.</exception>
+    /// <exception cref="SimulationFailedException">
+    /// A property does not hold. The message says how to run it again.
+    /// </exception>
     public static SimulationReport Execute(ulong seed) => Execute(SimulationPlan.Draw(seed));
 
     /// <summary>Runs a plan and checks every property.</summary>
     /// <param name="plan">The plan.</param>
     /// <param name="trace">Gets everything that happens, line by line; may be null.</param>
     /// <returns>What happened in the run, and how often.</returns>
-    /// <exception cref="SimulationFailedException">A property does not hold. The message says how to run it again.</exception>
+    /// <exception cref="SimulationFailedException">
+    /// A property does not hold. The message says how to run it again.
+    /// </exception>
     public static SimulationReport Execute(SimulationPlan plan, Action<string>? trace = null)
     {
         ArgumentNullException.ThrowIfNull(plan);
@@ -111,59 +142,79 @@ internal sealed partial class SimulationRun : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _cluster.Dispose();
 
-    internal static SimulationFailedException Failure(SimulationPlan plan, Exception cause) => new(
-        $"""
-        {cause.Message}
-        {plan}
-        Replay: {plan.Replay}
-        """,
-        cause);
+    internal static SimulationFailedException Failure(SimulationPlan plan, Exception cause) =>
+        new(
+            $"""
+            {cause.Message}
+            {plan}
+            Replay: {plan.Replay}
+            """,
+            cause
+        );
 
     private bool IsDone => Array.TrueForAll(_clients, static client => client.IsDone);
 
     /// <summary>True if all correct replicas have executed everything that was agreed, and nothing waits.</summary>
-    private bool IsSettled => Correct.All(replica =>
-        replica.Machine.LastExecuted.Value == _observer.History.Count && replica.Machine.Pending == 0 && replica.Machine.IsActive);
+    private bool IsSettled =>
+        Correct.All(replica =>
+            replica.Machine.LastExecuted.Value == _observer.History.Count
+            && replica.Machine.Pending == 0
+            && replica.Machine.IsActive
+        );
 
-    private IEnumerable<SimulatedReplica> Correct => _cluster.Replicas.Where(replica => !_plan.Faults.ContainsKey(replica.Id));
+    private IEnumerable<SimulatedReplica> Correct =>
+        _cluster.Replicas.Where(replica => !_plan.Faults.ContainsKey(replica.Id));
 
     /// <summary>True if no more than f replicas are faulty. Then everything must complete.</summary>
     private bool OwesLiveness => _plan.Faults.Count <= _plan.Options.Cluster.MaxFaulty;
 
     private SimulationReport Execute()
     {
-        if (_plan.Disks is not null) _report.Count(Occurrence.DurableRuns);
+        if (_plan.Disks is not null)
+            _report.Count(Occurrence.DurableRuns);
         _cluster.Start();
         PlanFaults();
         PlanShadows(new(_plan.Seed ^ 0x5AAD_0125));
-        foreach (var client in _faultyClients) client.Start();
-        foreach (var client in _clients) SubmitAll(client);
+        foreach (var client in _faultyClients)
+            client.Start();
+        foreach (var client in _clients)
+            SubmitAll(client);
         RunUntil(VirtualTime.Start.Plus(_plan.SafetyPhase), orUntilDone: false);
         _trace?.Note("-- the network is good from here on");
         _links.Heal();
         _disks.End();
-        foreach (var replica in Correct) Restart(replica);
+        foreach (var replica in Correct)
+            Restart(replica);
 
         foreach (var client in _clients)
         {
-            for (var i = 0; i < _plan.RequestsAfterHealing; i++) client.Submit(_workload.Draw(_plan.OperationsPerRequestMax));
+            for (var i = 0; i < _plan.RequestsAfterHealing; i++)
+                client.Submit(_workload.Draw(_plan.MaxOperationsPerRequest));
         }
 
         var patience = _time.Now.Plus(LivenessPhase);
-        while (!IsDone && OwesLiveness && _time.Now < patience) RunUntil(_time.Now.Plus(Afterwards), orUntilDone: true);
+        while (!IsDone && OwesLiveness && _time.Now < patience)
+            RunUntil(_time.Now.Plus(Afterwards), orUntilDone: true);
         AskUntilReturned(patience);
-        foreach (var client in _faultyClients) client.Stop();
+        foreach (var client in _faultyClients)
+            client.Stop();
         RunUntil(_time.Now.Plus(Afterwards), orUntilDone: false);
         patience = _time.Now.Plus(SettlingPhase);
-        while (OwesLiveness && !IsSettled && _time.Now < patience) RunUntil(_time.Now.Plus(Afterwards), orUntilDone: false);
+        while (OwesLiveness && !IsSettled && _time.Now < patience)
+            RunUntil(_time.Now.Plus(Afterwards), orUntilDone: false);
         CheckLiveness();
-        if (_plan.Disks is not null) CheckNothingIsLost();
+        if (_plan.Disks is not null)
+            CheckNothingIsLost();
         _observer.CheckHistory();
 
         _report.Elapsed = _time.Elapsed;
         _report.Events = _time.Events;
         _report.TraceHash = _cluster.Network.TraceHash;
-        if (!_plan.IsSigned) _report.TraceHash ^= _cluster.Replicas.Aggregate(0UL, static (hash, replica) => (hash * 31) + replica.Disk.Hash); // real signatures vary
+        // Real signatures vary.
+        if (!_plan.IsSigned)
+            _report.TraceHash ^= _cluster.Replicas.Aggregate(0UL, static (hash, replica) =>
+                (hash * 31) + replica.Disk.Hash
+            );
         return _report;
     }
 
@@ -172,27 +223,42 @@ internal sealed partial class SimulationRun : IDisposable
         for (var i = 0; i < _plan.RequestsPerClient; i++)
         {
             var isRead = _random.Chance(_plan.ReadsPerMille);
-            var operations = isRead ? _workload.DrawRead(_plan.OperationsPerRequestMax) : _workload.Draw(_plan.OperationsPerRequestMax);
-            if (_plan.SpreadsRequests) _time.After(_random.Between(TimeSpan.Zero, _plan.SafetyPhase), Ask);
-            else Ask();
+            var operations = isRead
+                ? _workload.DrawRead(_plan.MaxOperationsPerRequest)
+                : _workload.Draw(_plan.MaxOperationsPerRequest);
+            if (_plan.SpreadsRequests)
+                _time.After(_random.Between(TimeSpan.Zero, _plan.SafetyPhase), Ask);
+            else
+                Ask();
 
             void Ask()
             {
-                if (isRead) client.Read(operations);
-                else client.Submit(operations);
+                if (isRead)
+                    client.Read(operations);
+                else
+                    client.Submit(operations);
             }
         }
     }
 
     /// <summary>Some clients' clocks are wrong, until the cluster tells them so.</summary>
-    private static TimeSpan ClockErrorOf(int client) => TimeSpan.FromHours((client % 4) switch { 1 => -1, 3 => 1, _ => 0 });
+    private static TimeSpan ClockErrorOf(int client) =>
+        TimeSpan.FromHours(
+            (client % 4) switch
+            {
+                1 => -1,
+                3 => 1,
+                _ => 0,
+            }
+        );
 
     private void RunUntil(Instant until, bool orUntilDone)
     {
-        var eventsMax = EventsMax * Math.Max(1, (long)_plan.SafetyPhase.TotalMinutes);
+        var maxEvents = MaxEvents * Math.Max(1, (long)_plan.SafetyPhase.TotalMinutes);
         while (!(orUntilDone && IsDone) && _time.RunNext(until))
         {
-            if (_time.Events > eventsMax) throw new SimulationFailedException($"Liveness: still busy after {eventsMax} events.");
+            if (_time.Events > maxEvents)
+                throw new SimulationFailedException($"Liveness: still busy after {maxEvents} events.");
         }
     }
 
@@ -200,40 +266,56 @@ internal sealed partial class SimulationRun : IDisposable
     /// acknowledged, exactly once, and that a client can read it.</summary>
     private void CheckNothingIsLost()
     {
-        if (!OwesLiveness) return;
+        if (!OwesLiveness)
+            return;
         var final = new FinalStateChecker(_observer.History, _plan.Options, _report);
-        foreach (var replica in Correct) final.Check(replica);
-        foreach (var key in Workload.Keys) _clients[0].Read(KeyValueOperation.Get(key));
+        foreach (var replica in Correct)
+            final.Check(replica);
+        foreach (var key in Workload.Keys)
+            _clients[0].Read(KeyValueOperation.Get(key));
         RunUntil(_time.Now.Plus(LivenessPhase), orUntilDone: true);
-        if (!IsDone) throw new SimulationFailedException("Liveness: the last reads are not answered.");
+        if (!IsDone)
+            throw new SimulationFailedException("Liveness: the last reads are not answered.");
     }
 
-    /// <summary>Checks that every request was answered and all correct replicas are in the same state. This is promised only if no more than f
-    /// replicas are faulty.</summary>
+    /// <summary>
+    /// Checks that every request was answered and all correct replicas are in the same state. This is promised only if
+    /// no more than f replicas are faulty.
+    /// </summary>
     private void CheckLiveness()
     {
-        if (!OwesLiveness) return;
+        if (!OwesLiveness)
+            return;
 
         foreach (var client in _clients)
         {
-            if (!client.IsDone) throw new SimulationFailedException($"Liveness: client {client.Number} still waits for {client.Outstanding} requests.");
+            if (!client.IsDone)
+                throw new SimulationFailedException(
+                    $"Liveness: client {client.Number} still waits for {client.Outstanding} requests."
+                );
         }
 
         foreach (var replica in Correct)
         {
             if (replica.Machine.LastExecuted.Value != _observer.History.Count)
             {
-                throw new SimulationFailedException($"Liveness: {replica.Id} executed up to {replica.Machine.LastExecuted}, others to n{_observer.History.Count}.");
+                throw new SimulationFailedException(
+                    $"Liveness: {replica.Id} executed up to {replica.Machine.LastExecuted}, others to n{_observer.History.Count}."
+                );
             }
 
             if (replica.Machine.Snapshot().Condition != ReplicaCondition.Normal)
             {
-                throw new SimulationFailedException($"Liveness: {replica.Id} is {replica.Machine.Snapshot().Condition}.");
+                throw new SimulationFailedException(
+                    $"Liveness: {replica.Id} is {replica.Machine.Snapshot().Condition}."
+                );
             }
 
             if (replica.Machine.Pending > 0)
             {
-                throw new SimulationFailedException($"Liveness: at {replica.Id} {replica.Machine.Pending} requests wait, yet all are answered.");
+                throw new SimulationFailedException(
+                    $"Liveness: at {replica.Id} {replica.Machine.Pending} requests wait, yet all are answered."
+                );
             }
 
             _observer.Digested(replica);

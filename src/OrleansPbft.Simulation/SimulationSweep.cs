@@ -12,7 +12,9 @@ internal readonly record struct SweepProgress(long Done, long Total, long Failed
 /// <param name="Message">What went wrong, in one line.</param>
 internal sealed record SweepFailure(SimulationPlan Plan, string Message);
 
-/// <summary>Runs many seeds, several at a time. Each run uses one thread. The results do not depend on how many run at a time.</summary>
+/// <summary>
+/// Runs many seeds, several at a time. Each run uses one thread. The results do not depend on how many run at a time.
+/// </summary>
 internal sealed class SimulationSweep
 {
     private SimulationSweep(long runs, long wanted, SimulationReport report, IReadOnlyList<SweepFailure> failures)
@@ -26,7 +28,9 @@ internal sealed class SimulationSweep
     /// <summary>How many runs ended.</summary>
     public long Runs { get; }
 
-    /// <summary>How many runs there should have been. More than <see cref="Runs"/> if the sweep was cancelled.</summary>
+    /// <summary>
+    /// How many runs there should have been. More than <see cref="Runs"/> if the sweep was cancelled.
+    /// </summary>
     public long Wanted { get; }
 
     /// <summary>What happened in all runs that broke no property.</summary>
@@ -44,7 +48,13 @@ internal sealed class SimulationSweep
     /// <param name="cancellationToken">Ends the sweep early, with the results so far.</param>
     /// <exception cref="ArgumentException">The changes contradict each other.</exception>
     public static SimulationSweep Run(
-        ulong first, ulong last, PlanChanges changes, int jobs, Action<SweepProgress> onProgress, CancellationToken cancellationToken = default)
+        ulong first,
+        ulong last,
+        PlanChanges changes,
+        int jobs,
+        Action<SweepProgress> onProgress,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(onProgress);
         ArgumentOutOfRangeException.ThrowIfLessThan(last, first);
@@ -78,8 +88,10 @@ internal sealed class SimulationSweep
 
             lock (gate)
             {
-                if (run is not null) report.Add(run);
-                if (failure is not null) failures.Add(plan.Seed, new(plan, failure.InnerException?.Message ?? failure.Message));
+                if (run is not null)
+                    report.Add(run);
+                if (failure is not null)
+                    failures.Add(plan.Seed, new(plan, failure.InnerException?.Message ?? failure.Message));
                 onProgress(new(++done, total, failures.Count, failures.Count > 0 ? failures.Keys.First() : null));
             }
         });

@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation;
 
-/// <summary>The clock and the queue of events. Events that are due at the same instant happen in the order in which they were planned.</summary>
+/// <summary>
+/// The clock and the queue of events. Events that are due at the same instant happen in the order in which they were
+/// planned.
+/// </summary>
 internal sealed class VirtualTime
 {
     private readonly PriorityQueue<Action, (long At, long Order)> _events = new();
@@ -25,7 +28,8 @@ internal sealed class VirtualTime
 
     public void At(Instant instant, Action action)
     {
-        if (instant < Now) instant = Now;
+        if (instant < Now)
+            instant = Now;
         _events.Enqueue(action, (instant.Microseconds, _planned++));
     }
 
@@ -35,7 +39,8 @@ internal sealed class VirtualTime
     {
         if (!_events.TryPeek(out var action, out var due) || due.At > until.Microseconds)
         {
-            if (until > Now) Now = until;
+            if (until > Now)
+                Now = until;
             return false;
         }
 

@@ -1,19 +1,28 @@
 namespace OrleansPbft.Simulation;
 
 /// <summary>One operation of the workload, not encoded.</summary>
-internal sealed record WorkloadOperation(WorkloadOperationKind Kind, string Key = "", string Value = "", long By = 0, long? IfVersion = null)
+internal sealed record WorkloadOperation(
+    WorkloadOperationKind Kind,
+    string Key = "",
+    string Value = "",
+    long By = 0,
+    long? IfVersion = null
+)
 {
     /// <summary>Shortens a value for messages.</summary>
-    public static string Shorten(string value) => value.Length <= 40 ? value : $"{value[..20]}... ({value.Length} letters)";
+    public static string Shorten(string value) =>
+        value.Length <= 40 ? value : $"{value[..20]}... ({value.Length} letters)";
 
     /// <summary>Describes the operation in a few words, for example "put k1 'x' if v3".</summary>
-    public string Describe() => Kind switch
-    {
-        WorkloadOperationKind.Nonsense => "nonsense",
-        WorkloadOperationKind.Put => $"put {Key} '{Shorten(Value)}'{(IfVersion is { } version ? $" if v{version}" : "")}",
-        WorkloadOperationKind.Increment => $"increment {Key} by {By}",
-        _ => $"{Kind.ToString().ToLowerInvariant()} {Key}",
-    };
+    public string Describe() =>
+        Kind switch
+        {
+            WorkloadOperationKind.Nonsense => "nonsense",
+            WorkloadOperationKind.Put =>
+                $"put {Key} '{Shorten(Value)}'{(IfVersion is { } version ? $" if v{version}" : "")}",
+            WorkloadOperationKind.Increment => $"increment {Key} by {By}",
+            _ => $"{Kind.ToString().ToLowerInvariant()} {Key}",
+        };
 }
 
 /// <summary>The kinds of operations in the workload. The numbers are those of docs/reference/wire-format.md.</summary>

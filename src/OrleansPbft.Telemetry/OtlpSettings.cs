@@ -2,8 +2,10 @@ using Microsoft.Extensions.Configuration;
 
 namespace OrleansPbft.Telemetry;
 
-/// <summary>Reads OpenTelemetry's own environment variables about OTLP: which signals are exported, and what is wrong with the settings. The exporter
-/// reads the rest.</summary>
+/// <summary>
+/// Reads OpenTelemetry's own environment variables about OTLP: which signals are exported, and what is wrong with the
+/// settings. The exporter reads the rest.
+/// </summary>
 internal sealed class OtlpSettings
 {
     /// <summary>The variable that turns on OTLP for all signals.</summary>
@@ -27,7 +29,10 @@ internal sealed class OtlpSettings
             CheckEndpoint(configuration, $"{Prefix}{signal}_ENDPOINT");
             CheckProtocol(configuration, $"{Prefix}{signal}_PROTOCOL");
             var exporter = configuration[$"OTEL_{signal}_EXPORTER"];
-            Require(exporter is null or "" or "otlp" or "none", $"OTEL_{signal}_EXPORTER ('{exporter}') must be otlp or none.");
+            Require(
+                exporter is null or "" or "otlp" or "none",
+                $"OTEL_{signal}_EXPORTER ('{exporter}') must be otlp or none."
+            );
         }
 
         Traces = IsWanted(configuration, Signals[0]);
@@ -54,23 +59,32 @@ internal sealed class OtlpSettings
     private static bool IsWanted(IConfiguration configuration, string signal) =>
         configuration[$"OTEL_{signal}_EXPORTER"] != "none"
         && !string.Equals(configuration["OTEL_SDK_DISABLED"], "true", StringComparison.OrdinalIgnoreCase)
-        && (configuration[Endpoint] is { Length: > 0 } || configuration[$"{Prefix}{signal}_ENDPOINT"] is { Length: > 0 });
+        && (
+            configuration[Endpoint] is { Length: > 0 } || configuration[$"{Prefix}{signal}_ENDPOINT"] is { Length: > 0 }
+        );
 
     private void CheckEndpoint(IConfiguration configuration, string key)
     {
-        if (configuration[key] is not { Length: > 0 } endpoint) return;
-        var isAddress = Uri.TryCreate(endpoint, UriKind.Absolute, out var uri) && (uri.Scheme == Uri.UriSchemeHttp || uri.Scheme == Uri.UriSchemeHttps);
+        if (configuration[key] is not { Length: > 0 } endpoint)
+            return;
+        var isAddress =
+            Uri.TryCreate(endpoint, UriKind.Absolute, out var uri)
+            && (uri.Scheme == Uri.UriSchemeHttp || uri.Scheme == Uri.UriSchemeHttps);
         Require(isAddress, $"{key} ('{endpoint}') must be an address such as http://127.0.0.1:4317.");
     }
 
     private void CheckProtocol(IConfiguration configuration, string key)
     {
         var protocol = configuration[key];
-        Require(protocol is null or "" || Protocols.Contains(protocol), $"{key} ('{protocol}') must be {string.Join(" or ", Protocols)}.");
+        Require(
+            protocol is null or "" || Protocols.Contains(protocol),
+            $"{key} ('{protocol}') must be {string.Join(" or ", Protocols)}."
+        );
     }
 
     private void Require(bool holds, string problem)
     {
-        if (!holds) _problems.Add(problem);
+        if (!holds)
+            _problems.Add(problem);
     }
 }

@@ -7,9 +7,15 @@ using OpenTelemetry.Trace;
 
 namespace OrleansPbft.Telemetry;
 
-/// <summary>Exports telemetry until it is disposed. It never delays the work that is measured. What cannot be exported in time is lost.</summary>
-/// <remarks>Spans and log records wait in bounded queues (2,048 by default), and a thread of OpenTelemetry sends them. If the collector is down or
-/// never answers, that costs the memory of these queues, and <see cref="StopTimeout"/> when the process ends.</remarks>
+/// <summary>
+/// Exports telemetry until it is disposed. It never delays the work that is measured. What cannot be exported in time
+/// is lost.
+/// </summary>
+/// <remarks>
+/// Spans and log records wait in bounded queues (2,048 by default), and a thread of OpenTelemetry sends them. If the
+/// collector is down or never answers, that costs the memory of these queues, and <see cref="StopTimeout"/> when the
+/// process ends.
+/// </remarks>
 internal sealed class TelemetryExport : IDisposable
 {
     /// <summary>How long a process that ends waits until the rest is exported.</summary>
@@ -22,9 +28,12 @@ internal sealed class TelemetryExport : IDisposable
     /// <param name="services">The host's services.</param>
     public TelemetryExport(IServiceProvider services)
     {
-        if (services.GetService<TracerProvider>() is { } traces) _ends.Add(traces.Shutdown);
-        if (services.GetService<MeterProvider>() is { } metrics) _ends.Add(metrics.Shutdown);
-        if (services.GetService<LoggerProvider>() is { } logs) _ends.Add(logs.Shutdown);
+        if (services.GetService<TracerProvider>() is { } traces)
+            _ends.Add(traces.Shutdown);
+        if (services.GetService<MeterProvider>() is { } metrics)
+            _ends.Add(metrics.Shutdown);
+        if (services.GetService<LoggerProvider>() is { } logs)
+            _ends.Add(logs.Shutdown);
     }
 
     private TelemetryExport(ServiceProvider own)
@@ -49,6 +58,7 @@ internal sealed class TelemetryExport : IDisposable
         var patience = (int)StopTimeout.TotalMilliseconds;
         var ended = Task.WhenAll(_ends.Select(end => Task.Run(() => end(patience))));
         _ends.Clear();
-        if (ended.Wait(patience)) _own?.Dispose();
+        if (ended.Wait(patience))
+            _own?.Dispose();
     }
 }

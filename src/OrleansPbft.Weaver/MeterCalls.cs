@@ -48,7 +48,8 @@ internal sealed class MeterCalls
         MethodReference Method(string name, TypeReference result, params ReadOnlySpan<TypeReference> parameters)
         {
             var method = new MethodReference(name, result, meter);
-            foreach (var parameter in parameters) method.Parameters.Add(new(parameter));
+            foreach (var parameter in parameters)
+                method.Parameters.Add(new(parameter));
             return method;
         }
 
@@ -56,7 +57,9 @@ internal sealed class MeterCalls
         {
             var method = Method(name, types.Void);
             method.GenericParameters.Add(new("T", method));
-            method.Parameters.Add(new(new GenericInstanceType(parameter) { GenericArguments = { method.GenericParameters[0] } }));
+            method.Parameters.Add(
+                new(new GenericInstanceType(parameter) { GenericArguments = { method.GenericParameters[0] } })
+            );
             return method;
         }
     }
@@ -115,44 +118,68 @@ internal sealed class MeterCalls
     public MethodReference Resume { get; }
 
     /// <summary>What stands for <c>Lazy.Value</c>.</summary>
-    public MethodReference ValueOf(TypeReference type) => new GenericInstanceMethod(_value) { GenericArguments = { type } };
+    public MethodReference ValueOf(TypeReference type) =>
+        new GenericInstanceMethod(_value) { GenericArguments = { type } };
 
     /// <summary>What counts the elements of a query.</summary>
-    public MethodReference WalkOf(TypeReference element) => new GenericInstanceMethod(_walked) { GenericArguments = { element } };
+    public MethodReference WalkOf(TypeReference element) =>
+        new GenericInstanceMethod(_walked) { GenericArguments = { element } };
 
-    /// <summary>Has the code of an assembly count. Returns false, and changes nothing, if it has no replicated grains or counts already.</summary>
+    /// <summary>
+    /// Has the code of an assembly count. Returns false, and changes nothing, if it has no replicated grains or counts
+    /// already.
+    /// </summary>
     public static bool TryAddTo(ModuleDefinition module)
     {
         var library = module.AssemblyReferences.FirstOrDefault(static one => one.Name == Library);
-        var hasGrains = module.GetTypeReferences().Any(static type => type.Namespace == Library && type.Name is "ReplicatedGrain" or "ReplicatedGrain`1");
-        if (library is null || !hasGrains || module.Assembly.CustomAttributes.Any(IsMark)) return false;
+        var hasGrains = module
+            .GetTypeReferences()
+            .Any(static type => type.Namespace == Library && type.Name is "ReplicatedGrain" or "ReplicatedGrain`1");
+        if (library is null || !hasGrains || module.Assembly.CustomAttributes.Any(IsMark))
+            return false;
         var calls = new MeterCalls(module, library);
         foreach (var type in module.GetTypes().Where(static type => !IsGenerated(type)))
         {
-            foreach (var method in type.Methods.Where(static method => method.HasBody)) new CountedMethod(method, calls).Rewrite();
+            foreach (var method in type.Methods.Where(static method => method.HasBody))
+                new CountedMethod(method, calls).Rewrite();
         }
 
         module.Assembly.CustomAttributes.Add(CreateMark(module));
         return true;
     }
 
-    /// <summary>True for code that generators of .NET and Orleans wrote. Regular expressions among it work differently the first time.</summary>
+    /// <summary>
+    /// True for code that generators of .NET and Orleans wrote. Regular expressions among it work differently the first
+    /// time.
+    /// </summary>
     private static bool IsGenerated(TypeDefinition type)
     {
         var outer = type;
-        while (outer.DeclaringType is not null) outer = outer.DeclaringType;
-        return outer.Namespace.StartsWith("OrleansCodeGen", StringComparison.Ordinal) || outer.Namespace == "System.Text.RegularExpressions.Generated"
+        while (outer.DeclaringType is not null)
+            outer = outer.DeclaringType;
+        return outer.Namespace.StartsWith("OrleansCodeGen", StringComparison.Ordinal)
+            || outer.Namespace == "System.Text.RegularExpressions.Generated"
             || outer.BaseType?.Name == "JsonSerializerContext";
     }
 
     private static CustomAttribute CreateMark(ModuleDefinition module)
     {
         var text = module.TypeSystem.String;
-        var type = new TypeReference("System.Reflection", "AssemblyMetadataAttribute", module, module.TypeSystem.CoreLibrary);
-        var constructor = new MethodReference(".ctor", module.TypeSystem.Void, type) { HasThis = true, Parameters = { new(text), new(text) } };
+        var type = new TypeReference(
+            "System.Reflection",
+            "AssemblyMetadataAttribute",
+            module,
+            module.TypeSystem.CoreLibrary
+        );
+        var constructor = new MethodReference(".ctor", module.TypeSystem.Void, type)
+        {
+            HasThis = true,
+            Parameters = { new(text), new(text) },
+        };
         return new(constructor) { ConstructorArguments = { new(text, Mark), new(text, "") } };
     }
 
     private static bool IsMark(CustomAttribute attribute) =>
-        attribute.AttributeType.Name == "AssemblyMetadataAttribute" && attribute.ConstructorArguments is [{ Value: Mark }, _];
+        attribute.AttributeType.Name == "AssemblyMetadataAttribute"
+        && attribute.ConstructorArguments is [{ Value: Mark }, _];
 }

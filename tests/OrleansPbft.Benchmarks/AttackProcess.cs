@@ -6,12 +6,23 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>Runs an <see cref="Attacker"/> in its own process, with low priority: <c>attack WHERE NAME</c>. The process reports when it is ready, begins when it receives a line,
-/// and ends when its input ends.</summary>
+/// <summary>
+/// Runs an <see cref="Attacker"/> in its own process, with low priority: <c>attack WHERE NAME</c>. The process reports
+/// when it is ready, begins when it receives a line, and ends when its input ends.
+/// </summary>
 internal sealed class AttackProcess : IAsyncDisposable
 {
     /// <summary>Attacks by clients.</summary>
-    public static readonly string[] OnSilos = ["garbage", "signatures", "requests", "verifications", "sessions", "connections", "messages"];
+    public static readonly string[] OnSilos =
+    [
+        "garbage",
+        "signatures",
+        "requests",
+        "verifications",
+        "sessions",
+        "connections",
+        "messages",
+    ];
 
     /// <summary>Attacks by the last replica of a federation.</summary>
     public static readonly string[] OfPeers = ["peer-garbage", "peer-signatures", "peer-votes"];
@@ -23,17 +34,27 @@ internal sealed class AttackProcess : IAsyncDisposable
 
     private AttackProcess(Process process) => _process = process;
 
-    /// <summary>Starts a process. When this returns, the process has prepared everything that it will send, but sends nothing yet.</summary>
+    /// <summary>
+    /// Starts a process. When this returns, the process has prepared everything that it will send, but sends nothing
+    /// yet.
+    /// </summary>
     /// <exception cref="InvalidOperationException">The process could not get ready. The console shows why.</exception>
     public static async Task<AttackProcess> StartAsync(string where, string name)
     {
-        var start = new ProcessStartInfo(Environment.ProcessPath!) { RedirectStandardInput = true, RedirectStandardOutput = true };
-        if (Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet") start.ArgumentList.Add(typeof(AttackProcess).Assembly.Location);
-        foreach (var argument in (string[])["attack", where, name]) start.ArgumentList.Add(argument);
+        var start = new ProcessStartInfo(Environment.ProcessPath!)
+        {
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+        };
+        if (Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet")
+            start.ArgumentList.Add(typeof(AttackProcess).Assembly.Location);
+        foreach (var argument in (string[])["attack", where, name])
+            start.ArgumentList.Add(argument);
         var process = Process.Start(start) ?? throw new InvalidOperationException("The attacker could not be started.");
         var attacker = new AttackProcess(process);
         process.PriorityClass = ProcessPriorityClass.BelowNormal;
-        if (await process.StandardOutput.ReadLineAsync() == Ready) return attacker;
+        if (await process.StandardOutput.ReadLineAsync() == Ready)
+            return attacker;
         await attacker.DisposeAsync();
         throw new InvalidOperationException($"The attack {name} was not ready.");
     }
@@ -43,10 +64,13 @@ internal sealed class AttackProcess : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        if (_ended) return;
+        if (_ended)
+            return;
         _ended = true;
         _process.StandardInput.Close();
-        while (!_process.HasExited) await Task.Delay(20); // on one busy processor, WaitForExitAsync sometimes never returned although the process was gone
+        // On one busy processor, WaitForExitAsync sometimes never returned although the process was gone.
+        while (!_process.HasExited)
+            await Task.Delay(20);
         _process.Dispose();
     }
 
@@ -56,7 +80,8 @@ internal sealed class AttackProcess : IAsyncDisposable
         var cluster = await target.DescribeAsync(CancellationToken.None);
         var attack = Find(target, cluster, name);
         Console.WriteLine(Ready);
-        if (await Console.In.ReadLineAsync() is null) return 0;
+        if (await Console.In.ReadLineAsync() is null)
+            return 0;
         using var stop = new CancellationTokenSource();
         var attacking = attack(stop.Token);
         await Console.In.ReadLineAsync(stop.Token);
@@ -70,7 +95,11 @@ internal sealed class AttackProcess : IAsyncDisposable
         var key = target.Folder is null ? KeyPair.Create() : target.CreateKeys(); // used until the process ends
         if (target.Folder is not { } folder)
         {
-            var port = new UriBuilder(new Uri(target.Endpoint!, LinkFrame.ClientPath)) { Scheme = "ws", Query = $"cluster={cluster.Id}" }.Uri;
+            var port = new UriBuilder(new Uri(target.Endpoint!, LinkFrame.ClientPath))
+            {
+                Scheme = "ws",
+                Query = $"cluster={cluster.Id}",
+            }.Uri;
             return Find(name, new(cluster, port, certificate: null), key);
         }
 
@@ -79,24 +108,44 @@ internal sealed class AttackProcess : IAsyncDisposable
         var now = DateTimeOffset.UtcNow;
         if (!name.StartsWith("peer-", StringComparison.Ordinal))
         {
-            return Find(name, new(cluster, address, ClientCertificate.Create(key, now.AddDays(-1), now.AddDays(1))), key);
+            return Find(
+                name,
+                new(cluster, address, ClientCertificate.Create(key, now.AddDays(-1), now.AddDays(1))),
+                key
+            );
         }
 
         var self = new ReplicaId(file.Addresses.Length - 1);
-        var peer = KeyFile.Load(Path.Combine(Path.GetDirectoryName(Path.GetFullPath(folder))!, $"replica-{self.Index}", ConfigFolder.ReplicaKey));
-        X509Certificate2 certificate = ReplicaCertificate.Create(peer, self, cluster.Id, now.AddDays(-1), now.AddDays(1));
+        var peer = KeyFile.Load(
+            Path.Combine(
+                Path.GetDirectoryName(Path.GetFullPath(folder))!,
+                $"replica-{self.Index}",
+                ConfigFolder.ReplicaKey
+            )
+        );
+        X509Certificate2 certificate = ReplicaCertificate.Create(
+            peer,
+            self,
+            cluster.Id,
+            now.AddDays(-1),
+            now.AddDays(1)
+        );
         return new Attacker(cluster, address, certificate).Peer(name["peer-".Length..], peer, self, file.Addresses);
     }
 
-    private static Func<CancellationToken, Task> Find(string name, Attacker attacker, KeyPair key) => name switch
-    {
-        "garbage" => attacker.Garbage(),
-        "signatures" => attacker.Signatures(key),
-        "requests" => attacker.Requests(key),
-        "verifications" => attacker.Verifications(key),
-        "sessions" => attacker.Sessions(key),
-        "connections" => attacker.Connections(),
-        "messages" => attacker.Messages(),
-        _ => throw new ArgumentException($"There is no attack {name}: {string.Join(", ", OnSilos)}, {string.Join(", ", OfPeers)}.", nameof(name)),
-    };
+    private static Func<CancellationToken, Task> Find(string name, Attacker attacker, KeyPair key) =>
+        name switch
+        {
+            "garbage" => attacker.Garbage(),
+            "signatures" => attacker.Signatures(key),
+            "requests" => attacker.Requests(key),
+            "verifications" => attacker.Verifications(key),
+            "sessions" => attacker.Sessions(key),
+            "connections" => attacker.Connections(),
+            "messages" => attacker.Messages(),
+            _ => throw new ArgumentException(
+                $"There is no attack {name}: {string.Join(", ", OnSilos)}, {string.Join(", ", OfPeers)}.",
+                nameof(name)
+            ),
+        };
 }

@@ -11,7 +11,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>A client or a peer that floods with what no correct one sends. It prepares all messages before it begins, so that its own work is not measured.</summary>
+/// <summary>
+/// A client or a peer that floods with what no correct one sends. It prepares all messages before it begins, so that
+/// its own work is not measured.
+/// </summary>
 internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certificate2? certificate)
 {
     private const int Prepared = 20_000;
@@ -34,12 +37,14 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
     {
         var sealer = new ClientSealer(cluster.Id, key, _limits);
         var session = NewSession();
-        var envelopes = Enumerable.Range(1, 512).Select(i =>
-        {
-            var envelope = sealer.SealRequest(session, i, [Put]).Envelope.ToArray();
-            envelope[^1] ^= 1;
-            return (ReadOnlyMemory<byte>)envelope;
-        });
+        var envelopes = Enumerable
+            .Range(1, 512)
+            .Select(i =>
+            {
+                var envelope = sealer.SealRequest(session, i, [Put]).Envelope.ToArray();
+                envelope[^1] ^= 1;
+                return (ReadOnlyMemory<byte>)envelope;
+            });
         var messages = Pack(envelopes, to: 0);
         return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, messages, stop);
     }
@@ -49,101 +54,172 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
     {
         var sealer = new ClientSealer(cluster.Id, key, _limits);
         var session = NewSession();
-        var messages = Pack(Enumerable.Range(1, Prepared).Select(i => sealer.SealRequest(session, i, [Put]).Envelope), to: 0);
+        var messages = Pack(
+            Enumerable.Range(1, Prepared).Select(i => sealer.SealRequest(session, i, [Put]).Envelope),
+            to: 0
+        );
         return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, messages, stop);
     }
 
-    /// <summary>Valid requests that are beyond their session's window, over many connections. There are so many that each has to be verified.</summary>
+    /// <summary>
+    /// Valid requests that are beyond their session's window, over many connections. There are so many that each has to
+    /// be verified.
+    /// </summary>
     public Func<CancellationToken, Task> Verifications(KeyPair key)
     {
         var sealer = new ClientSealer(cluster.Id, key, _limits);
         var session = NewSession();
-        var messages = Pack(Enumerable.Range(1, 10 * Prepared).Select(i => sealer.SealRequest(session, Prepared + i, [Put]).Envelope), to: 0);
-        return stop => Task.WhenAll(messages.Chunk(4).Select(own => AgainAsync(clientPort, LinkFrame.Subprotocol, own, stop)));
+        var messages = Pack(
+            Enumerable.Range(1, 10 * Prepared).Select(i => sealer.SealRequest(session, Prepared + i, [Put]).Envelope),
+            to: 0
+        );
+        return stop =>
+            Task.WhenAll(messages.Chunk(4).Select(own => AgainAsync(clientPort, LinkFrame.Subprotocol, own, stop)));
     }
 
     /// <summary>Valid requests, each of which begins a new session.</summary>
     public Func<CancellationToken, Task> Sessions(KeyPair key)
     {
         var sealer = new ClientSealer(cluster.Id, key, _limits);
-        var messages = Pack(Enumerable.Range(1, Prepared).Select(i => sealer.SealRequest(NewSession(), 1, [Put]).Envelope), to: 0);
+        var messages = Pack(
+            Enumerable.Range(1, Prepared).Select(i => sealer.SealRequest(NewSession(), 1, [Put]).Envelope),
+            to: 0
+        );
         return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, messages, stop);
     }
 
-    /// <summary>Opens one silent connection after another, and keeps the last few thousand. All come from one address, which differs from that of the honest clients.</summary>
-    public Func<CancellationToken, Task> Connections() => stop => Task.Run(async () =>
-    {
-        const int OpenMax = 4000;
-        var open = new Queue<Socket>();
-        while (!stop.IsCancellationRequested)
-        {
-            try
-            {
-                open.Enqueue(await DialAsync(clientPort, stop));
-            }
-            catch (Exception e) when (e is SocketException or OperationCanceledException)
-            {
-                await Task.Delay(1, CancellationToken.None); // no port is free, or the attack is over
-            }
+    /// <summary>
+    /// Opens one silent connection after another, and keeps the last few thousand. All come from one address, which
+    /// differs from that of the honest clients.
+    /// </summary>
+    public Func<CancellationToken, Task> Connections() =>
+        stop =>
+            Task.Run(
+                async () =>
+                {
+                    const int MaxOpen = 4000;
+                    var open = new Queue<Socket>();
+                    while (!stop.IsCancellationRequested)
+                    {
+                        try
+                        {
+                            open.Enqueue(await DialAsync(clientPort, stop));
+                        }
+                        catch (Exception e) when (e is SocketException or OperationCanceledException)
+                        {
+                            await Task.Delay(1, CancellationToken.None); // no port is free, or the attack is over
+                        }
 
-            if (open.Count > OpenMax) open.Dequeue().Dispose();
-        }
+                        if (open.Count > MaxOpen)
+                            open.Dequeue().Dispose();
+                    }
 
-        foreach (var socket in open) socket.Dispose();
-    }, CancellationToken.None);
+                    foreach (var socket in open)
+                        socket.Dispose();
+                },
+                CancellationToken.None
+            );
 
     /// <summary>Large messages over many connections. None of the messages ever ends.</summary>
-    public Func<CancellationToken, Task> Messages() => stop => Task.WhenAll(Enumerable.Range(0, 512).Select(async _ =>
-    {
-        while (!stop.IsCancellationRequested)
-        {
-            try
-            {
-                using var socket = await ConnectAsync(clientPort, LinkFrame.Subprotocol, stop);
-                await socket.SendAsync(new byte[(1 << 20) - 1], WebSocketMessageType.Binary, endOfMessage: false, stop);
-                await DrainAsync(socket, stop);
-            }
-            catch (Exception e) when (e is WebSocketException or OperationCanceledException or IOException)
-            {
-                await Task.Delay(1, CancellationToken.None);
-            }
-        }
-    }));
+    public Func<CancellationToken, Task> Messages() =>
+        stop =>
+            Task.WhenAll(
+                Enumerable
+                    .Range(0, 512)
+                    .Select(async _ =>
+                    {
+                        while (!stop.IsCancellationRequested)
+                        {
+                            try
+                            {
+                                using var socket = await ConnectAsync(clientPort, LinkFrame.Subprotocol, stop);
+                                await socket.SendAsync(
+                                    new byte[(1 << 20) - 1],
+                                    WebSocketMessageType.Binary,
+                                    endOfMessage: false,
+                                    stop
+                                );
+                                await DrainAsync(socket, stop);
+                            }
+                            catch (Exception e)
+                                when (e is WebSocketException or OperationCanceledException or IOException)
+                            {
+                                await Task.Delay(1, CancellationToken.None);
+                            }
+                        }
+                    })
+            );
 
-    /// <summary>Sends garbage, bad signatures, or valid but useless votes over a peer's link, in this replica's name.</summary>
+    /// <summary>
+    /// Sends garbage, bad signatures, or valid but useless votes over a peer's link, in this replica's name.
+    /// </summary>
     /// <param name="what"><c>garbage</c>, <c>signatures</c> or <c>votes</c>.</param>
     /// <param name="key">The replica's key.</param>
     /// <param name="self">The replica.</param>
     /// <param name="addresses">The addresses of all replicas.</param>
-    public Func<CancellationToken, Task> Peer(string what, KeyPair key, ReplicaId self, IReadOnlyList<ReplicaAddress> addresses)
+    public Func<CancellationToken, Task> Peer(
+        string what,
+        KeyPair key,
+        ReplicaId self,
+        IReadOnlyList<ReplicaAddress> addresses
+    )
     {
         var sealer = new ReplicaSealer(cluster.Id, self, key);
-        var envelopes = Enumerable.Range(1, what == "votes" ? Prepared : 512).Select(i =>
-        {
-            var envelope = sealer.Seal(new Vote(VotePhase.Prepare, View.Initial, new(1 + (i % 100)), Digest.Of(BitConverter.GetBytes(i)), self));
-            if (what == "signatures") envelope[^1] ^= 1;
-            return (ReadOnlyMemory<byte>)envelope;
-        }).ToArray();
-        return stop => Task.WhenAll(addresses.Select((address, to) =>
-        {
-            if (to == self.Index) return Task.CompletedTask;
-            var link = new Uri($"wss://{address}{ReplicaLinkExtensions.Path}?cluster={cluster.Id}&from={self.Index}&to={to}");
-            var messages = what == "garbage" ? [new byte[64 << 10]] : Pack(envelopes, to);
-            return AgainAsync(link, "orleans-pbft.replica.v2", messages, stop);
-        }));
+        var envelopes = Enumerable
+            .Range(1, what == "votes" ? Prepared : 512)
+            .Select(i =>
+            {
+                var envelope = sealer.Seal(
+                    new Vote(
+                        VotePhase.Prepare,
+                        View.Initial,
+                        new(1 + (i % 100)),
+                        Digest.Of(BitConverter.GetBytes(i)),
+                        self
+                    )
+                );
+                if (what == "signatures")
+                    envelope[^1] ^= 1;
+                return (ReadOnlyMemory<byte>)envelope;
+            })
+            .ToArray();
+        return stop =>
+            Task.WhenAll(
+                addresses.Select(
+                    (address, to) =>
+                    {
+                        if (to == self.Index)
+                            return Task.CompletedTask;
+                        var link = new Uri(
+                            $"wss://{address}{ReplicaLinkExtensions.Path}?cluster={cluster.Id}&from={self.Index}&to={to}"
+                        );
+                        var messages = what == "garbage" ? [new byte[64 << 10]] : Pack(envelopes, to);
+                        return AgainAsync(link, "orleans-pbft.replica.v2", messages, stop);
+                    }
+                )
+            );
     }
 
     /// <summary>A session that lasts almost as long as replicas allow, so that it outlives the attack.</summary>
     private static SessionId NewSession() =>
-        SessionId.Create(new(DateTimeOffset.UtcNow.AddMinutes(9).ToUnixTimeMilliseconds() * 1000), Random.Shared.Next());
+        SessionId.Create(
+            new(DateTimeOffset.UtcNow.AddMinutes(9).ToUnixTimeMilliseconds() * 1000),
+            Random.Shared.Next()
+        );
 
-    private static byte[][] Pack(IEnumerable<ReadOnlyMemory<byte>> envelopes, int to) => [.. envelopes.Chunk(PerMessage).Select(chunk =>
-    {
-        var message = new byte[chunk.Sum(static envelope => LinkFrame.BytesOf(envelope.Length))];
-        var writer = new WireWriter(message);
-        foreach (var envelope in chunk) LinkFrame.Write(ref writer, new(to), envelope.Span);
-        return message;
-    })];
+    private static byte[][] Pack(IEnumerable<ReadOnlyMemory<byte>> envelopes, int to) =>
+        [
+            .. envelopes
+                .Chunk(PerMessage)
+                .Select(chunk =>
+                {
+                    var message = new byte[chunk.Sum(static envelope => LinkFrame.BytesOf(envelope.Length))];
+                    var writer = new WireWriter(message);
+                    foreach (var envelope in chunk)
+                        LinkFrame.Write(ref writer, new(to), envelope.Span);
+                    return message;
+                }),
+        ];
 
     /// <summary>Sends messages again and again. If it is disconnected, it connects again at once.</summary>
     private async Task AgainAsync(Uri address, string subprotocol, byte[][] messages, CancellationToken stop)
@@ -156,7 +232,12 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
                 var reading = DrainAsync(socket, stop);
                 for (var i = 0; !stop.IsCancellationRequested && socket.State == WebSocketState.Open; i++)
                 {
-                    await socket.SendAsync(messages[i % messages.Length], WebSocketMessageType.Binary, endOfMessage: true, stop);
+                    await socket.SendAsync(
+                        messages[i % messages.Length],
+                        WebSocketMessageType.Binary,
+                        endOfMessage: true,
+                        stop
+                    );
                 }
 
                 socket.Abort();
@@ -193,7 +274,8 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            if (address.IsLoopback) socket.Bind(new IPEndPoint(new IPAddress([127, 0, 0, 2]), 0));
+            if (address.IsLoopback)
+                socket.Bind(new IPEndPoint(new IPAddress([127, 0, 0, 2]), 0));
             await socket.ConnectAsync(address.Host, address.Port, stop);
             return socket;
         }
@@ -212,10 +294,14 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
         {
             SslOptions = new SslClientAuthenticationOptions
             {
-                RemoteCertificateValidationCallback = static (_, shown, _, _) => shown is not null, // an attacker accepts any server
-                ClientCertificateContext = certificate is null ? null : SslStreamCertificateContext.Create(certificate, null, offline: true),
+                // An attacker accepts any server.
+                RemoteCertificateValidationCallback = static (_, shown, _, _) => shown is not null,
+                ClientCertificateContext = certificate is null
+                    ? null
+                    : SslStreamCertificateContext.Create(certificate, null, offline: true),
             },
-            ConnectCallback = async (_, cancelled) => new NetworkStream(await DialAsync(address, cancelled), ownsSocket: true),
+            ConnectCallback = async (_, cancelled) =>
+                new NetworkStream(await DialAsync(address, cancelled), ownsSocket: true),
         };
         using var invoker = new HttpMessageInvoker(handler);
         await socket.ConnectAsync(address, invoker, stop);

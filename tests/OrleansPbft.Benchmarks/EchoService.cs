@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>The cheapest possible service, so that only the protocol is measured. It counts operations and answers with eight bytes.</summary>
+/// <summary>
+/// The cheapest possible service, so that only the protocol is measured. It counts operations and answers with eight
+/// bytes.
+/// </summary>
 internal sealed class EchoService : IStateMachine
 {
     private readonly StateTree _tree = new();
@@ -28,10 +31,12 @@ internal sealed class EchoService : IStateMachine
 
     public bool Restore(StateTree state)
     {
-        if (state.Header.Length != sizeof(long)) return false;
+        if (state.Header.Length != sizeof(long))
+            return false;
         _count = BitConverter.ToInt64(state.Header);
         return true;
     }
 
-    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => throw new OperationRejectedException("Echo answers no queries.");
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
+        throw new OperationRejectedException("Echo answers no queries.");
 }

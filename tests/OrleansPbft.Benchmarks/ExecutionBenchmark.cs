@@ -4,15 +4,21 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>Prints what one replica spends to execute one operation, and to compute the root and the snapshot of a checkpoint, over a key-value store of <see cref="Keys"/> keys.
-/// There is no network, and no cryptography except for the root. Every replica of a cluster spends this for every operation.</summary>
+/// <summary>
+/// Prints what one replica spends to execute one operation, and to compute the root and the snapshot of a checkpoint,
+/// over a key-value store of <see cref="Keys"/> keys. There is no network, and no cryptography except for the root.
+/// Every replica of a cluster spends this for every operation.
+/// </summary>
 internal sealed class ExecutionBenchmark
 {
     private const int Keys = 100_000;
     private const int Sessions = 64;
     private const int Intervals = 15;
 
-    private static readonly SessionId Session = SessionId.Create(new Instant(0).Plus(TimeSpan.FromMinutes(9)), random: 1);
+    private static readonly SessionId Session = SessionId.Create(
+        new Instant(0).Plus(TimeSpan.FromMinutes(9)),
+        random: 1
+    );
 
     private readonly ProtocolOptions _options = new() { Cluster = new(4) };
     private readonly Outbox _outbox = new();
@@ -29,10 +35,11 @@ internal sealed class ExecutionBenchmark
     {
         _value = new byte[valueBytes];
         _state = new(_options, default, new KeyValueStore());
-        for (var key = 0; key < Keys;)
+        for (var key = 0; key < Keys; )
         {
             var operations = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>>();
-            for (var i = 0; i < 64 && key < Keys; i++, key++) operations.Add(Put(key));
+            for (var i = 0; i < 64 && key < Keys; i++, key++)
+                operations.Add(Put(key));
             Execute(Batch([Next(operations.ToImmutable())]));
         }
 
@@ -41,8 +48,12 @@ internal sealed class ExecutionBenchmark
 
     public static void Print()
     {
-        Console.WriteLine($"KeyValueStore of {Keys} keys, {Sessions} sessions, a root every 128 batches; medians of {Intervals} intervals; CPU per operation:");
-        Console.WriteLine("operation            requests/batch  ops/request   execute ns   root ns   total ns   allocated B");
+        Console.WriteLine(
+            $"KeyValueStore of {Keys} keys, {Sessions} sessions, a root every 128 batches; medians of {Intervals} intervals; CPU per operation:"
+        );
+        Console.WriteLine(
+            "operation            requests/batch  ops/request   execute ns   root ns   total ns   allocated B"
+        );
         foreach (var (requests, operations) in new[] { (1, 64), (8, 64), (64, 1), (1, 1) })
         {
             foreach (var valueBytes in new[] { 16, 1024 })
@@ -61,27 +72,42 @@ internal sealed class ExecutionBenchmark
         var runs = new List<(double Execute, double Root, double Allocated)>();
         for (var interval = 0; interval < Intervals + 2; interval++)
         {
-            var batches = Enumerable.Range(0, _options.CheckpointInterval).Select(_ => Batch(Enumerable.Range(0, requests).Select(
-                _ => Next([.. Enumerable.Range(0, operations).Select(_ => operation())])))).ToArray();
+            var batches = Enumerable
+                .Range(0, _options.CheckpointInterval)
+                .Select(_ =>
+                    Batch(
+                        Enumerable
+                            .Range(0, requests)
+                            .Select(_ => Next([.. Enumerable.Range(0, operations).Select(_ => operation())]))
+                    )
+                )
+                .ToArray();
             var allocated = GC.GetAllocatedBytesForCurrentThread();
             var start = Environment.CpuUsage.TotalTime; // processor time, because others may use this machine
-            foreach (var batch in batches) Execute(batch);
+            foreach (var batch in batches)
+                Execute(batch);
             var executed = Environment.CpuUsage.TotalTime;
             TakeCheckpoint();
             var rooted = Environment.CpuUsage.TotalTime;
             allocated = GC.GetAllocatedBytesForCurrentThread() - allocated;
 
             var per = (double)batches.Length * requests * operations;
-            runs.Add(((executed - start).TotalNanoseconds / per, (rooted - executed).TotalNanoseconds / per, allocated / per));
+            runs.Add(
+                ((executed - start).TotalNanoseconds / per, (rooted - executed).TotalNanoseconds / per, allocated / per)
+            );
         }
 
         runs.RemoveRange(0, 2); // these compiled the code and grew the buffers
         var execute = Median(runs.Select(static r => r.Execute));
         var root = Median(runs.Select(static r => r.Root));
-        Console.WriteLine($"{name,-20} {requests,14} {operations,12} {execute,12:F0} {root,9:F0} {execute + root,10:F0} {Median(runs.Select(static r => r.Allocated)),13:F0}");
+        Console.WriteLine(
+            $"{name, -20} {requests, 14} {operations, 12} {execute, 12:F0} {root, 9:F0} {execute + root, 10:F0} {Median(runs.Select(static r => r.Allocated)), 13:F0}"
+        );
     }
 
-    /// <summary>Keeps two snapshots, as a replica does. So a later change is copied once, and not made in place.</summary>
+    /// <summary>
+    /// Keeps two snapshots, as a replica does. So a later change is copied once, and not made in place.
+    /// </summary>
     private void TakeCheckpoint() => (_previous, _last) = (_last, _state.TakeSnapshot());
 
     private static double Median(IEnumerable<double> values)

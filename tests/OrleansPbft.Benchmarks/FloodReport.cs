@@ -4,16 +4,23 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>What a flooding attacker costs the others: the throughput of honest clients with and without it, in alternating windows.</summary>
-/// <remarks>A real attacker would use its own machine. Here it is a separate process (<see cref="AttackProcess"/>) that yields to the honest clients and has prepared its messages.
-/// It takes nothing from the silos if they run on other processors than this report and the attacker, for example with taskset.</remarks>
+/// <summary>
+/// What a flooding attacker costs the others: the throughput of honest clients with and without it, in alternating
+/// windows.
+/// </summary>
+/// <remarks>
+/// A real attacker would use its own machine. Here it is a separate process (<see cref="AttackProcess"/>) that yields
+/// to the honest clients and has prepared its messages. It takes nothing from the silos if they run on other processors
+/// than this report and the attacker, for example with taskset.
+/// </remarks>
 internal sealed class FloodReport(ClusterTarget target, string where, int clients, int[] pids)
 {
     private const int Rounds = 3;
 
     private static readonly TimeSpan Window = TimeSpan.FromSeconds(5);
 
-    // An attack runs this long before anything is counted. By then its code is compiled, and its initial burst is used up.
+    // An attack runs this long before anything is counted. By then its code is compiled, and its initial burst is used
+    // up.
     private static readonly TimeSpan Lead = TimeSpan.FromSeconds(2);
 
     private long _answered;
@@ -25,8 +32,13 @@ internal sealed class FloodReport(ClusterTarget target, string where, int client
     /// <param name="clients">The number of honest clients.</param>
     /// <param name="pids">The processes of the silos.</param>
     /// <param name="attacks">The names of the attacks.</param>
-    public static async Task<int> RunAsync(ClusterTarget target, string where, int clients, int[] pids, string[] attacks) =>
-        await new FloodReport(target, where, clients, pids).RunAsync(attacks);
+    public static async Task<int> RunAsync(
+        ClusterTarget target,
+        string where,
+        int clients,
+        int[] pids,
+        string[] attacks
+    ) => await new FloodReport(target, where, clients, pids).RunAsync(attacks);
 
     private async Task<int> RunAsync(string[] names)
     {
@@ -34,13 +46,23 @@ internal sealed class FloodReport(ClusterTarget target, string where, int client
         using var keys = target.CreateKeys();
         await using var connection = target.Connect(cluster, keys);
         using var ending = new CancellationTokenSource();
-        Task[] load = [EnterAsync(cluster, keys, ending.Token), .. Enumerable.Range(0, clients).Select(i => LoadAsync(connection, keys, i, ending.Token))];
+        Task[] load =
+        [
+            EnterAsync(cluster, keys, ending.Token),
+            .. Enumerable.Range(0, clients).Select(i => LoadAsync(connection, keys, i, ending.Token)),
+        ];
         var memory = new MemoryWatch(pids);
         try
         {
-            Console.WriteLine($"{clients} honest clients, each with one write in flight; windows of {Window.TotalSeconds:0} s");
+            Console.WriteLine(
+                $"{clients} honest clients, each with one write in flight; windows of {Window.TotalSeconds:0} s"
+            );
             await Task.Delay(2 * Window); // the first seconds go to compilation
-            foreach (var name in names.Length > 0 ? names : target.Folder is null ? AttackProcess.OnSilos : [.. AttackProcess.OnSilos, .. AttackProcess.OfPeers])
+            foreach (
+                var name in names.Length > 0 ? names
+                : target.Folder is null ? AttackProcess.OnSilos
+                : [.. AttackProcess.OnSilos, .. AttackProcess.OfPeers]
+            )
             {
                 await MeasureAsync(name, memory);
             }
@@ -57,7 +79,8 @@ internal sealed class FloodReport(ClusterTarget target, string where, int client
 
     private async Task MeasureAsync(string name, MemoryWatch memory)
     {
-        List<double> ratios = [], newcomers = [];
+        List<double> ratios = [],
+            newcomers = [];
         for (var round = 0; round < Rounds; round++)
         {
             await using var attacker = await AttackProcess.StartAsync(where, name);
@@ -71,13 +94,16 @@ internal sealed class FloodReport(ClusterTarget target, string where, int client
             ratios.Add(beside.Requests / free.Requests);
             newcomers.Add(beside.Newcomers / free.Newcomers);
             Console.WriteLine(
-                $"  {name,-16} {beside.Requests,7:F0} requests/s beside it, {free.Requests,7:F0} without: {ratios[^1]:F2}; "
-                + $"{beside.Newcomers:F1} new clients/s, {free.Newcomers:F1} without: {newcomers[^1]:F2}");
+                $"  {name, -16} {beside.Requests, 7:F0} requests/s beside it, {free.Requests, 7:F0} without: {ratios[^1]:F2}; "
+                    + $"{beside.Newcomers:F1} new clients/s, {free.Newcomers:F1} without: {newcomers[^1]:F2}"
+            );
         }
 
         ratios.Sort();
         newcomers.Sort();
-        Console.WriteLine($"{name}: {ratios[Rounds / 2]:F2} of the requests and {newcomers[Rounds / 2]:F2} of the new clients that there are without (medians of {Rounds})");
+        Console.WriteLine(
+            $"{name}: {ratios[Rounds / 2]:F2} of the requests and {newcomers[Rounds / 2]:F2} of the new clients that there are without (medians of {Rounds})"
+        );
     }
 
     /// <summary>Clients that come one after another. Each connects, writes once and leaves.</summary>
@@ -90,7 +116,11 @@ internal sealed class FloodReport(ClusterTarget target, string where, int client
             await using var client = connection.CreateClient(own ?? keys, new() { RequestTimeout = Window });
             try
             {
-                await new KeyValueClient(client).PutAsync("honest/new", new byte[16], cancellationToken: CancellationToken.None);
+                await new KeyValueClient(client).PutAsync(
+                    "honest/new",
+                    new byte[16],
+                    cancellationToken: CancellationToken.None
+                );
                 Interlocked.Increment(ref _entered);
             }
             catch (PbftException failure)
@@ -103,7 +133,10 @@ internal sealed class FloodReport(ClusterTarget target, string where, int client
     private async Task LoadAsync(ClusterConnection connection, KeyPair keys, int number, CancellationToken ending)
     {
         using var own = target.Folder is null ? KeyPair.Create() : null;
-        await using var client = connection.CreateClient(own ?? keys, new() { RequestTimeout = TimeSpan.FromMinutes(2) });
+        await using var client = connection.CreateClient(
+            own ?? keys,
+            new() { RequestTimeout = TimeSpan.FromMinutes(2) }
+        );
         var store = new KeyValueClient(client);
         while (!ending.IsCancellationRequested)
         {
@@ -125,6 +158,9 @@ internal sealed class FloodReport(ClusterTarget target, string where, int client
         var clock = Stopwatch.StartNew();
         await Task.Delay(Window);
         var seconds = clock.Elapsed.TotalSeconds;
-        return ((Interlocked.Read(ref _answered) - answered) / seconds, (Interlocked.Read(ref _entered) - entered) / seconds);
+        return (
+            (Interlocked.Read(ref _answered) - answered) / seconds,
+            (Interlocked.Read(ref _entered) - entered) / seconds
+        );
     }
 }

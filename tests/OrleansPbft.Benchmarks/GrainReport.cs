@@ -6,7 +6,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>Compares deposits into a replicated grain with increments in the key-value store of the same cluster.</summary>
+/// <summary>
+/// Compares deposits into a replicated grain with increments in the key-value store of the same cluster.
+/// </summary>
 internal static class GrainReport
 {
     private const int WarmUpPairs = 15; // they go to compilation
@@ -24,18 +26,26 @@ internal static class GrainReport
         for (var pair = -WarmUpPairs; pair < pairs; pair++)
         {
             var store = await CountAsync(all, nameof(KeyValueStore), static key => KeyValueOperation.Increment(key, 1));
-            var grain = await CountAsync(
-                all, GrainCall.Service, static key => StateMachine<GrainCall, JsonElement>.Encode(new("Account", key, "Deposit", [JsonElement.Parse("1")])));
-            if (pair >= 0) rounds.Add((store, grain));
+            var grain = await CountAsync(all, GrainCall.Service, static key =>
+                StateMachine<GrainCall, JsonElement>.Encode(new("Account", key, "Deposit", [JsonElement.Parse("1")]))
+            );
+            if (pair >= 0)
+                rounds.Add((store, grain));
         }
 
-        foreach (var client in all) await client.DisposeAsync();
-        foreach (var one in keys) one.Dispose();
+        foreach (var client in all)
+            await client.DisposeAsync();
+        foreach (var one in keys)
+            one.Dispose();
         var ratios = rounds.Select(static one => one.Grain / one.Store).Order().ToArray();
         var (stores, grains) = (rounds.Average(static one => one.Store), rounds.Average(static one => one.Grain));
-        Console.WriteLine($"{clients} clients, each with one operation in flight, at {target.Name}; {pairs} pairs of {Window.TotalSeconds} s");
+        Console.WriteLine(
+            $"{clients} clients, each with one operation in flight, at {target.Name}; {pairs} pairs of {Window.TotalSeconds} s"
+        );
         Console.WriteLine($"store {stores:0} op/s, grain {grains:0} op/s, ratio {grains / stores:0.000}");
-        Console.WriteLine($"median of the pairs {ratios[pairs / 2]:0.000}; half of them are between {ratios[pairs / 4]:0.00} and {ratios[3 * pairs / 4]:0.00}");
+        Console.WriteLine(
+            $"median of the pairs {ratios[pairs / 2]:0.000}; half of them are between {ratios[pairs / 4]:0.00} and {ratios[3 * pairs / 4]:0.00}"
+        );
         return 0;
     }
 
@@ -43,13 +53,21 @@ internal static class GrainReport
     private static async Task<double> CountAsync(IPbftClient[] clients, string service, Func<string, byte[]> operation)
     {
         var watch = Stopwatch.StartNew();
-        var counts = await Task.WhenAll(clients.Select((client, i) => Task.Run(async () =>
-        {
-            var mine = client.For(service);
-            var count = 0L;
-            for (; watch.Elapsed < Window; count++) PbftOperationException.ThrowUnlessDone((await mine.SubmitAsync([operation($"bench-{i}")])).Results[0]);
-            return count;
-        })));
+        var counts = await Task.WhenAll(
+            clients.Select(
+                (client, i) =>
+                    Task.Run(async () =>
+                    {
+                        var mine = client.For(service);
+                        var count = 0L;
+                        for (; watch.Elapsed < Window; count++)
+                            PbftOperationException.ThrowUnlessDone(
+                                (await mine.SubmitAsync([operation($"bench-{i}")])).Results[0]
+                            );
+                        return count;
+                    })
+            )
+        );
         return counts.Sum() / watch.Elapsed.TotalSeconds;
     }
 }

@@ -5,15 +5,24 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>What a journal costs on one disk: votes that wait for a flush, bytes, and a restart. Each is compared with a simple loop on the same disk.</summary>
+/// <summary>
+/// What a journal costs on one disk: votes that wait for a flush, bytes, and a restart. Each is compared with a simple
+/// loop on the same disk.
+/// </summary>
 internal static class JournalReport
 {
     private const int Seconds = 3;
     private const int RecoveryBytes = 100 << 20;
 
-    private static readonly byte[] ClientKey = [.. Enumerable.Range(1, EnvelopeEncoding.KeyBytes).Select(static i => (byte)i)];
+    private static readonly byte[] ClientKey =
+    [
+        .. Enumerable.Range(1, EnvelopeEncoding.KeyBytes).Select(static i => (byte)i),
+    ];
     private static readonly ClusterId Cluster = new(42);
-    private static readonly SessionId Session = SessionId.Create(new Instant(0).Plus(TimeSpan.FromMinutes(9)), random: 1);
+    private static readonly SessionId Session = SessionId.Create(
+        new Instant(0).Plus(TimeSpan.FromMinutes(9)),
+        random: 1
+    );
 
     public static async Task PrintAsync(string parent)
     {
@@ -35,32 +44,43 @@ internal static class JournalReport
     private static async Task PrintVotesAsync(string folder)
     {
         var plain = PlainFlushes(Path.Combine(folder, "plain"), bytes: 96);
-        Console.WriteLine($"\nvotes of 88 bytes            records/s   flushes/s   records/flush   flushes beside plain   ({plain:N0} plain writes with a flush each/s)");
+        Console.WriteLine(
+            $"\nvotes of 88 bytes            records/s   flushes/s   records/flush   flushes beside plain   ({plain:N0} plain writes with a flush each/s)"
+        );
         foreach (var loops in new[] { 1, 2, 8, 64, 512 })
         {
             using var directory = JournalDirectory.Acquire(Path.Combine(folder, $"votes-{loops}"), Cluster, new(0));
             await using var journal = directory.Open().Journal;
             var until = Stopwatch.GetTimestamp() + (Seconds * Stopwatch.Frequency);
             var before = journal.Statistics;
-            await Task.WhenAll(Enumerable.Range(0, loops).Select(loop => Task.Run(async () =>
-            {
-                for (var n = 1; Stopwatch.GetTimestamp() < until; n++)
-                {
-                    journal.Append(new(JournalRecordKind.Prepared, new(loop), new(n), default, null));
-                    await journal.FlushAsync(CancellationToken.None);
-                }
-            })));
+            await Task.WhenAll(
+                Enumerable
+                    .Range(0, loops)
+                    .Select(loop =>
+                        Task.Run(async () =>
+                        {
+                            for (var n = 1; Stopwatch.GetTimestamp() < until; n++)
+                            {
+                                journal.Append(new(JournalRecordKind.Prepared, new(loop), new(n), default, null));
+                                await journal.FlushAsync(CancellationToken.None);
+                            }
+                        })
+                    )
+            );
             var records = journal.Statistics.RecordsAppended - before.RecordsAppended;
             var flushes = journal.Statistics.Flushes - before.Flushes;
             Console.WriteLine(
-                $"{loops,4} loops {records / Seconds,28:N0} {flushes / Seconds,11:N0} {(double)records / flushes,15:F1} {flushes / (double)Seconds / plain,22:P0}");
+                $"{loops, 4} loops {records / Seconds, 28:N0} {flushes / Seconds, 11:N0} {(double)records / flushes, 15:F1} {flushes / (double)Seconds / plain, 22:P0}"
+            );
         }
     }
 
     /// <summary>Proposals with their batches, with one flush for each.</summary>
     private static async Task PrintBatchesAsync(string folder)
     {
-        Console.WriteLine("\nproposals, a flush each        MB/s   beside plain writes of the same size with a flush each");
+        Console.WriteLine(
+            "\nproposals, a flush each        MB/s   beside plain writes of the same size with a flush each"
+        );
         foreach (var bytes in new[] { 4 << 10, 64 << 10, 1 << 20 })
         {
             var plain = PlainFlushes(Path.Combine(folder, "plain"), bytes) * bytes / 1e6;
@@ -76,7 +96,7 @@ internal static class JournalReport
             }
 
             var rate = journal.Statistics.BytesAppended / Stopwatch.GetElapsedTime(start).TotalSeconds / 1e6;
-            Console.WriteLine($"{bytes,8} bytes {rate,21:N0} {rate / plain,8:P0}");
+            Console.WriteLine($"{bytes, 8} bytes {rate, 21:N0} {rate / plain, 8:P0}");
         }
     }
 
@@ -88,18 +108,39 @@ internal static class JournalReport
         using (var directory = JournalDirectory.Acquire(path, Cluster, new(0)))
         {
             await using var journal = directory.Open().Journal;
-            var state = new ReplicatedState(options, Cluster, new KeyValueStore()); // only for the digest that the certificate must have
+            // Only for the digest that the certificate must have.
+            var state = new ReplicatedState(options, Cluster, new KeyValueStore());
             var n = 0L;
             while (journal.Statistics.BytesAppended < RecoveryBytes || n % options.CheckpointInterval != 0)
             {
                 n++;
-                ReadOnlyMemory<byte>[] puts = [.. Enumerable.Range(0, 64).Select(i => (ReadOnlyMemory<byte>)KeyValueOperation.Put($"key {(n * 64) + i}", new byte[100]))];
+                ReadOnlyMemory<byte>[] puts =
+                [
+                    .. Enumerable
+                        .Range(0, 64)
+                        .Select(i => (ReadOnlyMemory<byte>)KeyValueOperation.Put($"key {(n * 64) + i}", new byte[100])),
+                ];
                 state.Execute(new(n), AppendCommitted(journal, n, [Request(n, puts)]), View.Initial, new(0), new());
             }
 
             var stable = new CheckpointId(new(n), state.ComputeDigest());
-            var certificate = new CheckpointCertificate(stable, [.. Enumerable.Range(0, options.Cluster.Quorum).Select(i => new Checkpoint(stable.Sequence, stable.Digest, new(i)))]);
-            journal.Append(new(JournalRecordKind.Certificate, View.Initial, stable.Sequence, stable.Digest, new StableCheckpoint(certificate, new(0))));
+            var certificate = new CheckpointCertificate(
+                stable,
+                [
+                    .. Enumerable
+                        .Range(0, options.Cluster.Quorum)
+                        .Select(i => new Checkpoint(stable.Sequence, stable.Digest, new(i))),
+                ]
+            );
+            journal.Append(
+                new(
+                    JournalRecordKind.Certificate,
+                    View.Initial,
+                    stable.Sequence,
+                    stable.Digest,
+                    new StableCheckpoint(certificate, new(0))
+                )
+            );
             await journal.FlushAsync(CancellationToken.None);
         }
 
@@ -113,17 +154,28 @@ internal static class JournalReport
         var replica = new Replica(new(0), options, new(options, Cluster, new KeyValueStore()));
         replica.Recover(recovered.Records);
         replica.Start(new(0), new());
-        Console.WriteLine($"\nstart again from {RecoveryBytes / 1e6:N0} MB, {records:N0} records, {replica.LastExecuted.Value * 64:N0} operations, no snapshot");
+        Console.WriteLine(
+            $"\nstart again from {RecoveryBytes / 1e6:N0} MB, {records:N0} records, {replica.LastExecuted.Value * 64:N0} operations, no snapshot"
+        );
         Console.WriteLine(
             $"opened and verified in {opened.TotalMilliseconds:N0} ms; read once in {read.TotalMilliseconds:N0} ms; "
-            + $"recovered in {clock.Elapsed.TotalMilliseconds:N0} ms, executing all of it again");
+                + $"recovered in {clock.Elapsed.TotalMilliseconds:N0} ms, executing all of it again"
+        );
         await recovered.Journal.DisposeAsync();
     }
 
     private static Batch AppendCommitted(ReplicaJournal journal, long n, Request[] requests)
     {
         var batch = BatchEncoding.Encode(new(n), [.. requests]);
-        journal.Append(new(JournalRecordKind.PrePrepared, View.Initial, new(n), batch.Digest, new PrePrepare(View.Initial, new(n), batch, new(0))));
+        journal.Append(
+            new(
+                JournalRecordKind.PrePrepared,
+                View.Initial,
+                new(n),
+                batch.Digest,
+                new PrePrepare(View.Initial, new(n), batch, new(0))
+            )
+        );
         journal.Append(new(JournalRecordKind.Prepared, View.Initial, new(n), batch.Digest, null));
         journal.Append(new(JournalRecordKind.Committed, View.Initial, new(n), batch.Digest, null));
         return batch;
@@ -132,13 +184,21 @@ internal static class JournalReport
     private static JournalRecord Proposal(long n, int bytes)
     {
         var batch = BatchEncoding.Encode(new(n), [Request(n, new byte[bytes])]);
-        return new(JournalRecordKind.PrePrepared, View.Initial, new(n), batch.Digest, new PrePrepare(View.Initial, new(n), batch, new(0)));
+        return new(
+            JournalRecordKind.PrePrepared,
+            View.Initial,
+            new(n),
+            batch.Digest,
+            new PrePrepare(View.Initial, new(n), batch, new(0))
+        );
     }
 
     /// <summary>A request as it is sent, but without a valid signature.</summary>
     private static Request Request(long number, params ReadOnlyMemory<byte>[] operations)
     {
-        var bodyBytes = MessageEncoding.RequestBodyBytesMin + operations.Sum(static one => MessageEncoding.OperationHeaderBytes + one.Length);
+        var bodyBytes =
+            MessageEncoding.MinRequestBodyBytes
+            + operations.Sum(static one => MessageEncoding.OperationHeaderBytes + one.Length);
         var envelope = new byte[EnvelopeEncoding.SignedBytes(MessageKind.Request) + bodyBytes];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, Cluster, ClientKey, bodyBytes);
@@ -147,7 +207,9 @@ internal static class JournalReport
         return new(new(ClientId.Of(ClientKey), Session, number), [.. operations], envelope);
     }
 
-    /// <summary>How many writes of this size a growing file accepts in a second, one after another, each with its own flush.</summary>
+    /// <summary>
+    /// How many writes of this size a growing file accepts in a second, one after another, each with its own flush.
+    /// </summary>
     private static double PlainFlushes(string path, int bytes)
     {
         var buffer = new byte[bytes];

@@ -18,7 +18,8 @@ internal sealed class MemoryWatch
 
     public void Look()
     {
-        for (var i = 0; i < _pids.Length; i++) _most[i] = Math.Max(_most[i], ResidentBytes(_pids[i]));
+        for (var i = 0; i < _pids.Length; i++)
+            _most[i] = Math.Max(_most[i], ResidentBytes(_pids[i]));
     }
 
     /// <summary>Measures every second until it is stopped.</summary>
@@ -27,7 +28,8 @@ internal sealed class MemoryWatch
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1));
         try
         {
-            while (await timer.WaitForNextTickAsync(stop)) Look();
+            while (await timer.WaitForNextTickAsync(stop))
+                Look();
         }
         catch (OperationCanceledException)
         {
@@ -40,7 +42,9 @@ internal sealed class MemoryWatch
         Look();
         for (var i = 0; i < _pids.Length; i++)
         {
-            Console.WriteLine($"process {_pids[i]}: resident {_first[i] >> 20} MiB at first, {_most[i] >> 20} MiB at most, {ResidentBytes(_pids[i]) >> 20} MiB at last");
+            Console.WriteLine(
+                $"process {_pids[i]}: resident {_first[i] >> 20} MiB at first, {_most[i] >> 20} MiB at most, {ResidentBytes(_pids[i]) >> 20} MiB at last"
+            );
         }
     }
 

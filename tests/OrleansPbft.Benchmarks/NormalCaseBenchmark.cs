@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>What the core of one backup spends to commit one batch: 1 PRE-PREPARE, n - 2 PREPAREs, n - 1 COMMITs, without cryptography.</summary>
+/// <summary>
+/// What the core of one backup spends to commit one batch: 1 PRE-PREPARE, n - 2 PREPAREs, n - 1 COMMITs, without
+/// cryptography.
+/// </summary>
 [MemoryDiagnoser]
 public class NormalCaseBenchmark
 {
@@ -31,15 +34,28 @@ public class NormalCaseBenchmark
     {
         var cluster = _options.Cluster;
         var digest = BatchEncoding.Null.Digest;
-        Step(Input.Of(new PrePrepare(View.Initial, _next, new(new(_next.Value), [], BatchEncoding.Null.Encoding, digest), new(0))));
-        for (var i = 2; i < cluster.Replicas; i++) Step(Input.Of(new Vote(VotePhase.Prepare, View.Initial, _next, digest, new(i))));
+        Step(
+            Input.Of(
+                new PrePrepare(
+                    View.Initial,
+                    _next,
+                    new(new(_next.Value), [], BatchEncoding.Null.Encoding, digest),
+                    new(0)
+                )
+            )
+        );
+        for (var i = 2; i < cluster.Replicas; i++)
+            Step(Input.Of(new Vote(VotePhase.Prepare, View.Initial, _next, digest, new(i))));
         for (var i = 0; i < cluster.Replicas; i++)
         {
-            if (i != 1) Step(Input.Of(new Vote(VotePhase.Commit, View.Initial, _next, digest, new(i))));
+            if (i != 1)
+                Step(Input.Of(new Vote(VotePhase.Commit, View.Initial, _next, digest, new(i))));
         }
 
-        if (_backup.LastExecuted != _next) throw new InvalidOperationException($"{_next} was not executed.");
-        if (_next.Value % _options.CheckpointInterval == 0) Stabilise();
+        if (_backup.LastExecuted != _next)
+            throw new InvalidOperationException($"{_next} was not executed.");
+        if (_next.Value % _options.CheckpointInterval == 0)
+            Stabilise();
         _next = _next.Next;
         return _backup.LastExecuted.Value;
     }
@@ -49,7 +65,8 @@ public class NormalCaseBenchmark
         var digest = _backup.Snapshot().StateDigest;
         for (var i = 0; i < _options.Cluster.Replicas; i++)
         {
-            if (i != 1) Step(Input.Of(new Checkpoint(_next, digest, new(i))));
+            if (i != 1)
+                Step(Input.Of(new Checkpoint(_next, digest, new(i))));
         }
     }
 

@@ -16,7 +16,10 @@ internal sealed class Counts
     public long Allocated { get; set; }
 }
 
-/// <summary>n replicas with real seals in one thread, on a network that delivers everything in order. Measures exactly what a request costs.</summary>
+/// <summary>
+/// n replicas with real seals in one thread, on a network that delivers everything in order. Measures exactly what a
+/// request costs.
+/// </summary>
 internal sealed class SealedCluster : IDisposable
 {
     private readonly Queue<(int To, ReadOnlyMemory<byte> Envelope)> _network = [];
@@ -33,18 +36,22 @@ internal sealed class SealedCluster : IDisposable
     private Instant _now = new(1_700_000_000_000_000);
     private Counts _counts = new();
 
-    public SealedCluster(int replicas, int batchMax, AuthenticationMode authentication = AuthenticationMode.Signatures)
+    public SealedCluster(
+        int replicas,
+        int maxBatchSize,
+        AuthenticationMode authentication = AuthenticationMode.Signatures
+    )
     {
         Options = new()
         {
             Cluster = new(replicas),
             Authentication = authentication,
-            BatchMax = batchMax,
+            MaxBatchSize = maxBatchSize,
             SessionWindow = 1024,
             Pipeline = 1,
-            BatchBytesMax = 64 << 20,
-            PendingMax = 100_000,
-            BatchDelayMax = TimeSpan.Zero,
+            MaxBatchBytes = 64 << 20,
+            MaxPendingRequests = 100_000,
+            MaxBatchDelay = TimeSpan.Zero,
         };
         _tally = new(new(Options), signaturesExpected: 1 << 18); // large enough that counting allocates nothing
         var keys = Enumerable.Range(0, replicas).Select(_ => KeyPair.Create()).ToArray();
@@ -59,16 +66,19 @@ internal sealed class SealedCluster : IDisposable
         _session = SessionId.Create(_now.Plus(TimeSpan.FromMinutes(9)), random: 1);
         _clientOpener = new(membership, Options, new(new()), sessions: _clientSessions);
         _client = new(membership.Id, _clientKey, new(Options), sessions: _clientSessions);
-        foreach (var node in _nodes) node.Sessions?.Announce();
+        foreach (var node in _nodes)
+            node.Sessions?.Announce();
         _clientSessions?.Announce();
         Drain();
-        foreach (var node in _nodes) Perform(node, node.Start);
+        foreach (var node in _nodes)
+            Perform(node, node.Start);
         Drain();
     }
 
     public ProtocolOptions Options { get; }
 
-    public Request Sign(long number, ReadOnlyMemory<byte> operation) => _client.SealRequest(_session, number, [operation]);
+    public Request Sign(long number, ReadOnlyMemory<byte> operation) =>
+        _client.SealRequest(_session, number, [operation]);
 
     /// <summary>Gives all requests to the primary at once, and runs until nothing is in flight.</summary>
     public Counts Run(params Request[] requests)
@@ -94,7 +104,8 @@ internal sealed class SealedCluster : IDisposable
 
     public void Dispose()
     {
-        foreach (var node in _nodes) node.Dispose();
+        foreach (var node in _nodes)
+            node.Dispose();
         _clientSessions?.Dispose();
         _clientKey.Dispose();
     }
@@ -106,7 +117,8 @@ internal sealed class SealedCluster : IDisposable
             _inputs.Clear();
             if (delivery.To == _nodes.Length)
             {
-                _clientOpener.TryOpen(delivery.Envelope, _inputs); // this client needs the session keys, not the replies
+                // This client needs the session keys, not the replies.
+                _clientOpener.TryOpen(delivery.Envelope, _inputs);
                 continue;
             }
 
@@ -114,9 +126,11 @@ internal sealed class SealedCluster : IDisposable
             // Each replica verifies for itself here, as replicas in separate processes do.
             var known = node.Verifier.Signatures.Count;
             var reason = node.Opener.TryOpen(delivery.Envelope, _inputs);
-            if (reason != RejectReason.None) throw new InvalidOperationException($"r{delivery.To} rejected an envelope: {reason}");
+            if (reason != RejectReason.None)
+                throw new InvalidOperationException($"r{delivery.To} rejected an envelope: {reason}");
             _counts.Verifications += node.Verifier.Signatures.Count - known;
-            foreach (var input in _inputs) node.Replica.Step(_now, input, _outbox);
+            foreach (var input in _inputs)
+                node.Replica.Step(_now, input, _outbox);
             Perform(node, _outbox);
         }
     }
@@ -129,15 +143,24 @@ internal sealed class SealedCluster : IDisposable
         {
             switch (effect.Kind)
             {
-                case EffectKind.Broadcast: node.Outgoing.Send(DestinationsOf(node, effect), effect); break;
-                case EffectKind.Order: Lead(node, LeaderInput.Of(effect.Request!)); break;
-                case EffectKind.InformLeader: Lead(node, LeaderInput.Of(effect.LeaderUpdate)); break;
-                case EffectKind.Reply: _replies.Add(effect.ReplyMessage); break;
+                case EffectKind.Broadcast:
+                    node.Outgoing.Send(DestinationsOf(node, effect), effect);
+                    break;
+                case EffectKind.Order:
+                    Lead(node, LeaderInput.Of(effect.Request!));
+                    break;
+                case EffectKind.InformLeader:
+                    Lead(node, LeaderInput.Of(effect.LeaderUpdate));
+                    break;
+                case EffectKind.Reply:
+                    _replies.Add(effect.ReplyMessage);
+                    break;
             }
         }
 
         node.Outgoing.Flush();
-        if (_replies.Count == 0) return;
+        if (_replies.Count == 0)
+            return;
         node.Outgoing.Answer(_replies.ToArray(), []);
         _replies.Clear();
     }
@@ -157,9 +180,11 @@ internal sealed class SealedCluster : IDisposable
 
     private sealed class ClientSink(SealedCluster cluster) : IEnvelopeSink
     {
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => cluster._network.Enqueue((to.Index, envelope));
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+            cluster._network.Enqueue((to.Index, envelope));
 
-        public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) => throw new InvalidOperationException("A client says nothing to clients.");
+        public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>
+            throw new InvalidOperationException("A client says nothing to clients.");
     }
 
     private sealed class Node : IEnvelopeSink, IDisposable
@@ -207,14 +232,16 @@ internal sealed class SealedCluster : IDisposable
 
         public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
         {
-            if (to != Id) _cluster._tally.Add(envelope);
+            if (to != Id)
+                _cluster._tally.Add(envelope);
             _cluster._network.Enqueue((to.Index, envelope));
         }
 
         public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope)
         {
             _cluster._tally.Add(envelope);
-            if (envelope.Span[1] == (byte)MessageKind.SessionKey) _cluster._network.Enqueue((Options.Cluster.Replicas, envelope));
+            if (envelope.Span[1] == (byte)MessageKind.SessionKey)
+                _cluster._network.Enqueue((Options.Cluster.Replicas, envelope));
         }
 
         public void Dispose()

@@ -11,8 +11,11 @@ using OrleansPbft.Telemetry;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>What telemetry costs under load. Two local clusters are loaded in turn: one exports traces, metrics and logs to a sink in this process, the other exports nothing. The
-/// client exports if its cluster does. The cost includes the work of the sink.</summary>
+/// <summary>
+/// What telemetry costs under load. Two local clusters are loaded in turn: one exports traces, metrics and logs to a
+/// sink in this process, the other exports nothing. The client exports if its cluster does. The cost includes the work
+/// of the sink.
+/// </summary>
 internal sealed class TelemetryReport : IAsyncDisposable
 {
     private readonly HttpListener _sink = new();
@@ -39,7 +42,9 @@ internal sealed class TelemetryReport : IAsyncDisposable
         await using var report = new TelemetryReport(sampleRatio);
         var without = await report.StartSiloAsync(export: null);
         var with = await report.StartSiloAsync(report._export);
-        Console.WriteLine($"{pairs} pairs of runs of {seconds} s, as 'client bench' loads by default; sampled: {report.SampleRatio:P1} of the requests. The first pair warms up.");
+        Console.WriteLine(
+            $"{pairs} pairs of runs of {seconds} s, as 'client bench' loads by default; sampled: {report.SampleRatio:P1} of the requests. The first pair warms up."
+        );
         var ratios = new List<double>();
         for (var pair = 0; pair <= pairs; pair++)
         {
@@ -48,12 +53,17 @@ internal sealed class TelemetryReport : IAsyncDisposable
             var one = await report.MeasureAsync(isFirst ? without : with, isFirst ? null : report._export, seconds);
             var other = await report.MeasureAsync(isFirst ? with : without, isFirst ? report._export : null, seconds);
             var (off, on) = isFirst ? (one, other) : (other, one);
-            Console.WriteLine($"  {(pair == 0 ? "warm-up" : $"pair {pair}"),-8} off {off,9:F0} op/s   on {on,9:F0} op/s   on/off {on / off:F3}");
-            if (pair > 0) ratios.Add(on / off);
+            Console.WriteLine(
+                $"  {(pair == 0 ? "warm-up" : $"pair {pair}"), -8} off {off, 9:F0} op/s   on {on, 9:F0} op/s   on/off {on / off:F3}"
+            );
+            if (pair > 0)
+                ratios.Add(on / off);
         }
 
         ratios.Sort();
-        Console.WriteLine($"on/off: median {ratios[ratios.Count / 2]:F3}, from {ratios[0]:F3} to {ratios[^1]:F3}; {Interlocked.Read(ref report._received) / 1024} KiB exported");
+        Console.WriteLine(
+            $"on/off: median {ratios[ratios.Count / 2]:F3}, from {ratios[0]:F3} to {ratios[^1]:F3}; {Interlocked.Read(ref report._received) / 1024} KiB exported"
+        );
         return 0;
     }
 
@@ -100,16 +110,26 @@ internal sealed class TelemetryReport : IAsyncDisposable
 
     private async Task<Uri> StartSiloAsync(Dictionary<string, string?>? export)
     {
-        var path = typeof(TelemetryReport).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(static metadata => metadata.Key == "Silo").Value!;
-        var start = new ProcessStartInfo("dotnet", [path, "--Urls=http://127.0.0.1:0"]) { RedirectStandardOutput = true };
-        foreach (var (name, value) in export ?? []) start.Environment[name] = value;
+        var path = typeof(TelemetryReport)
+            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+            .Single(static metadata => metadata.Key == "Silo")
+            .Value!;
+        var start = new ProcessStartInfo("dotnet", [path, "--Urls=http://127.0.0.1:0"])
+        {
+            RedirectStandardOutput = true,
+        };
+        foreach (var (name, value) in export ?? [])
+            start.Environment[name] = value;
         var silo = Process.Start(start)!;
         _silos.Add(silo);
         while (await silo.StandardOutput.ReadLineAsync() is { } line)
         {
-            if (!line.StartsWith("  HTTP API", StringComparison.Ordinal)) continue;
+            if (!line.StartsWith("  HTTP API", StringComparison.Ordinal))
+                continue;
             _ = silo.StandardOutput.BaseStream.CopyToAsync(Stream.Null);
-            return new(new Uri(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[^1]).GetLeftPart(UriPartial.Authority));
+            return new(
+                new Uri(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[^1]).GetLeftPart(UriPartial.Authority)
+            );
         }
 
         throw new InvalidOperationException("The silo did not start.");
@@ -118,12 +138,23 @@ internal sealed class TelemetryReport : IAsyncDisposable
     private async Task<double> MeasureAsync(Uri silo, Dictionary<string, string?>? export, double seconds)
     {
         var configuration = new ConfigurationBuilder().AddInMemoryCollection(export ?? []).Build();
-        using var own = export is null ? null : TelemetryExport.Start(configuration, process => process.ExportProcess(new(configuration), new(TelemetryResource.Console)));
+        using var own = export is null
+            ? null
+            : TelemetryExport.Start(configuration, process =>
+                process.ExportProcess(new(configuration), new(TelemetryResource.Console))
+            );
         TraceSampling.Ratio = export is null ? null : SampleRatio;
         var options = new BenchOptions { Duration = TimeSpan.FromSeconds(seconds) };
         var io = new ConsoleIo(TextReader.Null, TextWriter.Null, TextWriter.Null);
-        var report = await BenchRun.RunAsync(ClusterTarget.Silo(silo), options, TimeSpan.FromSeconds(30), io, CancellationToken.None);
-        if (!report.Succeeded) throw new InvalidOperationException($"The run did not succeed: {report.ToResult().Text}");
+        var report = await BenchRun.RunAsync(
+            ClusterTarget.Silo(silo),
+            options,
+            TimeSpan.FromSeconds(30),
+            io,
+            CancellationToken.None
+        );
+        if (!report.Succeeded)
+            throw new InvalidOperationException($"The run did not succeed: {report.ToResult().Text}");
         return report.OperationsPerSecond;
     }
 }

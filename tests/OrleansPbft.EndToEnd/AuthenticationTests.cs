@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A federation of real processes in either authentication mode. The processes exchange session keys, and lose them whenever they are killed.</summary>
+/// <summary>
+/// A federation of real processes in either authentication mode. The processes exchange session keys, and lose them
+/// whenever they are killed.
+/// </summary>
 [Trait("Category", "Nightly")]
 public sealed class AuthenticationTests
 {
@@ -11,7 +14,10 @@ public sealed class AuthenticationTests
     [InlineData("Signatures")]
     public async Task A_federation_in_either_mode_survives_kills_and_loses_nothing(string mode)
     {
-        await using var federation = await Federation.CreateAsync(keys: ["--authentication", mode], settings: ["--Pbft:SessionKeyLifetime=00:00:02"]);
+        await using var federation = await Federation.CreateAsync(
+            keys: ["--authentication", mode],
+            settings: ["--Pbft:SessionKeyLifetime=00:00:02"]
+        );
         Assert.Equal(mode, federation.File.Options.Authentication.ToString());
         await federation.StartAllAsync();
         await using var load = federation.BeginLoad(clients: 2);

@@ -4,11 +4,14 @@ using System.Text.RegularExpressions;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Clocks that are an hour off. A primary with such a clock does not move agreed time, and is replaced. Agreed time never goes back and never stops.</summary>
+/// <summary>
+/// Clocks that are an hour off. A primary with such a clock does not move agreed time, and is replaced. Agreed time
+/// never goes back and never stops.
+/// </summary>
 [Trait("Category", "Nightly")]
 public sealed partial class ClockTests
 {
-    private static readonly TimeSpan SkewMax = TimeSpan.FromSeconds(30); // TimestampSkewMax
+    private static readonly TimeSpan MaxSkew = TimeSpan.FromSeconds(30); // MaxTimestampSkew
 
     [Theory]
     [InlineData("01:00:00")]
@@ -16,7 +19,9 @@ public sealed partial class ClockTests
     public async Task A_primary_whose_clock_is_an_hour_off_is_replaced_and_agreed_time_stays_right(string offset)
     {
         var began = DateTimeOffset.UtcNow;
-        await using var federation = await Federation.CreateAsync(settings: [.. Federation.Quick, SiloProcess.NoRotation]);
+        await using var federation = await Federation.CreateAsync(
+            settings: [.. Federation.Quick, SiloProcess.NoRotation]
+        );
         await federation.StartAllAsync(without: 0);
         await federation.StartAsync(0, OffBy(offset));
 
@@ -29,15 +34,19 @@ public sealed partial class ClockTests
         var times = await AgreedTimesAsync(federation, replica: 1);
         Assert.True(times.Count > 20, $"{times.Count} batches");
         AssertForward(times);
-        Assert.All(times, time => Assert.InRange(time, began - SkewMax, DateTimeOffset.UtcNow + SkewMax));
+        Assert.All(times, time => Assert.InRange(time, began - MaxSkew, DateTimeOffset.UtcNow + MaxSkew));
     }
 
-    /// <summary>All clocks were an hour ahead and are corrected. Agreed time can not go back, so it continues in the smallest steps, and nobody waits an hour.</summary>
+    /// <summary>
+    /// All clocks were an hour ahead and are corrected. Agreed time can not go back, so it continues in the smallest
+    /// steps, and nobody waits an hour.
+    /// </summary>
     [Fact]
     public async Task The_cluster_keeps_working_when_all_clocks_are_set_back_by_an_hour()
     {
         await using var federation = await Federation.CreateAsync(settings: Federation.Quick);
-        for (var i = 0; i < Federation.Replicas; i++) await federation.StartAsync(i, OffBy("01:00:00"));
+        for (var i = 0; i < Federation.Replicas; i++)
+            await federation.StartAsync(i, OffBy("01:00:00"));
         await using var load = federation.BeginLoad(clients: 2);
         await load.GoesOnAsync(40);
 
@@ -51,24 +60,34 @@ public sealed partial class ClockTests
         Assert.True(times[^1] > DateTimeOffset.UtcNow.AddMinutes(50), $"{times[^1]:O}");
     }
 
-    private static string[] OffBy(string offset) => ["--Pbft:FaultInjection:Enabled=true", $"--Pbft:FaultInjection:ClockOffset={offset}"];
+    private static string[] OffBy(string offset) =>
+        ["--Pbft:FaultInjection:Enabled=true", $"--Pbft:FaultInjection:ClockOffset={offset}"];
 
     private static void AssertForward(List<DateTimeOffset> times)
     {
-        for (var i = 1; i < times.Count; i++) Assert.True(times[i] > times[i - 1], $"Agreed time went from {times[i - 1]:O} to {times[i]:O}.");
+        for (var i = 1; i < times.Count; i++)
+            Assert.True(times[i] > times[i - 1], $"Agreed time went from {times[i - 1]:O} to {times[i]:O}.");
     }
 
     /// <summary>The times of the batches that a replica committed, in order, read from its journal.</summary>
     private static async Task<List<DateTimeOffset>> AgreedTimesAsync(Federation federation, int replica)
     {
-        var (exitCode, output) = await Federation.RunAsync("journal", "inspect", federation.JournalOf(replica), "--limit", "1000000", "--json");
+        var (exitCode, output) = await Federation.RunAsync(
+            "journal",
+            "inspect",
+            federation.JournalOf(replica),
+            "--limit",
+            "1000000",
+            "--json"
+        );
         Assert.True(exitCode == 0, output);
         var proposed = new Dictionary<string, DateTimeOffset>(StringComparer.Ordinal); // by digest
         var committed = new SortedDictionary<long, string>();
         foreach (var record in JsonDocument.Parse(output).RootElement.GetProperty("shown").EnumerateArray())
         {
             var digest = record.GetProperty("digest").GetString()!;
-            if (record.GetProperty("kind").GetString() == "Committed") committed[record.GetProperty("sequence").GetInt64()] = digest;
+            if (record.GetProperty("kind").GetString() == "Committed")
+                committed[record.GetProperty("sequence").GetInt64()] = digest;
             else if (TimeOfBatch().Match(record.GetProperty("detail").GetString()!) is { Success: true } time)
             {
                 proposed[digest] = DateTimeOffset.Parse(time.Groups[1].Value, CultureInfo.InvariantCulture);

@@ -27,7 +27,11 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         Assert.Equal(0, (await RunAsync("cas", "console/verbs", "0", "7")).ExitCode);
         Assert.Equal(4, (await RunAsync("cas", "console/verbs", "0", "8")).ExitCode);
         Assert.Equal(0, (await RunAsync("incr", "console/verbs", "-9")).ExitCode);
-        Assert.Contains("console/verbs = -2", (await RunAsync("list", "console/verbs")).Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "console/verbs = -2",
+            (await RunAsync("list", "console/verbs")).Output,
+            StringComparison.Ordinal
+        );
         Assert.Equal(0, (await RunAsync("put", "console/verbs", "word")).ExitCode);
         Assert.Equal(4, (await RunAsync("incr", "console/verbs")).ExitCode);
         Assert.Equal(0, (await RunAsync("delete", "console/verbs")).ExitCode);
@@ -46,10 +50,19 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         var get = Parse(await RunAsync("get", "console/json", "--json"));
         var (_, http) = await fixture.Silo.SendAsync(HttpMethod.Get, "/v1/kv/console%2Fjson");
 
-        Assert.Equal(["key", "version", "view", "sequence", "replicas"], put.EnumerateObject().Select(static member => member.Name));
+        Assert.Equal(
+            ["key", "version", "view", "sequence", "replicas"],
+            put.EnumerateObject().Select(static member => member.Name)
+        );
         Assert.Equal("v", get.GetProperty("value").GetString());
         Assert.Equal(http.GetProperty("version").GetInt64(), get.GetProperty("version").GetInt64());
-        Assert.Equal("not-found", Parse(await RunAsync("get", "console/nothing", "--json")).GetProperty("error").GetProperty("code").GetString());
+        Assert.Equal(
+            "not-found",
+            Parse(await RunAsync("get", "console/nothing", "--json"))
+                .GetProperty("error")
+                .GetProperty("code")
+                .GetString()
+        );
     }
 
     [Fact]
@@ -60,14 +73,22 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
 
         Assert.Equal(0, put.ExitCode);
         Assert.Contains("5 bytes that are not text", put.Output, StringComparison.Ordinal);
-        Assert.Equal(value, Parse(await RunAsync("get", "console/bytes", "--json")).GetProperty("valueBase64").GetBytesFromBase64());
+        Assert.Equal(
+            value,
+            Parse(await RunAsync("get", "console/bytes", "--json")).GetProperty("valueBase64").GetBytesFromBase64()
+        );
     }
 
     [Fact]
     public async Task The_prompt_keeps_one_session_over_all_lines()
     {
         var before = await SessionsAsync();
-        var run = await RunAsync([], input: Encoding.UTF8.GetBytes("put console/p \"two words\"\nget console/p\nincr console/q\nincr console/q\n"));
+        var run = await RunAsync(
+            [],
+            input: Encoding.UTF8.GetBytes(
+                "put console/p \"two words\"\nget console/p\nincr console/q\nincr console/q\n"
+            )
+        );
 
         Assert.Equal(0, run.ExitCode);
         Assert.Contains("console/p = two words", run.Output, StringComparison.Ordinal);
@@ -79,7 +100,21 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     public async Task A_benchmark_leaves_equal_states_and_says_so()
     {
         var run = await RunAsync(
-            "bench", "--operations", "2000", "--clients", "8", "--bundle", "16", "--reads", "50", "--keys", "100", "--warmup", "0", "--json");
+            "bench",
+            "--operations",
+            "2000",
+            "--clients",
+            "8",
+            "--bundle",
+            "16",
+            "--reads",
+            "50",
+            "--keys",
+            "100",
+            "--warmup",
+            "0",
+            "--json"
+        );
 
         Assert.Equal((0, ""), (run.ExitCode, run.Errors));
         var report = Parse(run);
@@ -88,7 +123,13 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         Assert.True(report.GetProperty("reads").GetInt64() > 0 && report.GetProperty("writes").GetInt64() > 0);
         Assert.Empty(report.GetProperty("errors").EnumerateObject());
         Assert.Equal(4, report.GetProperty("replicas").GetArrayLength());
-        Assert.Single(report.GetProperty("replicas").EnumerateArray().Select(static replica => replica.GetProperty("stateDigest").GetString()).Distinct());
+        Assert.Single(
+            report
+                .GetProperty("replicas")
+                .EnumerateArray()
+                .Select(static replica => replica.GetProperty("stateDigest").GetString())
+                .Distinct()
+        );
     }
 
     [Fact]
@@ -97,19 +138,28 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         var run = await RunAsync("bench", "--bundle", "1000", "--payload", "65536");
 
         Assert.Equal(2, run.ExitCode);
-        Assert.Contains("RequestBytesMax", run.Errors, StringComparison.Ordinal);
+        Assert.Contains("MaxRequestBytes", run.Errors, StringComparison.Ordinal);
     }
 
-    private static JsonElement Parse((int ExitCode, string Output, string Errors) run) => JsonDocument.Parse(run.Output).RootElement;
+    private static JsonElement Parse((int ExitCode, string Output, string Errors) run) =>
+        JsonDocument.Parse(run.Output).RootElement;
 
     private async Task<long> SessionsAsync() =>
         (await fixture.Silo.SettledStatusAsync()).GetProperty("replicas")[0].GetProperty("sessions").GetInt64();
 
-    private Task<(int ExitCode, string Output, string Errors)> RunAsync(params string[] arguments) => RunAsync(arguments, input: default);
+    private Task<(int ExitCode, string Output, string Errors)> RunAsync(params string[] arguments) =>
+        RunAsync(arguments, input: default);
 
-    private async Task<(int ExitCode, string Output, string Errors)> RunAsync(string[] arguments, ReadOnlyMemory<byte> input)
+    private async Task<(int ExitCode, string Output, string Errors)> RunAsync(
+        string[] arguments,
+        ReadOnlyMemory<byte> input
+    )
     {
-        await using var console = ProgramProcess.Start("Client", arguments, ("Pbft__Client__Endpoint", fixture.Silo.Address.ToString()));
+        await using var console = ProgramProcess.Start(
+            "Client",
+            arguments,
+            ("Pbft__Client__Endpoint", fixture.Silo.Address.ToString())
+        );
         await console.TypeAsync(input);
         return (await console.ExitAsync(), console.Output, console.Errors);
     }

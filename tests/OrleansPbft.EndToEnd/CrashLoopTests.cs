@@ -1,15 +1,25 @@
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Silos are killed under load, single ones and all at once. Nothing acknowledged is lost or executed twice, and all reach one state.</summary>
+/// <summary>
+/// Silos are killed under load, single ones and all at once. Nothing acknowledged is lost or executed twice, and all
+/// reach one state.
+/// </summary>
 [Trait("Category", "Nightly")]
 public sealed class CrashLoopTests
 {
-    /// <summary>With <c>PBFT_CRASH_ROUNDS</c>, continues with rounds that are drawn from a seed. eng/crash-loop runs it this way.</summary>
+    /// <summary>
+    /// With <c>PBFT_CRASH_ROUNDS</c>, continues with rounds that are drawn from a seed. eng/crash-loop runs it this
+    /// way.
+    /// </summary>
     [Fact]
     public async Task Kills_under_load_lose_no_acknowledged_operation_and_execute_none_twice()
     {
         var isLong = LongForm.Rounds > 1;
-        await using var federation = await Federation.CreateAsync(keys: Federation.SmallWindow, settings: Federation.Quick, isProxied: isLong);
+        await using var federation = await Federation.CreateAsync(
+            keys: Federation.SmallWindow,
+            settings: Federation.Quick,
+            isProxied: isLong
+        );
         await federation.StartAllAsync();
         await using var load = federation.BeginLoad();
         await load.GoesOnAsync();
@@ -33,20 +43,43 @@ public sealed class CrashLoopTests
         var random = new Random(LongForm.Seed);
         for (var round = 2; round <= LongForm.Rounds; round++)
         {
-            // The first clients check the answers; these only add load. They give up after a long time without an answer, so each round starts new ones.
+            // The first clients check the answers; these only add load. They give up after a long time without an
+            // answer, so each round starts new ones.
             await using var bench = ProgramProcess.Start(
-                "Client", ["bench", "--config", federation.PathOf("client"), "--clients", "4", "--bundle", "4", "--warmup", "0", "--duration", "3600"]);
+                "Client",
+                [
+                    "bench",
+                    "--config",
+                    federation.PathOf("client"),
+                    "--clients",
+                    "4",
+                    "--bundle",
+                    "4",
+                    "--warmup",
+                    "0",
+                    "--duration",
+                    "3600",
+                ]
+            );
             var what = await RoundAsync(federation, load, random);
             kills += what.Kills;
-            LongForm.Tell($"round {round}: {what.Name}; {kills} kills, {load.Acknowledged} acknowledged, {load.Unknown} unknown");
+            LongForm.Tell(
+                $"round {round}: {what.Name}; {kills} kills, {load.Acknowledged} acknowledged, {load.Unknown} unknown"
+            );
         }
 
         var report = await federation.EndAsync(load);
         LongForm.Tell($"{LongForm.Rounds} rounds, {kills} kills: {report}; all replicas in one state");
     }
 
-    /// <summary>A round of the long form: something fails, perhaps more than f replicas, and then the cluster must continue.</summary>
-    private static async Task<(string Name, int Kills)> RoundAsync(Federation federation, CheckedLoad load, Random random)
+    /// <summary>
+    /// A round of the long form: something fails, perhaps more than f replicas, and then the cluster must continue.
+    /// </summary>
+    private static async Task<(string Name, int Kills)> RoundAsync(
+        Federation federation,
+        CheckedLoad load,
+        Random random
+    )
     {
         int[] order = [0, 1, 2, 3];
         random.Shuffle(order);
@@ -104,7 +137,8 @@ public sealed class CrashLoopTests
                 await federation.LoseDiskAsync(one);
                 await load.GoesOnAsync();
                 await federation.StartAsync(one);
-                await federation.CaughtUpAsync(one); // waits until it is no longer a learner: no other replica may fail before that
+                // Waits until it is no longer a learner: no other replica may fail before that.
+                await federation.CaughtUpAsync(one);
                 return ($"{one} lost its disk", 1);
             default:
                 await federation.KillAsync(one);

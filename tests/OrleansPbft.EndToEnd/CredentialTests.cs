@@ -6,7 +6,9 @@ using PublicKey = OrleansPbft.Cryptography.PublicKey;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Processes with wrong keys or expired certificates are refused. Both sides log why, and the others continue.</summary>
+/// <summary>
+/// Processes with wrong keys or expired certificates are refused. Both sides log why, and the others continue.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class CredentialTests
 {
@@ -44,16 +46,25 @@ public sealed class CredentialTests
         await using var federation = await Federation.StartAsync(without: [1, 2, 3]);
         using var stranger = KeyPair.Create();
         using var certificate = ReplicaCertificate.Create(
-            stranger, new(2), federation.File.Membership.Id, DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
+            stranger,
+            new(2),
+            federation.File.Membership.Id,
+            DateTimeOffset.UtcNow.AddDays(-1),
+            DateTimeOffset.UtcNow.AddDays(1)
+        );
 
         foreach (var (own, reason) in ((X509Certificate2?, string)[])[(certificate, "Key"), (null, "NoCertificate")])
         {
             using var socket = new ClientWebSocket();
             socket.Options.AddSubProtocol("orleans-pbft.replica.v2");
             socket.Options.CollectHttpResponseDetails = true;
-            socket.Options.RemoteCertificateValidationCallback = static (_, certificate, _, _) => certificate is not null;
-            if (own is not null) socket.Options.ClientCertificates.Add(own);
-            var address = new Uri($"wss://{federation.File.Addresses[0]}/pbft/v1/replica?cluster={federation.File.Membership.Id}&from=2&to=0");
+            socket.Options.RemoteCertificateValidationCallback = static (_, certificate, _, _) =>
+                certificate is not null;
+            if (own is not null)
+                socket.Options.ClientCertificates.Add(own);
+            var address = new Uri(
+                $"wss://{federation.File.Addresses[0]}/pbft/v1/replica?cluster={federation.File.Membership.Id}&from=2&to=0"
+            );
 
             await Assert.ThrowsAsync<WebSocketException>(() => socket.ConnectAsync(address, Cancelled));
 
@@ -62,16 +73,25 @@ public sealed class CredentialTests
         }
     }
 
-    /// <summary>A silo's clock is an hour ahead, so a certificate that ends in half an hour has expired for it. It refuses the certificate, both sides log
-    /// that, and the other replicas are not affected. It accepts a new certificate.</summary>
+    /// <summary>
+    /// A silo's clock is an hour ahead, so a certificate that ends in half an hour has expired for it. It refuses the
+    /// certificate, both sides log that, and the other replicas are not affected. It accepts a new certificate.
+    /// </summary>
     [Fact]
     [Trait("Category", "Nightly")]
     public async Task An_expired_certificate_is_refused_and_reported_until_it_is_renewed()
     {
-        await using var federation = await Federation.CreateAsync(keys: Federation.SmallWindow, settings: Federation.Quick);
+        await using var federation = await Federation.CreateAsync(
+            keys: Federation.SmallWindow,
+            settings: Federation.Quick
+        );
         SaveCertificate(federation, 2, DateTimeOffset.UtcNow.AddMinutes(30));
         await federation.StartAllAsync(without: 3);
-        await federation.StartAsync(3, "--Pbft:FaultInjection:Enabled=true", "--Pbft:FaultInjection:ClockOffset=01:00:00");
+        await federation.StartAsync(
+            3,
+            "--Pbft:FaultInjection:Enabled=true",
+            "--Pbft:FaultInjection:ClockOffset=01:00:00"
+        );
 
         await federation[3].SaidAsync("Refused a link from replica 2", "(Expired)");
         await federation[2].SaidAsync("replica 3", "says that the certificate of this silo has expired", "keys renew");
@@ -84,7 +104,11 @@ public sealed class CredentialTests
         await using (var expired = federation.BeginAnother(2))
         {
             Assert.Equal(2, await expired.ExitAsync());
-            Assert.Contains($"client -- keys renew {federation.PathOf("replica-2")}", expired.Errors, StringComparison.Ordinal);
+            Assert.Contains(
+                $"client -- keys renew {federation.PathOf("replica-2")}",
+                expired.Errors,
+                StringComparison.Ordinal
+            );
         }
 
         var (exitCode, said) = await Federation.RunAsync("keys", "renew", federation.PathOf("replica-2"));
@@ -107,15 +131,35 @@ public sealed class CredentialTests
     private static void SaveCertificate(Federation federation, int replica, DateTimeOffset to)
     {
         using var keys = KeyFile.Load(federation.PathOf($"replica-{replica}", ConfigFolder.ReplicaKey));
-        using var certificate = ReplicaCertificate.Create(keys, new(replica), federation.File.Membership.Id, DateTimeOffset.UtcNow.AddDays(-1), to);
-        ReplicaCertificate.Save(federation.PathOf($"replica-{replica}", ConfigFolder.Certificate), certificate, replaces: true);
+        using var certificate = ReplicaCertificate.Create(
+            keys,
+            new(replica),
+            federation.File.Membership.Id,
+            DateTimeOffset.UtcNow.AddDays(-1),
+            to
+        );
+        ReplicaCertificate.Save(
+            federation.PathOf($"replica-{replica}", ConfigFolder.Certificate),
+            certificate,
+            replaces: true
+        );
     }
 
     private static Task WriteFileAsync(Federation federation, int replica, Action<PublicKey[]> change)
     {
         PublicKey[] keys = [.. federation.File.Membership.Replicas];
         change(keys);
-        var file = new ClusterFile([.. keys], federation.File.Addresses, federation.File.Service, federation.File.Options, federation.File.Clients);
-        return File.WriteAllTextAsync(federation.PathOf($"replica-{replica}", ConfigFolder.Cluster), file.ToJson(), Cancelled);
+        var file = new ClusterFile(
+            [.. keys],
+            federation.File.Addresses,
+            federation.File.Service,
+            federation.File.Options,
+            federation.File.Clients
+        );
+        return File.WriteAllTextAsync(
+            federation.PathOf($"replica-{replica}", ConfigFolder.Cluster),
+            file.ToJson(),
+            Cancelled
+        );
     }
 }

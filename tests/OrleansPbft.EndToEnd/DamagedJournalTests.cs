@@ -4,9 +4,12 @@ using OrleansPbft.Journal;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>What a silo does with a damaged journal and with one that belongs to another. The console says the same.</summary>
+/// <summary>
+/// What a silo does with a damaged journal and with one that belongs to another. The console says the same.
+/// </summary>
 [Trait("Category", "Long")]
-public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : IClassFixture<DamagedJournalTests.Journals>
+public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
+    : IClassFixture<DamagedJournalTests.Journals>
 {
     private const int Replica = 2;
 
@@ -30,7 +33,9 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
         await ExpectVerifiedAsync(journal, 1, $"{record.File} at byte {record.Offset}:");
     }
 
-    /// <summary>A crash leaves this: the last record is incomplete, and nothing says that it was ever durable.</summary>
+    /// <summary>
+    /// A crash leaves this: the last record is incomplete, and nothing says that it was ever durable.
+    /// </summary>
     [Fact]
     public async Task An_unfinished_last_record_is_cut_off_and_reported()
     {
@@ -38,7 +43,8 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
         var records = await journal.RecordsAsync();
         var last = records.Last(static record => record.Kind != "Mark");
         Assert.Equal(last.File, records[^1].File);
-        for (var at = last.Offset + (last.Bytes / 2); at < records[^1].Offset + records[^1].Bytes; at++) journal.Change(last.File, at, static _ => 0);
+        for (var at = last.Offset + (last.Bytes / 2); at < records[^1].Offset + records[^1].Bytes; at++)
+            journal.Change(last.File, at, static _ => 0);
 
         await ExpectVerifiedAsync(journal, 0, "sound, except for an unfinished write");
         await ExpectStartAsync(journal, "cut off what a crash left unfinished", $"{last.File} at byte {last.Offset}");
@@ -59,11 +65,20 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
     public async Task The_error_for_a_missing_segment_names_its_file()
     {
         using var journal = fixture.Copy();
-        Directory.Delete(journal.Path, recursive: true); // the federation filled only one segment, so this writes small ones
-        using (var directory = JournalDirectory.Acquire(journal.Path, fixture.Federation.File.Membership.Id, new(Replica), new() { SegmentBytes = 8 << 10 }))
+        // The federation filled only one segment, so this writes small ones.
+        Directory.Delete(journal.Path, recursive: true);
+        using (
+            var directory = JournalDirectory.Acquire(
+                journal.Path,
+                fixture.Federation.File.Membership.Id,
+                new(Replica),
+                new() { SegmentBytes = 8 << 10 }
+            )
+        )
         {
             await using var small = directory.Open().Journal;
-            for (var n = 1; n <= 500; n++) small.Append(new(JournalRecordKind.Prepared, View.Initial, new(n), Digest.Of([(byte)n]), null));
+            for (var n = 1; n <= 500; n++)
+                small.Append(new(JournalRecordKind.Prepared, View.Initial, new(n), Digest.Of([(byte)n]), null));
             await small.FlushAsync(TestContext.Current.CancellationToken);
         }
 
@@ -75,7 +90,10 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
         await ExpectVerifiedAsync(journal, 1, segments[1]);
     }
 
-    /// <summary>The same silo is started twice. The second process names the one that has the journal, and the first is not affected.</summary>
+    /// <summary>
+    /// The same silo is started twice. The second process names the one that has the journal, and the first is not
+    /// affected.
+    /// </summary>
     [Fact]
     public async Task A_second_process_on_one_journal_is_refused_and_told_who_has_it()
     {
@@ -87,7 +105,11 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
 
         Assert.Equal(1, await second.ExitAsync());
         var line = Assert.Single(second.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries));
-        Assert.Contains($"is in use by process {first.Id} on {Environment.MachineName}", line, StringComparison.Ordinal);
+        Assert.Contains(
+            $"is in use by process {first.Id} on {Environment.MachineName}",
+            line,
+            StringComparison.Ordinal
+        );
         Assert.DoesNotContain("Serving.", second.Output, StringComparison.Ordinal);
     }
 
@@ -95,7 +117,10 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
     public async Task The_journal_of_another_replica_is_refused()
     {
         using var journal = fixture.Copy();
-        await using var silo = fixture.Federation.BeginAnother(3, $"--Pbft:JournalDirectory={journal.RenameTo("replica-3")}");
+        await using var silo = fixture.Federation.BeginAnother(
+            3,
+            $"--Pbft:JournalDirectory={journal.RenameTo("replica-3")}"
+        );
 
         Assert.Equal(1, await silo.ExitAsync());
         Assert.Contains("is of r2, and this is r3", silo.Errors, StringComparison.Ordinal);
@@ -121,19 +146,29 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
     public async Task A_silo_without_durability_does_not_start_with_an_existing_journal()
     {
         using var journal = fixture.Copy();
-        await using var silo = fixture.Federation.BeginAnother(Replica, $"--Pbft:JournalDirectory={journal.Folder}", "--Pbft:Durability=None");
+        await using var silo = fixture.Federation.BeginAnother(
+            Replica,
+            $"--Pbft:JournalDirectory={journal.Folder}",
+            "--Pbft:Durability=None"
+        );
 
         Assert.Equal(1, await silo.ExitAsync());
-        Assert.Contains("Durability is None", Assert.Single(silo.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries)), StringComparison.Ordinal);
+        Assert.Contains(
+            "Durability is None",
+            Assert.Single(silo.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries)),
+            StringComparison.Ordinal
+        );
     }
 
-    private ProgramProcess Begin(JournalCopy journal) => fixture.Federation.BeginAnother(Replica, $"--Pbft:JournalDirectory={journal.Folder}");
+    private ProgramProcess Begin(JournalCopy journal) =>
+        fixture.Federation.BeginAnother(Replica, $"--Pbft:JournalDirectory={journal.Folder}");
 
     private async Task ExpectStartAsync(JournalCopy journal, params string[] said)
     {
         await using var silo = Begin(journal);
         await silo.LineAsync("Serving.");
-        if (said.Length > 0) await silo.SaidAsync(said);
+        if (said.Length > 0)
+            await silo.SaidAsync(said);
     }
 
     private async Task ExpectRefusalAsync(JournalCopy journal, params string[] said)
@@ -185,7 +220,8 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
         {
             Path = System.IO.Path.Combine(Folder, $"replica-{Replica}");
             Directory.CreateDirectory(Path);
-            foreach (var file in Directory.GetFiles(source)) File.Copy(file, System.IO.Path.Combine(Path, System.IO.Path.GetFileName(file)));
+            foreach (var file in Directory.GetFiles(source))
+                File.Copy(file, System.IO.Path.Combine(Path, System.IO.Path.GetFileName(file)));
         }
 
         /// <summary>The value for <c>JournalDirectory</c>.</summary>
@@ -197,13 +233,30 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
         /// <summary>All records, as the console prints them.</summary>
         public async Task<(string File, long Offset, long Bytes, string Kind)[]> RecordsAsync()
         {
-            var (exitCode, output) = await Federation.RunAsync("journal", "inspect", Path, "--limit", "1000000", "--json");
+            var (exitCode, output) = await Federation.RunAsync(
+                "journal",
+                "inspect",
+                Path,
+                "--limit",
+                "1000000",
+                "--json"
+            );
             Assert.True(exitCode == 0, output);
-            return [.. JsonDocument.Parse(output).RootElement.GetProperty("shown").EnumerateArray().Select(static record => (
-                record.GetProperty("file").GetString()!,
-                record.GetProperty("offset").GetInt64(),
-                record.GetProperty("bytes").GetInt64(),
-                record.GetProperty("kind").GetString()!))];
+            return
+            [
+                .. JsonDocument
+                    .Parse(output)
+                    .RootElement.GetProperty("shown")
+                    .EnumerateArray()
+                    .Select(static record =>
+                        (
+                            record.GetProperty("file").GetString()!,
+                            record.GetProperty("offset").GetInt64(),
+                            record.GetProperty("bytes").GetInt64(),
+                            record.GetProperty("kind").GetString()!
+                        )
+                    ),
+            ];
         }
 
         public void Change(string file, long offset, Func<byte, byte> change)
@@ -221,7 +274,9 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture) : 
             stream.SetLength(bytes);
         }
 
-        /// <summary>Makes it look like another replica's journal. Returns the value for <c>JournalDirectory</c>.</summary>
+        /// <summary>
+        /// Makes it look like another replica's journal. Returns the value for <c>JournalDirectory</c>.
+        /// </summary>
         public string RenameTo(string name)
         {
             Directory.Move(Path, System.IO.Path.Combine(Folder, name));

@@ -32,7 +32,9 @@ public sealed class DemoTests(FaultySiloFixture fixture) : IClassFixture<FaultyS
         Assert.Equal(0, await FaultyAsync());
     }
 
-    private ProgramProcess Start(params string[] arguments) => ProgramProcess.Start("Client", arguments, ("Pbft__Client__Endpoint", Silo.Address.ToString()));
+    private ProgramProcess Start(params string[] arguments) =>
+        ProgramProcess.Start("Client", arguments, ("Pbft__Client__Endpoint", Silo.Address.ToString()));
 
-    private async Task<int> FaultyAsync() => (await Silo.SendAsync(HttpMethod.Get, "/v1/faults")).Body.GetProperty("faulty").GetInt32();
+    private async Task<int> FaultyAsync() =>
+        (await Silo.SendAsync(HttpMethod.Get, "/v1/faults")).Body.GetProperty("faulty").GetInt32();
 }

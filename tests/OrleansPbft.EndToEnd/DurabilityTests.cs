@@ -3,7 +3,10 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A silo that keeps its state is killed. When it starts again, everything it acknowledged is there. Another silo can not use its journals.</summary>
+/// <summary>
+/// A silo that keeps its state is killed. When it starts again, everything it acknowledged is there. Another silo can
+/// not use its journals.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class DurabilityTests : IDisposable
 {
@@ -23,7 +26,10 @@ public sealed class DurabilityTests : IDisposable
         {
             await using var silo = await SiloProcess.StartAsync(Settings);
             using var key = KeyPair.Create();
-            await using var connection = await ClusterConnection.ConnectAsync(silo.Address, cancellationToken: Cancelled);
+            await using var connection = await ClusterConnection.ConnectAsync(
+                silo.Address,
+                cancellationToken: Cancelled
+            );
             await using var client = connection.CreateClient(key);
             var store = new KeyValueClient(client);
             for (var i = 0; i < 20; i++)
@@ -36,7 +42,10 @@ public sealed class DurabilityTests : IDisposable
             await silo.Process.ExitAsync();
         }
 
-        await using var verified = ProgramProcess.Start("Client", ["journal", "verify", Path.Combine(_directory.FullName, "replica-3")]);
+        await using var verified = ProgramProcess.Start(
+            "Client",
+            ["journal", "verify", Path.Combine(_directory.FullName, "replica-3")]
+        );
         Assert.Equal(0, await verified.ExitAsync());
     }
 
@@ -45,7 +54,10 @@ public sealed class DurabilityTests : IDisposable
     {
         await (await SiloProcess.StartAsync(Settings)).DisposeAsync();
 
-        await using var silo = ProgramProcess.Start("Silo", ["--Urls=http://127.0.0.1:0", $"--Pbft:JournalDirectory={_directory.FullName}"]);
+        await using var silo = ProgramProcess.Start(
+            "Silo",
+            ["--Urls=http://127.0.0.1:0", $"--Pbft:JournalDirectory={_directory.FullName}"]
+        );
 
         await silo.AssertRefusesAsync(1, "but Durability is None");
     }

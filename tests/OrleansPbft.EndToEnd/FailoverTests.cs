@@ -1,7 +1,10 @@
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>A primary that is absent is replaced without waiting for a request's time-out.</summary>
-/// <remarks>Nothing is timed. The time-outs that would replace it anyway are an hour long, and so the load goes on only if the rule under test works.</remarks>
+/// <remarks>
+/// Nothing is timed. The time-outs that would replace it anyway are an hour long, and so the load goes on only if the
+/// rule under test works.
+/// </remarks>
 [Trait("Category", "Nightly")]
 public sealed class FailoverTests
 {
@@ -19,7 +22,10 @@ public sealed class FailoverTests
     public async Task The_others_go_on_and_say_why(bool isOneOrleansCluster, int signal, string cause)
     {
         string[] settings = signal == ProgramProcess.Stop ? Patient : [.. Patient, $"--Pbft:SilenceTimeout={Never}"];
-        await using var silos = await Federation.CreateAsync(settings: settings, isOneOrleansCluster: isOneOrleansCluster);
+        await using var silos = await Federation.CreateAsync(
+            settings: settings,
+            isOneOrleansCluster: isOneOrleansCluster
+        );
         await silos.StartAllAsync();
         await using var load = silos.BeginLoad();
         await load.GoesOnAsync(100);

@@ -2,7 +2,10 @@ using System.Text.Json;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Replicas made faulty on purpose, through the HTTP API and the console of real processes. Each test heals them at the end.</summary>
+/// <summary>
+/// Replicas made faulty on purpose, through the HTTP API and the console of real processes. Each test heals them at the
+/// end.
+/// </summary>
 public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<FaultySiloFixture>
 {
     private SiloProcess Silo => fixture.Silo;
@@ -27,7 +30,10 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
         Assert.True(one.GetProperty("acts").GetInt64() > 0);
         Assert.Equal("lie", status.GetProperty("fault").GetString());
         Assert.Equal(JsonValueKind.Null, after.GetProperty("mode").ValueKind);
-        Assert.Equal(JsonValueKind.Null, (await Silo.SendAsync(HttpMethod.Get, "/v1/replicas/2/fault")).Body.GetProperty("mode").ValueKind);
+        Assert.Equal(
+            JsonValueKind.Null,
+            (await Silo.SendAsync(HttpMethod.Get, "/v1/replicas/2/fault")).Body.GetProperty("mode").ValueKind
+        );
     }
 
     [Fact]
@@ -39,11 +45,25 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
         await HealAsync(1);
         var (_, healed) = await HealAsync(3);
 
-        Assert.Equal((200, 2, 1), (status, answer.GetProperty("faulty").GetInt32(), answer.GetProperty("tolerated").GetInt32()));
-        Assert.Contains("2 replicas are faulty, and n = 4 tolerates 1", answer.GetProperty("warning").GetString(), StringComparison.Ordinal);
         Assert.Equal(
-            [null, "drop:0.01", null, "replay"], all.GetProperty("replicas").EnumerateArray().Select(static replica => replica.GetProperty("mode").GetString()));
-        Assert.Contains("drop:<rate>", all.GetProperty("modes").EnumerateArray().Select(static mode => mode.GetString()));
+            (200, 2, 1),
+            (status, answer.GetProperty("faulty").GetInt32(), answer.GetProperty("tolerated").GetInt32())
+        );
+        Assert.Contains(
+            "2 replicas are faulty, and n = 4 tolerates 1",
+            answer.GetProperty("warning").GetString(),
+            StringComparison.Ordinal
+        );
+        Assert.Equal(
+            [null, "drop:0.01", null, "replay"],
+            all.GetProperty("replicas")
+                .EnumerateArray()
+                .Select(static replica => replica.GetProperty("mode").GetString())
+        );
+        Assert.Contains(
+            "drop:<rate>",
+            all.GetProperty("modes").EnumerateArray().Select(static mode => mode.GetString())
+        );
         Assert.Equal(JsonValueKind.Null, healed.GetProperty("warning").ValueKind);
         Assert.Equal(0, healed.GetProperty("faulty").GetInt32());
     }
@@ -63,7 +83,10 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
 
         Assert.Equal((400, code), (status, problem.GetProperty("code").GetString()));
         Assert.Contains(advice, problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
-        Assert.Equal(JsonValueKind.Null, (await Silo.SendAsync(HttpMethod.Get, "/v1/replicas/1/fault")).Body.GetProperty("mode").ValueKind);
+        Assert.Equal(
+            JsonValueKind.Null,
+            (await Silo.SendAsync(HttpMethod.Get, "/v1/replicas/1/fault")).Body.GetProperty("mode").ValueKind
+        );
     }
 
     [Theory]
@@ -73,9 +96,17 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
     {
         foreach (var method in (HttpMethod[])[HttpMethod.Get, HttpMethod.Delete, HttpMethod.Post])
         {
-            var (status, problem) = await Silo.SendAsync(method, $"/v1/replicas/{id}/fault", method == HttpMethod.Post ? """{"mode":"lie"}""" : null);
+            var (status, problem) = await Silo.SendAsync(
+                method,
+                $"/v1/replicas/{id}/fault",
+                method == HttpMethod.Post ? """{"mode":"lie"}""" : null
+            );
             Assert.Equal((404, "not-found"), (status, problem.GetProperty("code").GetString()));
-            Assert.Contains("The replicas are 0 to 3", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+            Assert.Contains(
+                "The replicas are 0 to 3",
+                problem.GetProperty("detail").GetString(),
+                StringComparison.Ordinal
+            );
         }
     }
 
@@ -83,13 +114,23 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
     public async Task Fault_requests_get_403_and_the_name_of_the_setting_if_faults_are_disabled()
     {
         await using var strict = await SiloProcess.StartAsync();
-        foreach (var (method, path, body) in ((HttpMethod, string, string?)[])[
-            (HttpMethod.Post, "/v1/replicas/2/fault", """{"mode":"lie"}"""), (HttpMethod.Delete, "/v1/replicas/2/fault", null),
-            (HttpMethod.Get, "/v1/replicas/2/fault", null), (HttpMethod.Get, "/v1/faults", null)])
+        foreach (
+            var (method, path, body) in ((HttpMethod, string, string?)[])
+                [
+                    (HttpMethod.Post, "/v1/replicas/2/fault", """{"mode":"lie"}"""),
+                    (HttpMethod.Delete, "/v1/replicas/2/fault", null),
+                    (HttpMethod.Get, "/v1/replicas/2/fault", null),
+                    (HttpMethod.Get, "/v1/faults", null),
+                ]
+        )
         {
             var (status, problem) = await strict.SendAsync(method, path, body);
             Assert.Equal((403, "faults-disabled"), (status, problem.GetProperty("code").GetString()));
-            Assert.Contains("Pbft:FaultInjection:Enabled", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+            Assert.Contains(
+                "Pbft:FaultInjection:Enabled",
+                problem.GetProperty("detail").GetString(),
+                StringComparison.Ordinal
+            );
         }
 
         var console = await RunAsync(strict, "fault", "2", "lie");
@@ -129,13 +170,20 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
 
         Assert.Equal((2, 3), (mode.ExitCode, replica.ExitCode));
         Assert.Contains("Did you mean lie?", mode.Errors, StringComparison.Ordinal);
-        Assert.Equal("not-found", JsonDocument.Parse(replica.Output).RootElement.GetProperty("error").GetProperty("code").GetString());
+        Assert.Equal(
+            "not-found",
+            JsonDocument.Parse(replica.Output).RootElement.GetProperty("error").GetProperty("code").GetString()
+        );
     }
 
     [Fact]
     public async Task The_requests_of_a_censored_console_are_still_executed()
     {
-        await using var console = ProgramProcess.Start("Client", [], ("Pbft__Client__Endpoint", Silo.Address.ToString()));
+        await using var console = ProgramProcess.Start(
+            "Client",
+            [],
+            ("Pbft__Client__Endpoint", Silo.Address.ToString())
+        );
         await console.TypeAsync("fault 3 censor:me\nput censored yes\nfault 3 heal\n"u8.ToArray());
 
         Assert.Equal(0, await console.ExitAsync());
@@ -143,9 +191,16 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
         Assert.Contains("censored = yes", console.Output, StringComparison.Ordinal);
     }
 
-    private static async Task<(int ExitCode, string Output, string Errors)> RunAsync(SiloProcess silo, params string[] arguments)
+    private static async Task<(int ExitCode, string Output, string Errors)> RunAsync(
+        SiloProcess silo,
+        params string[] arguments
+    )
     {
-        await using var console = ProgramProcess.Start("Client", arguments, ("Pbft__Client__Endpoint", silo.Address.ToString()));
+        await using var console = ProgramProcess.Start(
+            "Client",
+            arguments,
+            ("Pbft__Client__Endpoint", silo.Address.ToString())
+        );
         await console.TypeAsync(default);
         return (await console.ExitAsync(), console.Output, console.Errors);
     }
@@ -153,5 +208,6 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
     private Task<(int Status, JsonElement Body)> SetAsync(int replica, string mode) =>
         Silo.SendAsync(HttpMethod.Post, $"/v1/replicas/{replica}/fault", $$"""{"mode":"{{mode}}"}""");
 
-    private Task<(int Status, JsonElement Body)> HealAsync(int replica) => Silo.SendAsync(HttpMethod.Delete, $"/v1/replicas/{replica}/fault");
+    private Task<(int Status, JsonElement Body)> HealAsync(int replica) =>
+        Silo.SendAsync(HttpMethod.Delete, $"/v1/replicas/{replica}/fault");
 }

@@ -4,7 +4,10 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>What the silos of a real federation report about one request: each its own end of the messages, and together all of them.</summary>
+/// <summary>
+/// What the silos of a real federation report about one request: each its own end of the messages, and together all of
+/// them.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class FederationHistoryTests
 {
@@ -31,20 +34,33 @@ public sealed class FederationHistoryTests
         Assert.Equal([0, 1, 2, 3], joined.Hosted);
         Assert.True(joined.Complete);
         Assert.DoesNotContain(joined.Messages, static message => message.Mark == TraceMessageDocument.Unseen);
-        Assert.All(joined.Messages.Where(static message => IsBetweenReplicas(message) && message.Mark is null), static message =>
-        {
-            Assert.NotNull(message.SentUs);
-            Assert.Equal([Math.Min(message.From, message.To), Math.Max(message.From, message.To)], message.ToldBy!);
-        });
+        Assert.All(
+            joined.Messages.Where(static message => IsBetweenReplicas(message) && message.Mark is null),
+            static message =>
+            {
+                Assert.NotNull(message.SentUs);
+                Assert.Equal([Math.Min(message.From, message.To), Math.Max(message.From, message.To)], message.ToldBy!);
+            }
+        );
 
         var alone = await TraceDocument.FetchAsync(new(silos[5]), id, Cancelled);
         Assert.Equal([2], alone.Hosted);
-        Assert.Contains(alone.Messages, static message => message is { From: 2, Mark: TraceMessageDocument.Unseen, SentUs: not null, ArrivedUs: null });
-        Assert.Contains(alone.Messages, static message => message is { To: 2, Mark: TraceMessageDocument.Unseen, SentUs: null, ArrivedUs: not null });
-        Assert.All(alone.Messages.Where(IsBetweenReplicas), static message => Assert.True(message.From == 2 || message.To == 2));
+        Assert.Contains(alone.Messages, static message =>
+            message is { From: 2, Mark: TraceMessageDocument.Unseen, SentUs: not null, ArrivedUs: null }
+        );
+        Assert.Contains(alone.Messages, static message =>
+            message is { To: 2, Mark: TraceMessageDocument.Unseen, SentUs: null, ArrivedUs: not null }
+        );
+        Assert.All(alone.Messages.Where(IsBetweenReplicas), static message =>
+            Assert.True(message.From == 2 || message.To == 2)
+        );
 
         using var own = await federation.ApiOfAsync(2);
-        var journal = Assert.Single((await own.GetFromJsonAsync(JournalListDocument.Path, TraceJson.Default.JournalListDocument, Cancelled))!.Items);
+        var journal = Assert.Single(
+            (
+                await own.GetFromJsonAsync(JournalListDocument.Path, TraceJson.Default.JournalListDocument, Cancelled)
+            )!.Items
+        );
         Assert.Equal((2, "Sync"), (journal.Replica, journal.Durability));
         Assert.True(journal is { Bytes: > 0, Segments: > 0, Flushes: > 0 });
     }
@@ -56,9 +72,15 @@ public sealed class FederationHistoryTests
         await Poll.UntilNoneAsync(async () =>
         {
             var (exitCode, output) = await Federation.RunAsync(["trace", id, "--json", .. silos]);
-            if (exitCode != 0) return output;
+            if (exitCode != 0)
+                return output;
             joined = JsonSerializer.Deserialize(output, TraceJson.Default.TraceDocument)!;
-            return joined.Complete && joined.Messages.Count(static message => IsBetweenReplicas(message) && message.ArrivedUs is not null) >= BetweenReplicas ? null : output;
+            return
+                joined.Complete
+                && joined.Messages.Count(static message => IsBetweenReplicas(message) && message.ArrivedUs is not null)
+                    >= BetweenReplicas
+                ? null
+                : output;
         });
         return joined!;
     }

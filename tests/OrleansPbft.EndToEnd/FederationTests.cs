@@ -5,13 +5,17 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Shape S3 with real processes: one silo for each organisation, and clients that trust no single silo.</summary>
+/// <summary>
+/// Shape S3 with real processes: one silo for each organisation, and clients that trust no single silo.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class FederationTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    /// <summary>Any f silos may be down. A silo that comes back executes what it missed, and then the next one may fail.</summary>
+    /// <summary>
+    /// Any f silos may be down. A silo that comes back executes what it missed, and then the next one may fail.
+    /// </summary>
     [Fact]
     public async Task One_silo_after_another_may_be_killed_and_started_again()
     {
@@ -23,19 +27,29 @@ public sealed class FederationTests
             await federation.StartAsync(replica);
             Assert.Equal((0, true), Brief(await federation.AskAsync("incr", $"up-{replica}"), "= 1"));
             await SettleAsync(federation);
-            if (replica > 2) await federation.KillAsync(2);
+            if (replica > 2)
+                await federation.KillAsync(2);
         }
 
         var status = await StatusAsync(federation);
         Assert.Equal(4, status.GetProperty("replicas").GetArrayLength());
-        Assert.Single(status.GetProperty("replicas").EnumerateArray().Select(static replica => replica.GetProperty("stateDigest").GetString()).Distinct());
+        Assert.Single(
+            status
+                .GetProperty("replicas")
+                .EnumerateArray()
+                .Select(static replica => replica.GetProperty("stateDigest").GetString())
+                .Distinct()
+        );
     }
 
-    /// <summary>A paused process breaks no connection. Its peers notice, continue without it, and accept it again later.</summary>
+    /// <summary>
+    /// A paused process breaks no connection. Its peers notice, continue without it, and accept it again later.
+    /// </summary>
     [Fact]
     public async Task A_federation_works_without_a_paused_silo_and_accepts_it_again()
     {
-        if (OperatingSystem.IsWindows()) return;
+        if (OperatingSystem.IsWindows())
+            return;
         await using var federation = await Federation.StartAsync();
         using var two = await federation.ApiOfAsync(2);
         Assert.Equal((0, true), Brief(await federation.AskAsync("put", "a", "1"), "a = 1"));
@@ -53,7 +67,9 @@ public sealed class FederationTests
     [Fact]
     public async Task Every_silo_has_an_api_for_its_operator_only()
     {
-        await using var federation = await Federation.CreateAsync(environment: [("ASPNETCORE_FORWARDEDHEADERS_ENABLED", "true")]);
+        await using var federation = await Federation.CreateAsync(
+            environment: [("ASPNETCORE_FORWARDEDHEADERS_ENABLED", "true")]
+        );
         await federation.StartAllAsync();
         using var one = await federation.ApiOfAsync(1);
         using var three = await federation.ApiOfAsync(3);
@@ -78,7 +94,11 @@ public sealed class FederationTests
     public async Task A_program_connects_with_the_folder_of_a_client()
     {
         await using var federation = await Federation.StartAsync();
-        await using var client = await PbftClient.ConnectAsync(federation.PathOf("client"), new() { RequestTimeout = SafetyNet.Limit }, Cancelled);
+        await using var client = await PbftClient.ConnectAsync(
+            federation.PathOf("client"),
+            new() { RequestTimeout = SafetyNet.Limit },
+            Cancelled
+        );
 
         await new KeyValueClient(client).PutAsync("greeting", "hello"u8.ToArray(), cancellationToken: Cancelled);
 
@@ -91,7 +111,16 @@ public sealed class FederationTests
     {
         await using var federation = await Federation.StartAsync();
         var bob = federation.PathOf("bob");
-        await Federation.RunAsync("keys", "client", "--name", "bob", "--out", bob, "--cluster", federation.PathOf("cluster.json"));
+        await Federation.RunAsync(
+            "keys",
+            "client",
+            "--name",
+            "bob",
+            "--out",
+            bob,
+            "--cluster",
+            federation.PathOf("cluster.json")
+        );
 
         var stranger = await Federation.RunAsync("put", "a", "b", "--config", bob, "--timeout", "50");
         var allowed = await federation.AskAsync("keys", "allow", bob);
@@ -101,7 +130,12 @@ public sealed class FederationTests
         await federation.StartAsync(3); // it learns the list from its journal
         var (_, list) = await federation.AskAsync("keys", "list", "--json");
         var clients = JsonDocument.Parse(list).RootElement;
-        var id = clients.GetProperty("clients").EnumerateArray().Single(static client => client.GetProperty("name").GetString() == "bob").GetProperty("client").GetString()!;
+        var id = clients
+            .GetProperty("clients")
+            .EnumerateArray()
+            .Single(static client => client.GetProperty("name").GetString() == "bob")
+            .GetProperty("client")
+            .GetString()!;
         var removed = await federation.AskAsync("keys", "remove", id, "--json");
         var former = await Federation.RunAsync("put", "a", "c", "--config", bob, "--timeout", "50");
 
@@ -118,33 +152,68 @@ public sealed class FederationTests
     [Fact]
     public async Task A_silo_does_not_start_with_an_invalid_configuration_and_says_why()
     {
-        if (OperatingSystem.IsWindows()) return; // file modes
+        if (OperatingSystem.IsWindows())
+            return; // file modes
         await using var federation = await Federation.StartAsync(without: [0, 1, 2, 3]);
         var folder = federation.PathOf("replica-0");
         File.SetUnixFileMode(Path.Combine(folder, "client.pem"), UnixFileMode.UserRead | UnixFileMode.OtherRead);
-        File.Copy(federation.PathOf("replica-1", "certificate.pem"), federation.PathOf("replica-2", "certificate.pem"), overwrite: true);
+        File.Copy(
+            federation.PathOf("replica-1", "certificate.pem"),
+            federation.PathOf("replica-2", "certificate.pem"),
+            overwrite: true
+        );
         await File.WriteAllTextAsync(federation.PathOf("replica-3", "cluster.json"), "{}", Cancelled);
 
         await ExpectAsync("chmod 600", "--config", folder);
         await ExpectAsync("has the key", "--config", federation.PathOf("replica-2"));
         await ExpectAsync("The cluster file is not valid", "--config", federation.PathOf("replica-3"));
         await ExpectAsync("belongs to replica 1", "--replica", "0", "--config", federation.PathOf("replica-1"));
-        await ExpectAsync("Pbft:LogWindow ('999') must be the same for all replicas", "--config", federation.PathOf("replica-1"), "--Pbft:LogWindow=999");
-        await ExpectAsync("Links:Listen ('here')", "--config", federation.PathOf("replica-1"), "--Pbft:Links:Listen=here");
+        await ExpectAsync(
+            "Pbft:LogWindow ('999') must be the same for all replicas",
+            "--config",
+            federation.PathOf("replica-1"),
+            "--Pbft:LogWindow=999"
+        );
+        await ExpectAsync(
+            "Links:Listen ('here')",
+            "--config",
+            federation.PathOf("replica-1"),
+            "--Pbft:Links:Listen=here"
+        );
         await ExpectAsync("--replica is for a federation", "--replica", "0");
         await ExpectAsync("There is no folder", "--config", federation.PathOf("nowhere"));
     }
 
-    private static Task ExpectAsync(string problem, params string[] arguments) => ProgramProcess.Start("Silo", arguments).AssertRefusesAsync(2, problem);
+    private static Task ExpectAsync(string problem, params string[] arguments) =>
+        ProgramProcess.Start("Silo", arguments).AssertRefusesAsync(2, problem);
 
     private static async Task AssertStrangersSeeNothingAsync(Federation federation)
     {
         var line = await federation[1].LineAsync("  links");
-        using var handler = new HttpClientHandler { ServerCertificateCustomValidationCallback = static (_, shown, _, _) => shown is not null };
-        using var stranger = new HttpClient(handler) { BaseAddress = new(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]) };
-        stranger.DefaultRequestHeaders.Add("X-Forwarded-Proto", "http"); // as if the request had come through the operator's port
+        using var handler = new HttpClientHandler
+        {
+            ServerCertificateCustomValidationCallback = static (_, shown, _, _) => shown is not null,
+        };
+        using var stranger = new HttpClient(handler)
+        {
+            BaseAddress = new(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]),
+        };
+        // As if the request had come through the operator's port.
+        stranger.DefaultRequestHeaders.Add("X-Forwarded-Proto", "http");
         stranger.DefaultRequestHeaders.Host = "localhost";
-        foreach (var path in (string[])["/v1/kv/greeting", "/v1/status", "/v1/links", "/v1/faults", "/v1/replicas/1/fault", "/openapi/v1.json", "/health/ready", "/v1/replicas/0"])
+        foreach (
+            var path in (string[])
+                [
+                    "/v1/kv/greeting",
+                    "/v1/status",
+                    "/v1/links",
+                    "/v1/faults",
+                    "/v1/replicas/1/fault",
+                    "/openapi/v1.json",
+                    "/health/ready",
+                    "/v1/replicas/0",
+                ]
+        )
         {
             using var answer = await stranger.GetAsync(path, Cancelled);
             Assert.Equal(404, (int)answer.StatusCode);
@@ -157,17 +226,32 @@ public sealed class FederationTests
     private static async Task<bool> IsSendingAsync(HttpClient silo, int to)
     {
         var links = await silo.GetFromJsonAsync<JsonElement>("/v1/links", Cancelled);
-        return links.EnumerateArray().Single(link => link.GetProperty("peer").GetInt32() == to).GetProperty("isSending").GetBoolean();
+        return links
+            .EnumerateArray()
+            .Single(link => link.GetProperty("peer").GetInt32() == to)
+            .GetProperty("isSending")
+            .GetBoolean();
     }
 
-    /// <summary>Waits until all replicas that answer have executed the same. The answer needed only f + 1 of them, and a new replica must catch up first.</summary>
-    private static Task SettleAsync(Federation federation) => UntilAsync(async () =>
-    {
-        if (!(await StatusAsync(federation)).TryGetProperty("replicas", out var all)) return false; // nobody answered in time
-        var replicas = all.EnumerateArray().ToArray();
-        var digests = replicas.Select(static replica => replica.GetProperty("stateDigest").GetString()!).Where(static digest => digest.Length > 0).ToArray();
-        return digests.Distinct().Count() == 1 && digests.Length == replicas.Count(static replica => replica.GetProperty("state").GetString() == "Normal");
-    });
+    /// <summary>
+    /// Waits until all replicas that answer have executed the same. The answer needed only f + 1 of them, and a new
+    /// replica must catch up first.
+    /// </summary>
+    private static Task SettleAsync(Federation federation) =>
+        UntilAsync(async () =>
+        {
+            // Nobody answered in time.
+            if (!(await StatusAsync(federation)).TryGetProperty("replicas", out var all))
+                return false;
+            var replicas = all.EnumerateArray().ToArray();
+            var digests = replicas
+                .Select(static replica => replica.GetProperty("stateDigest").GetString()!)
+                .Where(static digest => digest.Length > 0)
+                .ToArray();
+            return digests.Distinct().Count() == 1
+                && digests.Length
+                    == replicas.Count(static replica => replica.GetProperty("state").GetString() == "Normal");
+        });
 
     private static Task UntilAsync(Func<Task<bool>> holds)
     {

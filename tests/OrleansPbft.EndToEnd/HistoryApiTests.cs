@@ -18,9 +18,12 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
         var (_, put) = await Silo.SendAsync(HttpMethod.Put, "/v1/kv/traced", """{"value":"x"}""");
         var id = $"n{put.GetProperty("sequence").GetInt64()}";
 
-        var trace = await DrawnAsync(id, static trace => trace.Complete
-            && trace.Messages.Count(static message => message is { From: >= 0, To: >= 0, ArrivedUs: not null }) >= 3 + 9 + 12
-            && trace.Messages.Count(static message => message is { Kind: "reply", SentUs: not null }) == 4);
+        var trace = await DrawnAsync(id, static trace =>
+            trace.Complete
+            && trace.Messages.Count(static message => message is { From: >= 0, To: >= 0, ArrivedUs: not null })
+                >= 3 + 9 + 12
+            && trace.Messages.Count(static message => message is { Kind: "reply", SentUs: not null }) == 4
+        );
 
         Assert.Equal((4, 1, 3), (trace.Replicas, trace.Tolerated, trace.Quorum));
         Assert.Equal([0, 1, 2, 3], trace.Hosted);
@@ -29,7 +32,9 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
         var (_, list) = await Silo.SendAsync(HttpMethod.Get, "/v1/traces?kind=request&limit=5");
         Assert.InRange(list.GetProperty("items").GetArrayLength(), 1, 5);
         Assert.Contains(list.GetProperty("items").EnumerateArray(), item => item.GetProperty("id").GetString() == id);
-        Assert.All(list.GetProperty("items").EnumerateArray(), static item => Assert.EndsWith("Z", item.GetProperty("start").GetString(), StringComparison.Ordinal));
+        Assert.All(list.GetProperty("items").EnumerateArray(), static item =>
+            Assert.EndsWith("Z", item.GetProperty("start").GetString(), StringComparison.Ordinal)
+        );
         Assert.Equal(200, (await Silo.SendAsync(HttpMethod.Get, "/v1/traces/last")).Status);
     }
 
@@ -77,10 +82,20 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
         await Silo.SendAsync(HttpMethod.Delete, "/v1/replicas/1/fault");
         var made = JsonDocument.Parse(await DataOfAsync(lines, "MadeFaulty")).RootElement;
 
-        Assert.Equal((1, "fault", "replica 1 was made faulty on purpose: slow"), (
-            made.GetProperty("replica").GetInt32(), made.GetProperty("severity").GetString(), made.GetProperty("text").GetString()));
+        Assert.Equal(
+            (1, "fault", "replica 1 was made faulty on purpose: slow"),
+            (
+                made.GetProperty("replica").GetInt32(),
+                made.GetProperty("severity").GetString(),
+                made.GetProperty("text").GetString()
+            )
+        );
         using var again = await OpenAsync(made.GetProperty("id").GetInt64(), listening.Token);
-        Assert.Contains("was healed", await DataOfAsync(Lines(again, listening.Token), "Healed"), StringComparison.Ordinal);
+        Assert.Contains(
+            "was healed",
+            await DataOfAsync(Lines(again, listening.Token), "Healed"),
+            StringComparison.Ordinal
+        );
         var known = await EventListDocument.FetchAsync(Silo.Address, 1000, Cancelled);
         Assert.Contains(known.Items, static what => what.Kind == "Healed");
         Assert.Equal(known.Items.Select(static what => what.Id).Order(), known.Items.Select(static what => what.Id));
@@ -90,13 +105,16 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
     [Fact]
     public async Task Streams_are_bounded_and_end_when_the_silo_stops()
     {
-        await using var silo = await SiloProcess.StartAsync("--Pbft:Http:EventStreamsMax=2");
+        await using var silo = await SiloProcess.StartAsync("--Pbft:Http:MaxEventStreams=2");
         using var one = await OpenAsync(silo, null, Cancelled);
         using var two = await OpenAsync(silo, null, Cancelled);
         using var three = await OpenAsync(silo, null, Cancelled);
 
-        Assert.Equal((HttpStatusCode.OK, HttpStatusCode.OK, HttpStatusCode.TooManyRequests), (one.StatusCode, two.StatusCode, three.StatusCode));
-        Assert.Contains("EventStreamsMax", await three.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
+        Assert.Equal(
+            (HttpStatusCode.OK, HttpStatusCode.OK, HttpStatusCode.TooManyRequests),
+            (one.StatusCode, two.StatusCode, three.StatusCode)
+        );
+        Assert.Contains("MaxEventStreams", await three.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
         one.Dispose();
         await Poll.UntilNoneAsync(async () =>
         {
@@ -116,30 +134,48 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
         {
             var (status, problem) = await silo.SendAsync(HttpMethod.Get, path);
             Assert.Equal(404, status);
-            Assert.Contains("Pbft:Telemetry:Recorder", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+            Assert.Contains(
+                "Pbft:Telemetry:Recorder",
+                problem.GetProperty("detail").GetString(),
+                StringComparison.Ordinal
+            );
         }
     }
 
     private async Task<TraceDocument> DrawnAsync(string id, Predicate<TraceDocument> isDrawn)
     {
         TraceDocument? trace = null;
-        await Poll.UntilNoneAsync(async () => isDrawn(trace = await TraceDocument.FetchAsync(Silo.Address, id, Cancelled)) ? null : $"{id} is drawn: {trace}");
+        await Poll.UntilNoneAsync(async () =>
+            isDrawn(trace = await TraceDocument.FetchAsync(Silo.Address, id, Cancelled))
+                ? null
+                : $"{id} is drawn: {trace}"
+        );
         return trace!;
     }
 
-    private Task<HttpResponseMessage> OpenAsync(long? lastEventId, CancellationToken cancelled) => OpenAsync(Silo, lastEventId, cancelled);
+    private Task<HttpResponseMessage> OpenAsync(long? lastEventId, CancellationToken cancelled) =>
+        OpenAsync(Silo, lastEventId, cancelled);
 
-    private static async Task<HttpResponseMessage> OpenAsync(SiloProcess silo, long? lastEventId, CancellationToken cancelled)
+    private static async Task<HttpResponseMessage> OpenAsync(
+        SiloProcess silo,
+        long? lastEventId,
+        CancellationToken cancelled
+    )
     {
-        using var request = new HttpRequestMessage(HttpMethod.Get, "/v1/events") { Headers = { Accept = { new("text/event-stream") } } };
-        if (lastEventId is { } id) request.Headers.Add("Last-Event-ID", $"{id}");
+        using var request = new HttpRequestMessage(HttpMethod.Get, "/v1/events")
+        {
+            Headers = { Accept = { new("text/event-stream") } },
+        };
+        if (lastEventId is { } id)
+            request.Headers.Add("Last-Event-ID", $"{id}");
         return await silo.Http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancelled).InTime();
     }
 
     private static async IAsyncEnumerator<string> Lines(HttpResponseMessage response, CancellationToken cancelled)
     {
         using var reader = new StreamReader(await response.Content.ReadAsStreamAsync(cancelled));
-        while (await reader.ReadLineAsync(cancelled) is { } line) yield return line;
+        while (await reader.ReadLineAsync(cancelled) is { } line)
+            yield return line;
     }
 
     /// <summary>The next line with this beginning.</summary>
@@ -147,7 +183,8 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
     {
         while (await lines.MoveNextAsync().InTime())
         {
-            if (lines.Current.StartsWith(beginning, StringComparison.Ordinal)) return lines.Current;
+            if (lines.Current.StartsWith(beginning, StringComparison.Ordinal))
+                return lines.Current;
         }
 
         throw new EndOfStreamException($"No line begins with '{beginning}'.");
@@ -160,7 +197,8 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
         {
             await NextAsync(lines, "event: protocol");
             var data = await NextAsync(lines, "data: ");
-            if (data.Contains($"\"kind\":\"{kind}\"", StringComparison.Ordinal)) return data["data: ".Length..];
+            if (data.Contains($"\"kind\":\"{kind}\"", StringComparison.Ordinal))
+                return data["data: ".Length..];
         }
     }
 }

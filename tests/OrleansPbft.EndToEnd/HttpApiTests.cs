@@ -55,17 +55,32 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     [Fact]
     public async Task A_write_can_depend_on_the_version_and_a_conflict_tells_the_current_one()
     {
-        var (created, first) = await Silo.SendAsync(HttpMethod.Put, "/v1/kv/versioned", """{"value":"1","ifVersion":0}""");
-        var (again, conflict) = await Silo.SendAsync(HttpMethod.Put, "/v1/kv/versioned", """{"value":"2","ifVersion":0}""");
+        var (created, first) = await Silo.SendAsync(
+            HttpMethod.Put,
+            "/v1/kv/versioned",
+            """{"value":"1","ifVersion":0}"""
+        );
+        var (again, conflict) = await Silo.SendAsync(
+            HttpMethod.Put,
+            "/v1/kv/versioned",
+            """{"value":"2","ifVersion":0}"""
+        );
         var version = first.GetProperty("version").GetInt64();
-        var (updated, second) = await Silo.SendAsync(HttpMethod.Put, "/v1/kv/versioned", $$"""{"value":"3","ifVersion":{{version}}}""");
+        var (updated, second) = await Silo.SendAsync(
+            HttpMethod.Put,
+            "/v1/kv/versioned",
+            $$"""{"value":"3","ifVersion":{{version}}}"""
+        );
         var (stale, _) = await Silo.SendAsync(HttpMethod.Delete, $"/v1/kv/versioned?ifVersion={version}");
 
         Assert.Equal((200, 409, 200, 409), (created, again, updated, stale));
         Assert.Equal("conflict", conflict.GetProperty("code").GetString());
         Assert.Equal(version, conflict.GetProperty("version").GetInt64());
         Assert.True(second.GetProperty("version").GetInt64() > version);
-        Assert.Equal("3", (await Silo.SendAsync(HttpMethod.Get, "/v1/kv/versioned")).Body.GetProperty("value").GetString());
+        Assert.Equal(
+            "3",
+            (await Silo.SendAsync(HttpMethod.Get, "/v1/kv/versioned")).Body.GetProperty("value").GetString()
+        );
     }
 
     [Fact]
@@ -83,13 +98,21 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     {
         const int Callers = 64;
 
-        var answers = await Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => Silo.SendAsync(HttpMethod.Post, "/v1/kv/counted/increment", """{"by":3}""")));
+        var answers = await Task.WhenAll(
+            Enumerable
+                .Range(0, Callers)
+                .Select(_ => Silo.SendAsync(HttpMethod.Post, "/v1/kv/counted/increment", """{"by":3}"""))
+        );
 
         Assert.All(answers, answer => Assert.Equal(200, answer.Status));
         Assert.Equal(
             Enumerable.Range(1, Callers).Select(i => 3L * i),
-            answers.Select(answer => answer.Body.GetProperty("value").GetInt64()).Order());
-        Assert.Equal("192", (await Silo.SendAsync(HttpMethod.Get, "/v1/kv/counted")).Body.GetProperty("value").GetString());
+            answers.Select(answer => answer.Body.GetProperty("value").GetInt64()).Order()
+        );
+        Assert.Equal(
+            "192",
+            (await Silo.SendAsync(HttpMethod.Get, "/v1/kv/counted")).Body.GetProperty("value").GetString()
+        );
     }
 
     [Fact]
@@ -98,8 +121,16 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         await Silo.SendAsync(HttpMethod.Put, "/v1/kv/word", """{"value":"word"}""");
         await Silo.SendAsync(HttpMethod.Put, "/v1/kv/brim", """{"value":"9223372036854775807"}""");
 
-        Assert.Equal(1, (await Silo.SendAsync(HttpMethod.Post, "/v1/kv/by-one/increment")).Body.GetProperty("value").GetInt64());
-        Assert.Equal(2, (await Silo.SendAsync(HttpMethod.Post, "/v1/kv/by-one/increment", "{}")).Body.GetProperty("value").GetInt64());
+        Assert.Equal(
+            1,
+            (await Silo.SendAsync(HttpMethod.Post, "/v1/kv/by-one/increment")).Body.GetProperty("value").GetInt64()
+        );
+        Assert.Equal(
+            2,
+            (await Silo.SendAsync(HttpMethod.Post, "/v1/kv/by-one/increment", "{}"))
+                .Body.GetProperty("value")
+                .GetInt64()
+        );
         var (word, notANumber) = await Silo.SendAsync(HttpMethod.Post, "/v1/kv/word/increment");
         var (brim, overflow) = await Silo.SendAsync(HttpMethod.Post, "/v1/kv/brim/increment");
         Assert.Equal((409, "not-a-number"), (word, notANumber.GetProperty("code").GetString()));
@@ -116,12 +147,21 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
 
         var (_, first) = await Silo.SendAsync(HttpMethod.Get, "/v1/kv?prefix=page/&limit=2");
         var next = first.GetProperty("next").GetString();
-        var (_, rest) = await Silo.SendAsync(HttpMethod.Get, $"/v1/kv?prefix=page/&limit=2&after={Uri.EscapeDataString(next!)}");
+        var (_, rest) = await Silo.SendAsync(
+            HttpMethod.Get,
+            $"/v1/kv?prefix=page/&limit=2&after={Uri.EscapeDataString(next!)}"
+        );
 
-        Assert.Equal(["page/a", "page/b"], first.GetProperty("items").EnumerateArray().Select(item => item.GetProperty("key").GetString()));
+        Assert.Equal(
+            ["page/a", "page/b"],
+            first.GetProperty("items").EnumerateArray().Select(item => item.GetProperty("key").GetString())
+        );
         Assert.Equal("page/b", next);
         var last = Assert.Single(rest.GetProperty("items").EnumerateArray());
-        Assert.Equal(("page/c", "of page/c"), (last.GetProperty("key").GetString(), last.GetProperty("value").GetString()));
+        Assert.Equal(
+            ("page/c", "of page/c"),
+            (last.GetProperty("key").GetString(), last.GetProperty("value").GetString())
+        );
         Assert.True(last.GetProperty("version").GetInt64() > 0);
         Assert.Equal(JsonValueKind.Null, rest.GetProperty("next").ValueKind);
     }
@@ -173,8 +213,15 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     [Fact]
     public async Task A_key_of_1024_bytes_is_taken_and_one_of_1025_is_not()
     {
-        Assert.Equal(200, (await Silo.SendAsync(HttpMethod.Put, $"/v1/kv/{new string('k', 1024)}", """{"value":""}""")).Status);
-        var (status, problem) = await Silo.SendAsync(HttpMethod.Put, $"/v1/kv/{new string('k', 1025)}", """{"value":""}""");
+        Assert.Equal(
+            200,
+            (await Silo.SendAsync(HttpMethod.Put, $"/v1/kv/{new string('k', 1024)}", """{"value":""}""")).Status
+        );
+        var (status, problem) = await Silo.SendAsync(
+            HttpMethod.Put,
+            $"/v1/kv/{new string('k', 1025)}",
+            """{"value":""}"""
+        );
 
         Assert.Equal(400, status);
         Assert.Contains("1024 is the most", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
@@ -209,15 +256,26 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     [Fact]
     public async Task Values_up_to_the_size_limit_are_accepted_and_larger_ones_get_413()
     {
-        var most = new string('v', KeyValueStore.ValueBytesMax);
-        const int RequestBytesMax = 256 << 10;
+        var most = new string('v', KeyValueStore.MaxValueBytes);
+        const int MaxRequestBytes = 256 << 10;
 
         Assert.Equal(200, (await Silo.SendAsync(HttpMethod.Put, "/v1/kv/large", $$"""{"value":"{{most}}"}""")).Status);
-        Assert.Equal(most, (await Silo.SendAsync(HttpMethod.Get, "/v1/kv/large")).Body.GetProperty("value").GetString());
+        Assert.Equal(
+            most,
+            (await Silo.SendAsync(HttpMethod.Get, "/v1/kv/large")).Body.GetProperty("value").GetString()
+        );
         var (aboveValue, _) = await Silo.SendAsync(HttpMethod.Put, "/v1/kv/large", $$"""{"value":"{{most}}v"}""");
-        var operation = Convert.ToBase64String(new byte[RequestBytesMax]);
-        var (aboveRequest, problem) = await Silo.SendAsync(HttpMethod.Post, "/v1/operations", $$"""{"operation":"{{operation}}"}""");
-        var (aboveBody, body) = await Silo.SendAsync(HttpMethod.Post, "/v1/operations", $$"""{"operation":"{{operation}}{{operation}}{{operation}}"}""");
+        var operation = Convert.ToBase64String(new byte[MaxRequestBytes]);
+        var (aboveRequest, problem) = await Silo.SendAsync(
+            HttpMethod.Post,
+            "/v1/operations",
+            $$"""{"operation":"{{operation}}"}"""
+        );
+        var (aboveBody, body) = await Silo.SendAsync(
+            HttpMethod.Post,
+            "/v1/operations",
+            $$"""{"operation":"{{operation}}{{operation}}{{operation}}"}"""
+        );
         Assert.Equal((413, 413, 413), (aboveValue, aboveRequest, aboveBody));
         Assert.Equal("too-large", problem.GetProperty("code").GetString());
         Assert.Equal("too-large", body.GetProperty("code").GetString());
@@ -226,7 +284,8 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     [Fact]
     public async Task A_body_above_the_limit_is_answered_and_not_cut_off_while_it_is_being_sent()
     {
-        // The body is larger than the socket buffers, so a client that is cut off can not have finished sending. Repeated on one connection.
+        // The body is larger than the socket buffers, so a client that is cut off can not have finished sending.
+        // Repeated on one connection.
         var body = $$"""{"operation":"{{new string('A', 12 << 20)}}"}""";
         for (var i = 0; i < 10; i++)
         {
@@ -241,7 +300,11 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         await Silo.SendAsync(HttpMethod.Put, "/v1/kv/raw", """{"value":"cooked"}""");
         var operation = Convert.ToBase64String(KeyValueOperation.Get("raw"));
 
-        var (status, answer) = await Silo.SendAsync(HttpMethod.Post, "/v1/operations", $$"""{"operation":"{{operation}}"}""");
+        var (status, answer) = await Silo.SendAsync(
+            HttpMethod.Post,
+            "/v1/operations",
+            $$"""{"operation":"{{operation}}"}"""
+        );
         var (rejected, problem) = await Silo.SendAsync(HttpMethod.Post, "/v1/operations", """{"operation":"zw=="}""");
 
         Assert.Equal(200, status);
@@ -254,10 +317,18 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     [Fact]
     public async Task A_silo_without_grains_says_so_to_a_caller_of_one()
     {
-        var (status, problem) = await Silo.SendAsync(HttpMethod.Post, "/v1/grains", """{"grain":"Account","key":"alice","call":"Balance","args":[]}""");
+        var (status, problem) = await Silo.SendAsync(
+            HttpMethod.Post,
+            "/v1/grains",
+            """{"grain":"Account","key":"alice","call":"Balance","args":[]}"""
+        );
 
         Assert.Equal(400, status);
-        Assert.Contains("There is no grain 'Account' here", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        Assert.Contains(
+            "There is no grain 'Account' here",
+            problem.GetProperty("detail").GetString(),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -266,7 +337,14 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         await Silo.SendAsync(HttpMethod.Put, "/v1/kv/status", """{"value":"x"}""");
         var status = await Silo.SettledStatusAsync();
 
-        Assert.Equal((4, 1, 3), (status.GetProperty("n").GetInt32(), status.GetProperty("f").GetInt32(), status.GetProperty("quorum").GetInt32()));
+        Assert.Equal(
+            (4, 1, 3),
+            (
+                status.GetProperty("n").GetInt32(),
+                status.GetProperty("f").GetInt32(),
+                status.GetProperty("quorum").GetInt32()
+            )
+        );
         Assert.Equal((0, 0), (status.GetProperty("view").GetInt64(), status.GetProperty("primary").GetInt32()));
         var replicas = status.GetProperty("replicas").EnumerateArray().ToArray();
         Assert.Equal([0, 1, 2, 3], replicas.Select(replica => replica.GetProperty("id").GetInt32()));
@@ -286,7 +364,10 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
 
         Assert.Equal(4, cluster.Cluster.Replicas);
         Assert.Equal(["KeyValueStore", "Counter"], cluster.Services);
-        Assert.Equal((await Silo.SendAsync(HttpMethod.Get, "/v1/status")).Body.GetProperty("clusterId").GetString(), cluster.Id.ToString());
+        Assert.Equal(
+            (await Silo.SendAsync(HttpMethod.Get, "/v1/status")).Body.GetProperty("clusterId").GetString(),
+            cluster.Id.ToString()
+        );
     }
 
     [Fact]
@@ -297,14 +378,29 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         Assert.Equal(200, status);
         Assert.Equal(
             [
-                "/v1/cluster", "/v1/events", "/v1/faults", "/v1/grains", "/v1/journal", "/v1/kv", "/v1/kv/{key}", "/v1/kv/{key}/increment", "/v1/live", "/v1/operations",
-                "/v1/replicas/{id}", "/v1/replicas/{id}/fault", "/v1/status", "/v1/traces", "/v1/traces/{id}",
+                "/v1/cluster",
+                "/v1/events",
+                "/v1/faults",
+                "/v1/grains",
+                "/v1/journal",
+                "/v1/kv",
+                "/v1/kv/{key}",
+                "/v1/kv/{key}/increment",
+                "/v1/live",
+                "/v1/operations",
+                "/v1/replicas/{id}",
+                "/v1/replicas/{id}/fault",
+                "/v1/status",
+                "/v1/traces",
+                "/v1/traces/{id}",
             ],
-            document.GetProperty("paths").EnumerateObject().Select(path => path.Name).Order());
+            document.GetProperty("paths").EnumerateObject().Select(path => path.Name).Order()
+        );
         var put = document.GetProperty("paths").GetProperty("/v1/kv/{key}").GetProperty("put");
         Assert.Equal(
             ["200", "400", "409", "413", "422", "429", "503"],
-            put.GetProperty("responses").EnumerateObject().Select(response => response.Name).Order());
+            put.GetProperty("responses").EnumerateObject().Select(response => response.Name).Order()
+        );
     }
 
     [Fact]
@@ -326,7 +422,11 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     [InlineData("PATCH", "/v1/kv/a", 405)]
     [InlineData("PUT", "/v1/kv/", 405)]
     [InlineData("DELETE", "/v1/status", 405)]
-    public async Task An_unknown_path_or_method_gets_a_problem_document_with_a_code(string method, string path, int expected)
+    public async Task An_unknown_path_or_method_gets_a_problem_document_with_a_code(
+        string method,
+        string path,
+        int expected
+    )
     {
         var (status, problem) = await Silo.SendAsync(new(method), path);
 

@@ -1,13 +1,19 @@
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A silo whose disk was wiped has forgotten what it said. It learns in silence until it can contradict nothing, and the others continue.</summary>
+/// <summary>
+/// A silo whose disk was wiped has forgotten what it said. It learns in silence until it can contradict nothing, and
+/// the others continue.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class LostDiskTests
 {
     [Fact]
     public async Task A_silo_that_lost_its_journal_learns_silently_and_then_takes_part_again()
     {
-        await using var federation = await Federation.CreateAsync(keys: Federation.SmallWindow, settings: Federation.Quick);
+        await using var federation = await Federation.CreateAsync(
+            keys: Federation.SmallWindow,
+            settings: Federation.Quick
+        );
         await federation.StartAllAsync();
         await using var load = federation.BeginLoad();
         await load.GoesOnAsync(60);
@@ -41,7 +47,10 @@ public sealed class LostDiskTests
         {
             await federation[replica].SaidAsync("move the file 'founding'");
             await federation.KillAsync(replica);
-            File.Move(Path.Combine(federation.JournalOf(replica), "founding"), federation.PathOf($"replica-{replica}", "volume", $"replica-{replica}", "founding"));
+            File.Move(
+                Path.Combine(federation.JournalOf(replica), "founding"),
+                federation.PathOf($"replica-{replica}", "volume", $"replica-{replica}", "founding")
+            );
             await federation.StartAsync(replica, OnVolume);
         }
 
@@ -57,11 +66,32 @@ public sealed class LostDiskTests
         await federation.SettledAsync();
         await federation.KillAllAsync();
 
-        await Task.WhenAll(federation.StartAsync(0), StartElsewhereAsync(1), StartElsewhereAsync(2), StartElsewhereAsync(3));
+        await Task.WhenAll(
+            federation.StartAsync(0),
+            StartElsewhereAsync(1),
+            StartElsewhereAsync(2),
+            StartElsewhereAsync(3)
+        );
 
         await federation[3].SaidAsync("found neither its journal nor a founding mark");
-        Assert.NotEqual(0, (await Federation.RunAsync("put", "deed", "theirs", "--config", federation.PathOf("client"), "--timeout", "3")).ExitCode);
-        Assert.Equal(["Recovering", "Recovering", "Recovering"], (await federation.StatusAsync()).Replicas.Skip(1).Select(static replica => replica.State));
+        Assert.NotEqual(
+            0,
+            (
+                await Federation.RunAsync(
+                    "put",
+                    "deed",
+                    "theirs",
+                    "--config",
+                    federation.PathOf("client"),
+                    "--timeout",
+                    "3"
+                )
+            ).ExitCode
+        );
+        Assert.Equal(
+            ["Recovering", "Recovering", "Recovering"],
+            (await federation.StatusAsync()).Replicas.Skip(1).Select(static replica => replica.State)
+        );
 
         await federation.KillAllAsync();
         await federation.StartAllAsync();

@@ -3,7 +3,10 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Real partitions between real processes, and paused processes, under load. The others continue, and the affected replicas come back.</summary>
+/// <summary>
+/// Real partitions between real processes, and paused processes, under load. The others continue, and the affected
+/// replicas come back.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClassFixture<NetworkTests.ProxiedFederation>
 {
@@ -11,7 +14,9 @@ public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClas
 
     private Network Network => Federation.Network!;
 
-    /// <summary>Each link has one direction, so one direction alone can fail. Here the primary hears all, but nobody hears it.</summary>
+    /// <summary>
+    /// Each link has one direction, so one direction alone can fail. Here the primary hears all, but nobody hears it.
+    /// </summary>
     [Fact]
     public async Task A_primary_that_cannot_send_is_replaced_and_catches_up_later()
     {
@@ -46,7 +51,9 @@ public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClas
         await Federation.EndAsync(load);
     }
 
-    /// <summary>Two replicas against two. Neither side has a quorum, so nothing is acknowledged, and nothing is decided twice.</summary>
+    /// <summary>
+    /// Two replicas against two. Neither side has a quorum, so nothing is acknowledged, and nothing is decided twice.
+    /// </summary>
     [Fact]
     public async Task Two_halves_of_a_partition_acknowledge_nothing_until_it_heals()
     {
@@ -57,8 +64,13 @@ public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClas
         using var keys = KeyFile.Load(Federation.PathOf("client", ConfigFolder.ClientKey));
         await using var connection = new ClusterConnection(Federation.File, keys);
         await using var client = connection.CreateClient(keys, new() { RequestTimeout = TimeSpan.FromSeconds(3) });
-        await Assert.ThrowsAsync<PbftTimeoutException>(
-            () => new KeyValueClient(client).PutAsync("half", "way"u8.ToArray(), cancellationToken: TestContext.Current.CancellationToken));
+        await Assert.ThrowsAsync<PbftTimeoutException>(() =>
+            new KeyValueClient(client).PutAsync(
+                "half",
+                "way"u8.ToArray(),
+                cancellationToken: TestContext.Current.CancellationToken
+            )
+        );
         Network.Heal();
 
         await load.GoesOnAsync();
@@ -75,7 +87,8 @@ public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClas
 
         for (var other = 0; other < Federation.Replicas; other++)
         {
-            if (other == lost) continue;
+            if (other == lost)
+                continue;
             Network[lost, other].Hold();
             Network[other, lost].Hold();
         }
@@ -92,7 +105,8 @@ public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClas
     [InlineData(false)]
     public async Task The_cluster_works_under_load_without_a_paused_silo_and_accepts_it_again(bool isPrimary)
     {
-        if (OperatingSystem.IsWindows()) return; // Windows has no such signals
+        if (OperatingSystem.IsWindows())
+            return; // Windows has no such signals
         await using var load = Federation.BeginLoad();
         await load.GoesOnAsync();
         var still = ((await Federation.StatusAsync()).Primary + (isPrimary ? 0 : 1)) % Federation.Replicas;
@@ -121,7 +135,11 @@ public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClas
 
         public async ValueTask InitializeAsync()
         {
-            Federation = await Federation.CreateAsync(keys: Federation.SmallWindow, settings: [.. Federation.Quick, SiloProcess.NoRotation], isProxied: true);
+            Federation = await Federation.CreateAsync(
+                keys: Federation.SmallWindow,
+                settings: [.. Federation.Quick, SiloProcess.NoRotation],
+                isProxied: true
+            );
             await Federation.StartAllAsync();
         }
 

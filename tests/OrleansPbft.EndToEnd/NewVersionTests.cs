@@ -17,10 +17,14 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     [Fact]
     public async Task A_local_cluster_takes_new_code_after_a_clean_stop_and_only_then()
     {
-        await using (var killed = await StartAsync(builds.First)) Assert.Equal(100, await PutAsync(killed, 100));
+        await using (var killed = await StartAsync(builds.First))
+            Assert.Equal(100, await PutAsync(killed, 100));
 
-        Assert.Contains("Purses has changed. Nothing was changed, and all data is still there. That code did not stop cleanly",
-            await RefusalAsync(builds.Second), StringComparison.Ordinal);
+        Assert.Contains(
+            "Purses has changed. Nothing was changed, and all data is still there. That code did not stop cleanly",
+            await RefusalAsync(builds.Second),
+            StringComparison.Ordinal
+        );
 
         await using (var previous = await StartAsync(builds.FirstAgain)) // as the message advises
         {
@@ -30,7 +34,8 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
 
         Assert.Matches("Purse/alice: its state cannot be read.*'cents'", await RefusalAsync(builds.Renamed));
 
-        await using (var next = await StartAsync(builds.Second)) Assert.Equal(299, await PutAsync(next, 100));
+        await using (var next = await StartAsync(builds.Second))
+            Assert.Equal(299, await PutAsync(next, 100));
         await using var again = await StartAsync(builds.Second);
         Assert.Equal(398, await PutAsync(again, 100));
     }
@@ -38,18 +43,25 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     [Fact]
     public async Task Another_class_behind_an_injected_service_is_new_code()
     {
-        await using (var killed = await StartAsync(builds.First)) Assert.Equal(100, await PutAsync(killed, 100));
+        await using (var killed = await StartAsync(builds.First))
+            Assert.Equal(100, await PutAsync(killed, 100));
 
-        Assert.Contains("the registration of Purses.IFees has changed. Nothing was changed", await RefusalAsync(builds.First, ("FEES", "one cent")), StringComparison.Ordinal);
+        Assert.Contains(
+            "the registration of Purses.IFees has changed. Nothing was changed",
+            await RefusalAsync(builds.First, ("FEES", "one cent")),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
     public async Task A_clean_stop_saves_the_state_although_the_primary_lost_its_journal()
     {
-        await using (var killed = await StartAsync(builds.First)) Assert.Equal(100, await PutAsync(killed, 100));
+        await using (var killed = await StartAsync(builds.First))
+            Assert.Equal(100, await PutAsync(killed, 100));
         Directory.Delete(Path.Combine(_data.FullName, "replica-0"), recursive: true);
 
-        await using (var previous = await StartAsync(builds.First)) await StopAsync(previous);
+        await using (var previous = await StartAsync(builds.First))
+            await StopAsync(previous);
 
         await using var next = await StartAsync(builds.Second);
         Assert.Equal(199, await PutAsync(next, 100));
@@ -58,10 +70,18 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     [Fact]
     public async Task A_federation_refuses_new_code_and_goes_on_with_the_old()
     {
-        await using var federation = await Federation.CreateAsync(["--service", "Grains"], Federation.Quick, program: builds.First);
+        await using var federation = await Federation.CreateAsync(
+            ["--service", "Grains"],
+            Federation.Quick,
+            program: builds.First
+        );
         await federation.StartAllAsync(without: 0); // so replica 3 takes part in every call
         Assert.Equal(0, (await federation.AskAsync("call", "Purse", "alice", "Put", "100")).ExitCode);
-        await Poll.UntilNoneAsync(async () => (await federation.StatusAsync()).Replicas[3].LastExecuted >= 2 ? null : "replica 3 has not executed the call");
+        await Poll.UntilNoneAsync(async () =>
+            (await federation.StatusAsync()).Replicas[3].LastExecuted >= 2
+                ? null
+                : "replica 3 has not executed the call"
+        );
         federation[3].Signal(ProgramProcess.Terminate);
         Assert.Equal(0, await federation[3].ExitAsync());
         await federation.KillAsync(3);
@@ -70,15 +90,27 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
         await using var refused = federation.BeginAnother(3);
 
         Assert.Equal(1, await refused.ExitAsync());
-        Assert.Contains("A cluster of several processes cannot change its code", refused.Errors, StringComparison.Ordinal);
+        Assert.Contains(
+            "A cluster of several processes cannot change its code",
+            refused.Errors,
+            StringComparison.Ordinal
+        );
         federation.Program = builds.First;
         await federation.StartAsync(3);
-        Assert.StartsWith("200", (await federation.AskAsync("call", "Purse", "alice", "Put", "100")).Output, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "200",
+            (await federation.AskAsync("call", "Purse", "alice", "Put", "100")).Output,
+            StringComparison.Ordinal
+        );
     }
 
     private static async Task<long> PutAsync(SiloProcess silo, long cents)
     {
-        var (_, body) = await silo.SendAsync(HttpMethod.Post, "/v1/grains", $$"""{"grain":"Purse","key":"alice","call":"Put","args":[{{cents}}]}""");
+        var (_, body) = await silo.SendAsync(
+            HttpMethod.Post,
+            "/v1/grains",
+            $$"""{"grain":"Purse","key":"alice","call":"Put","args":[{{cents}}]}"""
+        );
         return body.GetProperty("answer").GetInt64();
     }
 
@@ -91,7 +123,9 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
 
     private Task<SiloProcess> StartAsync(string program) => SiloProcess.StartAsync(Settings, [], program);
 
-    /// <summary>Starts a program that must end at once and leave every byte of the data as it was. Returns its message.</summary>
+    /// <summary>
+    /// Starts a program that must end at once and leave every byte of the data as it was. Returns its message.
+    /// </summary>
     private async Task<string> RefusalAsync(string program, params (string, string)[] environment)
     {
         var before = DigestData();
@@ -102,10 +136,15 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     }
 
     private string[] DigestData() =>
-    [
-        .. _data.EnumerateFiles("*", SearchOption.AllDirectories).Where(static file => file.Name != "owner")
-            .Select(static file => $"{file.FullName} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file.FullName)))}").Order(),
-    ];
+        [
+            .. _data
+                .EnumerateFiles("*", SearchOption.AllDirectories)
+                .Where(static file => file.Name != "owner")
+                .Select(static file =>
+                    $"{file.FullName} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file.FullName)))}"
+                )
+                .Order(),
+        ];
 
     /// <summary>Builds the versions against the libraries that are built already.</summary>
     public sealed class Builds : IAsyncLifetime
@@ -180,10 +219,20 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
             FirstAgain = await BuildAsync("elsewhere", Source, version: "1.10.0-beta");
             Second = await BuildAsync(
                 "second",
-                Source.Replace("{ get; set; }", "{ get; set; }\npublic string Note { get; set; } = \"\";", StringComparison.Ordinal)
+                Source
+                    .Replace(
+                        "{ get; set; }",
+                        "{ get; set; }\npublic string Note { get; set; } = \"\";",
+                        StringComparison.Ordinal
+                    )
                     .Replace("+= cents", "+= cents - 1", StringComparison.Ordinal),
-                version: "1.0.0");
-            Renamed = await BuildAsync("renamed", Source.Replace("Cents", "Balance", StringComparison.Ordinal), version: "1.0.0");
+                version: "1.0.0"
+            );
+            Renamed = await BuildAsync(
+                "renamed",
+                Source.Replace("Cents", "Balance", StringComparison.Ordinal),
+                version: "1.0.0"
+            );
         }
 
         public ValueTask DisposeAsync()
@@ -195,9 +244,13 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
         private async Task<string> BuildAsync(string name, string source, string version)
         {
             var folder = _folder.CreateSubdirectory(name).FullName;
-            var configuration = typeof(Builds).Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
+            var configuration = typeof(Builds)
+                .Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!
+                .Configuration;
             await File.WriteAllTextAsync(Path.Combine(folder, "Program.cs"), source);
-            await File.WriteAllTextAsync(Path.Combine(folder, "Purses.csproj"), $"""
+            await File.WriteAllTextAsync(
+                Path.Combine(folder, "Purses.csproj"),
+                $"""
                 <Project Sdk="Microsoft.NET.Sdk">
                   <PropertyGroup>
                     <OutputType>Exe</OutputType>
@@ -209,17 +262,29 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
                   </PropertyGroup>
                   <ItemGroup>
                     <PackageReference Include="Microsoft.Orleans.Server" Version="{OrleansVersion()}" />
-                    <ProjectReference Include="{Path.Combine(Repository.Root, "src/OrleansPbft.Silo/OrleansPbft.Silo.csproj")}" />
+                    <ProjectReference Include="{Path.Combine(
+                    Repository.Root,
+                    "src/OrleansPbft.Silo/OrleansPbft.Silo.csproj"
+                )}" />
                   </ItemGroup>
                   <Import Project="{Path.Combine(Repository.Root, "eng/Grains.targets")}" />
                 </Project>
-                """);
-            await using var build = ProgramProcess.StartCommand("dotnet", ["build", folder, "-c", configuration, "--no-dependencies", "-nodeReuse:false"]);
+                """
+            );
+            await using var build = ProgramProcess.StartCommand(
+                "dotnet",
+                ["build", folder, "-c", configuration, "--no-dependencies", "-nodeReuse:false"]
+            );
             Assert.True(await build.ExitAsync() == 0, build.Output);
             return Path.Combine(folder, "bin", configuration, "net10.0", "Purses.dll");
         }
 
-        private static string OrleansVersion() => System.Xml.Linq.XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props")).Descendants("PackageVersion")
-            .Single(static package => (string?)package.Attribute("Include") == "Microsoft.Orleans.Server").Attribute("Version")!.Value;
+        private static string OrleansVersion() =>
+            System
+                .Xml.Linq.XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props"))
+                .Descendants("PackageVersion")
+                .Single(static package => (string?)package.Attribute("Include") == "Microsoft.Orleans.Server")
+                .Attribute("Version")!
+                .Value;
     }
 }

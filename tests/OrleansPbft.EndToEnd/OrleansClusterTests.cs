@@ -7,18 +7,28 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Four silo processes are one Orleans cluster, with a replica on each (shape S2). Any of them may be killed, and no client notices more than a delay.</summary>
+/// <summary>
+/// Four silo processes are one Orleans cluster, with a replica on each (shape S2). Any of them may be killed, and no
+/// client notices more than a delay.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class OrleansClusterTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    /// <summary>Each silo is killed in turn, then two at once, then all at once. Nothing that was acknowledged is lost or doubled.</summary>
+    /// <summary>
+    /// Each silo is killed in turn, then two at once, then all at once. Nothing that was acknowledged is lost or
+    /// doubled.
+    /// </summary>
     [Fact]
     [Trait("Category", "Nightly")]
     public async Task Killed_silos_come_back_and_nothing_is_lost_or_doubled()
     {
-        await using var silos = await Federation.CreateAsync(Federation.SmallWindow, Federation.Quick, isOneOrleansCluster: true);
+        await using var silos = await Federation.CreateAsync(
+            Federation.SmallWindow,
+            Federation.Quick,
+            isOneOrleansCluster: true
+        );
         await silos.StartAllAsync();
         await using var load = silos.BeginLoad();
         for (var i = 0; i < Federation.Replicas; i++)
@@ -46,7 +56,11 @@ public sealed class OrleansClusterTests
     [Trait("Category", "Nightly")]
     public async Task A_replica_that_lost_its_disk_takes_part_again()
     {
-        await using var silos = await Federation.CreateAsync(Federation.SmallWindow, Federation.Quick, isOneOrleansCluster: true);
+        await using var silos = await Federation.CreateAsync(
+            Federation.SmallWindow,
+            Federation.Quick,
+            isOneOrleansCluster: true
+        );
         await silos.StartAllAsync();
         await using var load = silos.BeginLoad();
         await load.GoesOnAsync(100);
@@ -61,7 +75,10 @@ public sealed class OrleansClusterTests
     [Fact]
     public async Task Any_silo_shows_what_all_replicas_did_and_says_when_one_is_gone()
     {
-        await using var silos = await Federation.CreateAsync(settings: [.. Federation.Quick, "--Pbft:FaultInjection:Enabled=true"], isOneOrleansCluster: true);
+        await using var silos = await Federation.CreateAsync(
+            settings: [.. Federation.Quick, "--Pbft:FaultInjection:Enabled=true"],
+            isOneOrleansCluster: true
+        );
         await silos.StartAllAsync();
         using var two = await silos.ApiOfAsync(2);
 
@@ -69,8 +86,14 @@ public sealed class OrleansClusterTests
         await Poll.UntilNoneAsync(async () =>
         {
             var (_, put) = await silos.AskAsync("put", "greeting", "hello", "--json");
-            var trace = await TraceDocument.FetchAsync(two.BaseAddress!, $"n{JsonElement.Parse(put).GetProperty("sequence")}", Cancelled);
-            return trace.Hosted is [0, 1, 2, 3] && trace.Messages.Any(static one => one is { From: 1, To: 3, SentUs: not null, ArrivedUs: not null })
+            var trace = await TraceDocument.FetchAsync(
+                two.BaseAddress!,
+                $"n{JsonElement.Parse(put).GetProperty("sequence")}",
+                Cancelled
+            );
+            return
+                trace.Hosted is [0, 1, 2, 3]
+                && trace.Messages.Any(static one => one is { From: 1, To: 3, SentUs: not null, ArrivedUs: not null })
                 ? null
                 : $"silo 2 has the accounts of replicas {string.Join(", ", trace.Hosted)}, and no message from 1 to 3";
         });
@@ -84,7 +107,10 @@ public sealed class OrleansClusterTests
             Assert.Equal(HttpStatusCode.ServiceUnavailable, gone.StatusCode);
             return said.Contains("The silo of the replica cannot be reached.", StringComparison.Ordinal) ? null : said;
         });
-        Assert.Equal("Silent", (await two.GetFromJsonAsync<JsonElement>("/v1/replicas/0", Cancelled)).GetProperty("state").GetString());
+        Assert.Equal(
+            "Silent",
+            (await two.GetFromJsonAsync<JsonElement>("/v1/replicas/0", Cancelled)).GetProperty("state").GetString()
+        );
 
         Assert.Equal(0, (await silos.AskAsync("put", "greeting", "again")).ExitCode);
         var events = await EventListDocument.FetchAsync(two.BaseAddress!, EventListDocument.LimitDefault, Cancelled);
@@ -111,10 +137,16 @@ public sealed class OrleansClusterTests
         taken.Start();
 
         await silos.BeginAnother(0).AssertRefusesAsync(1, "is in use");
-        await silos.BeginAnother(0, "--Pbft:JournalDirectory=copy").AssertRefusesAsync(1, "Replica 0 seems to run already");
-        await others.BeginAnother(3, $"--Pbft:Silos:File={silos.PathOf("silos.json")}").AssertRefusesAsync(1, "Start all silos from folders that were made together.");
+        await silos
+            .BeginAnother(0, "--Pbft:JournalDirectory=copy")
+            .AssertRefusesAsync(1, "Replica 0 seems to run already");
+        await others
+            .BeginAnother(3, $"--Pbft:Silos:File={silos.PathOf("silos.json")}")
+            .AssertRefusesAsync(1, "Start all silos from folders that were made together.");
         await silos.BeginAnother(1).AssertRefusesAsync(2, silos.PathOf("replica-1", ConfigFolder.ReplicaKey));
         await silos.BeginAnother(2).AssertRefusesAsync(1, $"Another program uses port {silos.File.Addresses[2].Port}");
-        await silos.BeginAnother(3, "--Pbft:Silos:File=cluster.json/silos.json").AssertRefusesAsync(1, "The list of this cluster's silos cannot be read");
+        await silos
+            .BeginAnother(3, "--Pbft:Silos:File=cluster.json/silos.json")
+            .AssertRefusesAsync(1, "The list of this cluster's silos cannot be read");
     }
 }

@@ -29,9 +29,14 @@ public sealed class ProcessTests
         Assert.Contains("n = 4, f = 1, quorum = 3", said, StringComparison.Ordinal);
         Assert.Contains($"{silo.Address}openapi/v1.json", said, StringComparison.Ordinal);
         Assert.Contains($"ws://{silo.Address.Authority}/pbft/v1/client", said, StringComparison.Ordinal);
-        Assert.Contains($"put greeting hello --endpoint http://{silo.Address.Authority}\n", said, StringComparison.Ordinal);
+        Assert.Contains(
+            $"put greeting hello --endpoint http://{silo.Address.Authority}\n",
+            said,
+            StringComparison.Ordinal
+        );
         Assert.DoesNotContain("fail:", said, StringComparison.Ordinal);
-        Assert.DoesNotContain(" Orleans.", said, StringComparison.Ordinal); // on a good start, log lines of its libraries help nobody
+        // On a good start, log lines of its libraries help nobody.
+        Assert.DoesNotContain(" Orleans.", said, StringComparison.Ordinal);
         Assert.DoesNotContain("Polly", said, StringComparison.Ordinal);
     }
 
@@ -39,7 +44,8 @@ public sealed class ProcessTests
     [Fact]
     public async Task Orleans_listens_only_on_loopback_and_closes_every_connection()
     {
-        if (!OperatingSystem.IsLinux()) return; // other systems do not tell which process has which port
+        if (!OperatingSystem.IsLinux())
+            return; // other systems do not tell which process has which port
         await using var silo = await SiloProcess.StartAsync();
         await using var another = await SiloProcess.StartAsync(); // on the same machine
         var listening = await ListeningAsync(silo.Process.Id);
@@ -49,7 +55,8 @@ public sealed class ProcessTests
         using var stranger = new TcpClient();
         await stranger.ConnectAsync(orleans, Cancelled);
 
-        Assert.Equal(0, await stranger.GetStream().ReadAsync(new byte[1], Cancelled).AsTask().InTime()); // it closes the connection without an answer
+        // It closes the connection without an answer.
+        Assert.Equal(0, await stranger.GetStream().ReadAsync(new byte[1], Cancelled).AsTask().InTime());
         Assert.Equal(200, (await silo.SendAsync(HttpMethod.Get, "/health/ready")).Status);
     }
 
@@ -72,15 +79,35 @@ public sealed class ProcessTests
     {
         await using var silo = ProgramProcess.Start(
             "Silo",
-            ["--Pbft:Replicas=3", "--Pbft:Http:Sessions=none", "--Pbft:ClientPort:ClientsPerConnectionMax=0", "--replicas=4", "--Urls=here"],
-            ("Pbft__LogWindow", "5"), ("Pbft__Telemetry__SampleRatio", "2"), ("Logging__LogLevel__Default", "Loud"),
-            ("Kestrel__Endpoints__X__Url", "http://0.0.0.0:0"));
+            [
+                "--Pbft:Replicas=3",
+                "--Pbft:Http:Sessions=none",
+                "--Pbft:ClientPort:MaxClientsPerConnection=0",
+                "--replicas=4",
+                "--Urls=here",
+            ],
+            ("Pbft__LogWindow", "5"),
+            ("Pbft__Telemetry__SampleRatio", "2"),
+            ("Logging__LogLevel__Default", "Loud"),
+            ("Kestrel__Endpoints__X__Url", "http://0.0.0.0:0")
+        );
 
         Assert.Equal(2, await silo.ExitAsync());
         Assert.Empty(silo.Output);
-        foreach (var problem in (string[])[
-            "Replicas (3)", "Pbft:Http:Sessions ('none')", "ClientsPerConnectionMax (0)", "--Pbft:replicas", "Urls ('here')",
-            "LogWindow (5)", "SampleRatio (2)", "Logging:LogLevel:Default ('Loud')", "Kestrel:Endpoints"])
+        foreach (
+            var problem in (string[])
+                [
+                    "Replicas (3)",
+                    "Pbft:Http:Sessions ('none')",
+                    "MaxClientsPerConnection (0)",
+                    "--Pbft:replicas",
+                    "Urls ('here')",
+                    "LogWindow (5)",
+                    "SampleRatio (2)",
+                    "Logging:LogLevel:Default ('Loud')",
+                    "Kestrel:Endpoints",
+                ]
+        )
         {
             Assert.Single(silo.Errors.Split('\n'), line => line.Contains(problem, StringComparison.Ordinal));
         }
@@ -101,13 +128,22 @@ public sealed class ProcessTests
     [Fact]
     public async Task The_log_shows_text_from_strangers_in_one_line_and_escapes_it()
     {
-        await using var silo = await SiloProcess.StartAsync("--Logging:LogLevel:Microsoft.AspNetCore.Hosting=Information");
-        using var request = new HttpRequestMessage(HttpMethod.Post, "/v1/%1b%5b2J%0awarn:%20forged") { Content = new ByteArrayContent([]) };
+        await using var silo = await SiloProcess.StartAsync(
+            "--Logging:LogLevel:Microsoft.AspNetCore.Hosting=Information"
+        );
+        using var request = new HttpRequestMessage(HttpMethod.Post, "/v1/%1b%5b2J%0awarn:%20forged")
+        {
+            Content = new ByteArrayContent([]),
+        };
         request.Content.Headers.TryAddWithoutValidation("Content-Type", "\e]0;pwned\a");
 
         using var response = await silo.Http.SendAsync(request, Cancelled);
 
-        Assert.Contains(@"/v1/\u001b[2J\nwarn: forged - \u001b]0;pwned\u0007", await silo.Process.SaidAsync("Request starting"), StringComparison.Ordinal);
+        Assert.Contains(
+            @"/v1/\u001b[2J\nwarn: forged - \u001b]0;pwned\u0007",
+            await silo.Process.SaidAsync("Request starting"),
+            StringComparison.Ordinal
+        );
         Assert.DoesNotContain('\e', silo.Process.Output);
     }
 
@@ -133,7 +169,14 @@ public sealed class ProcessTests
         Assert.Equal(200, status);
         Assert.True(put.GetProperty("replicas").GetArrayLength() >= f + 1);
         var (_, cluster) = await silo.SendAsync(HttpMethod.Get, "/v1/status");
-        Assert.Equal((n, f, quorum), (cluster.GetProperty("n").GetInt32(), cluster.GetProperty("f").GetInt32(), cluster.GetProperty("quorum").GetInt32()));
+        Assert.Equal(
+            (n, f, quorum),
+            (
+                cluster.GetProperty("n").GetInt32(),
+                cluster.GetProperty("f").GetInt32(),
+                cluster.GetProperty("quorum").GetInt32()
+            )
+        );
     }
 
     [Fact]
@@ -146,7 +189,11 @@ public sealed class ProcessTests
 
         Assert.Equal((404, "other-service"), (store, problem.GetProperty("code").GetString()));
         Assert.Equal((400, "rejected"), (malformed, rejected.GetProperty("code").GetString()));
-        Assert.Contains("Counter", (await silo.SendAsync(HttpMethod.Get, "/v1/cluster")).Body.GetProperty("service").GetString(), StringComparison.Ordinal);
+        Assert.Contains(
+            "Counter",
+            (await silo.SendAsync(HttpMethod.Get, "/v1/cluster")).Body.GetProperty("service").GetString(),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -164,13 +211,17 @@ public sealed class ProcessTests
     [Fact]
     public async Task Too_many_operations_at_once_get_429_and_a_time_to_retry_after()
     {
-        await using var silo = await SiloProcess.StartAsync("--Pbft:Http:OperationsInFlightMax=1");
+        await using var silo = await SiloProcess.StartAsync("--Pbft:Http:MaxOperationsInFlight=1");
         using var slow = await ConnectAsync(silo);
-        await slow.GetStream().WriteAsync(
-            "PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n"u8.ToArray(), Cancelled);
+        await slow.GetStream()
+            .WriteAsync(
+                "PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n"u8.ToArray(),
+                Cancelled
+            );
         var goOn = new byte[25];
         await slow.GetStream().ReadExactlyAsync(goOn, Cancelled).AsTask().InTime();
-        Assert.Equal("HTTP/1.1 100 Continue\r\n\r\n"u8.ToArray(), goOn); // the silo is reading its body, so it holds the only place
+        // The silo is reading its body, so it holds the only place.
+        Assert.Equal("HTTP/1.1 100 Continue\r\n\r\n"u8.ToArray(), goOn);
 
         using var answer = await silo.Http.GetAsync("/v1/kv/b", Cancelled);
 
@@ -183,12 +234,17 @@ public sealed class ProcessTests
     [Fact]
     public async Task Idle_connections_are_limited_in_number_and_closed_after_a_while()
     {
-        await using var silo = await SiloProcess.StartAsync("--Pbft:Http:ConnectionsMax=16", "--Pbft:Http:KeepAliveTimeout=00:00:01");
+        await using var silo = await SiloProcess.StartAsync(
+            "--Pbft:Http:MaxConnections=16",
+            "--Pbft:Http:KeepAliveTimeout=00:00:01"
+        );
         var idle = new List<TcpClient>();
-        for (var i = 0; i < 64; i++) idle.Add(await ConnectAsync(silo));
+        for (var i = 0; i < 64; i++)
+            idle.Add(await ConnectAsync(silo));
 
         // The silo ends all of them: those beyond the limit at once, the others after they were silent for too long.
-        foreach (var connection in idle) Assert.Equal(0, await ReadToTheEndAsync(connection));
+        foreach (var connection in idle)
+            Assert.Equal(0, await ReadToTheEndAsync(connection));
 
         Assert.Equal(200, await PutOnceThereIsRoomAsync(silo).InTime());
         idle.ForEach(static connection => connection.Dispose());
@@ -224,9 +280,12 @@ public sealed class ProcessTests
         await using var silo = ProgramProcess.Start(
             "Silo",
             ["--Urls=http://127.0.0.1:0", "--Pbft:Telemetry:Console=true", "--Pbft:Telemetry:SampleRatio=1"],
-            ("DOTNET_ENVIRONMENT", "Development"));
+            ("DOTNET_ENVIRONMENT", "Development")
+        );
         await silo.LineAsync("Serving.");
-        var address = new Uri((await silo.LineAsync("  HTTP API")).Split(' ', StringSplitOptions.RemoveEmptyEntries)[^1]);
+        var address = new Uri(
+            (await silo.LineAsync("  HTTP API")).Split(' ', StringSplitOptions.RemoveEmptyEntries)[^1]
+        );
         using var http = new HttpClient { BaseAddress = address };
         using var put = new StringContent("""{"value":"b"}""", System.Text.Encoding.UTF8, "application/json");
         (await http.PutAsync("/v1/kv/a", put, Cancelled)).EnsureSuccessStatusCode();
@@ -234,7 +293,8 @@ public sealed class ProcessTests
         silo.Signal(ProgramProcess.Terminate);
 
         Assert.Equal(0, await silo.ExitAsync());
-        for (var replica = 0; replica < 4; replica++) Assert.Contains($"    service.name: replica-{replica}\n", silo.Output, StringComparison.Ordinal);
+        for (var replica = 0; replica < 4; replica++)
+            Assert.Contains($"    service.name: replica-{replica}\n", silo.Output, StringComparison.Ordinal);
         foreach (var phase in (string[])["client", "order", "pre-prepare", "prepare", "commit", "execute", "reply"])
         {
             Assert.Matches($@"Activity\.DisplayName: +{phase}\n", silo.Output);
@@ -245,15 +305,18 @@ public sealed class ProcessTests
     private static async Task<IPEndPoint[]> ListeningAsync(int process)
     {
         const string Listening = "0A";
-        var sockets = Directory.EnumerateFileSystemEntries($"/proc/{process}/fd").Select(static file => new FileInfo(file).LinkTarget).ToHashSet();
+        var sockets = Directory
+            .EnumerateFileSystemEntries($"/proc/{process}/fd")
+            .Select(static file => new FileInfo(file).LinkTarget)
+            .ToHashSet();
         var table = await File.ReadAllLinesAsync($"/proc/{process}/net/tcp", Cancelled);
         return
         [
             .. from line in table.Skip(1)
-               let fields = line.Split(' ', StringSplitOptions.RemoveEmptyEntries)
-               where fields[3] == Listening && sockets.Contains($"socket:[{fields[9]}]")
-               let address = fields[1].Split(':')
-               select new IPEndPoint(Convert.ToUInt32(address[0], 16), Convert.ToInt32(address[1], 16)),
+            let fields = line.Split(' ', StringSplitOptions.RemoveEmptyEntries)
+            where fields[3] == Listening && sockets.Contains($"socket:[{fields[9]}]")
+            let address = fields[1].Split(':')
+            select new IPEndPoint(Convert.ToUInt32(address[0], 16), Convert.ToInt32(address[1], 16)),
         ];
     }
 

@@ -14,20 +14,56 @@ public sealed class ReplicatedGrainTests
     [Trait("Category", "Long")]
     public async Task A_register_of_four_companies_survives_any_of_them(bool isOneOrleansCluster)
     {
-        await using var register = await Federation.CreateAsync(["--service", "Grains"], Federation.Quick, isOneOrleansCluster: isOneOrleansCluster, program: "Register");
+        await using var register = await Federation.CreateAsync(
+            ["--service", "Grains"],
+            Federation.Quick,
+            isOneOrleansCluster: isOneOrleansCluster,
+            program: "Register"
+        );
         await register.StartAllAsync();
 
-        var (exitCode, output) = await register.AskAsync("call", "Certificate", "4711", "Issue", "Turbine blade", "2030-12-31");
+        var (exitCode, output) = await register.AskAsync(
+            "call",
+            "Certificate",
+            "4711",
+            "Issue",
+            "Turbine blade",
+            "2030-12-31"
+        );
         Assert.True(exitCode == 0, output);
         await register.KillAsync(0);
         (exitCode, output) = await register.AskAsync("call", "Certificate", "4711", "Show");
         Assert.True(exitCode == 0 && output.Contains("\"part\":\"Turbine blade\"", StringComparison.Ordinal), output);
 
         using var other = await register.ApiOfAsync(2);
-        using var refusal = await other.PostAsJsonAsync("/v1/grains", new { grain = "Certificate", key = "4711", call = "Revoke", args = (string[])["broken"] }, Cancelled);
-        Assert.Contains("Only the issuer can revoke the certificate of 4711.", await refusal.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
+        using var refusal = await other.PostAsJsonAsync(
+            "/v1/grains",
+            new
+            {
+                grain = "Certificate",
+                key = "4711",
+                call = "Revoke",
+                args = (string[])["broken"],
+            },
+            Cancelled
+        );
+        Assert.Contains(
+            "Only the issuer can revoke the certificate of 4711.",
+            await refusal.Content.ReadAsStringAsync(Cancelled),
+            StringComparison.Ordinal
+        );
 
-        using var issued = await other.PostAsJsonAsync("/v1/grains", new { grain = "Certificate", key = "1", call = "Issue", args = (string[])["Bolt", "2030-12-31"] }, Cancelled);
+        using var issued = await other.PostAsJsonAsync(
+            "/v1/grains",
+            new
+            {
+                grain = "Certificate",
+                key = "1",
+                call = "Issue",
+                args = (string[])["Bolt", "2030-12-31"],
+            },
+            Cancelled
+        );
         var answer = await issued.EnsureSuccessStatusCode().Content.ReadFromJsonAsync<JsonElement>(Cancelled);
         Assert.Equal("Bolt", answer.GetProperty("answer").GetProperty("part").GetString());
         Assert.InRange(answer.GetProperty("replicas").GetArrayLength(), 2, 3);

@@ -18,7 +18,8 @@ public sealed class SampleTests
 
             """,
             auction.Output,
-            ignoreLineEndingDifferences: true);
+            ignoreLineEndingDifferences: true
+        );
     }
 
     [Fact]
@@ -47,10 +48,13 @@ public sealed class SampleTests
         var silos = Enumerable.Range(0, 4).Select(i => ProgramProcess.Start("Warehouse", [keys, $"{i}"])).ToArray();
         try
         {
-            foreach (var silo in silos) await silo.LineAsync("Ready.");
+            foreach (var silo in silos)
+                await silo.LineAsync("Ready.");
             await SiloPort.AssertOnlyReplicasGetInAsync(11111, Path.Combine(keys, "replica-1"));
             await ProgramProcess.Start("Warehouse", [keys, "0"]).AssertRefusesAsync(1, "is in use");
-            await ProgramProcess.Start("Warehouse", [keys, "0"], ("Pbft__JournalDirectory", "copy")).AssertRefusesAsync(1, "Replica 0 seems to run already");
+            await ProgramProcess
+                .Start("Warehouse", [keys, "0"], ("Pbft__JournalDirectory", "copy"))
+                .AssertRefusesAsync(1, "Replica 0 seems to run already");
             await ProgramProcess.Start("Warehouse", [keys, "4"]).AssertRefusesAsync(1, "There is no folder");
 
             await silos[1].TypeAsync("apples 5\n"u8.ToArray()); // and the end of its input, so it stops
@@ -61,7 +65,8 @@ public sealed class SampleTests
         }
         finally
         {
-            foreach (var silo in silos) await silo.DisposeAsync();
+            foreach (var silo in silos)
+                await silo.DisposeAsync();
             folder.Delete(recursive: true);
         }
     }

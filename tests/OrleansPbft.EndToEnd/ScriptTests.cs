@@ -6,7 +6,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary><c>eng/federation</c> and <c>eng/cluster</c>, with the commands of docs/guides/running.md. Only the ports and the folder differ.</summary>
+/// <summary>
+/// <c>eng/federation</c> and <c>eng/cluster</c>, with the commands of docs/guides/running.md. Only the ports and the
+/// folder differ.
+/// </summary>
 [Trait("Category", "Nightly")]
 public sealed class ScriptTests : IAsyncDisposable
 {
@@ -31,7 +34,11 @@ public sealed class ScriptTests : IAsyncDisposable
         Assert.Matches("agreed by replicas [1-3], [1-3]", outputs[3]);
         Assert.Contains("greeting = again", outputs[4], StringComparison.Ordinal);
         Assert.Equal(4, Regex.Count(outputs[6], "runs, process"));
-        Assert.Contains("has keys already, so PBFT_PORT, PBFT_HTTP_PORT and PBFT_AUTHENTICATION change nothing", outputs[6], StringComparison.Ordinal);
+        Assert.Contains(
+            "has keys already, so PBFT_PORT, PBFT_HTTP_PORT and PBFT_AUTHENTICATION change nothing",
+            outputs[6],
+            StringComparison.Ordinal
+        );
         Assert.Contains("greeting = again", outputs[7], StringComparison.Ordinal);
         Assert.Contains("n = 4, f = 1, quorum = 3", outputs[8], StringComparison.Ordinal);
         Assert.DoesNotContain("Unreachable", outputs[8], StringComparison.Ordinal);
@@ -68,21 +75,38 @@ public sealed class ScriptTests : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        if (Directory.Exists(Folder)) await RunAsync($"eng/federation stop {Folder}");
+        if (Directory.Exists(Folder))
+            await RunAsync($"eng/federation stop {Folder}");
         _temporary.Delete(recursive: true);
     }
 
     /// <summary>Runs the first block of commands below a heading, and returns what each of them said.</summary>
     private async Task<List<string>> FollowAsync(string heading, string folder)
     {
-        var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "guides", "running.md"), Cancelled);
+        var page = await File.ReadAllTextAsync(
+            Path.Combine(Repository.Root, "docs", "guides", "running.md"),
+            Cancelled
+        );
         var outputs = new List<string>();
-        foreach (var line in page[page.IndexOf(heading, StringComparison.Ordinal)..].Split("```sh\n")[1].Split("```")[0].Trim().Split('\n'))
+        foreach (
+            var line in page[page.IndexOf(heading, StringComparison.Ordinal)..]
+                .Split("```sh\n")[1]
+                .Split("```")[0]
+                .Trim()
+                .Split('\n')
+        )
         {
-            var command = Regex.Replace(line.Split('#')[0], @":508(\d)", port => $":{_first.HttpPort + port.Groups[1].Value[0] - '0'}");
-            outputs.Add(await RunAsync(command
-                .Replace($" {folder}", $" {Folder}", StringComparison.Ordinal)
-                .Replace("dotnet run", "dotnet run --no-build", StringComparison.Ordinal))); // the build of these tests has built them already
+            var command = Regex.Replace(line.Split('#')[0], @":508(\d)", port =>
+                $":{_first.HttpPort + port.Groups[1].Value[0] - '0'}"
+            );
+            outputs.Add(
+                await RunAsync(
+                    command
+                        .Replace($" {folder}", $" {Folder}", StringComparison.Ordinal)
+                        // The build of these tests has built them already.
+                        .Replace("dotnet run", "dotnet run --no-build", StringComparison.Ordinal)
+                )
+            );
         }
 
         return outputs;
@@ -103,7 +127,8 @@ public sealed class ScriptTests : IAsyncDisposable
                 ["Pbft__Client__Endpoint"] = $"http://127.0.0.1:{_first.HttpPort}",
             },
         };
-        foreach (var (name, value) in ProgramProcess.ShortLived) start.Environment[name] = value;
+        foreach (var (name, value) in ProgramProcess.ShortLived)
+            start.Environment[name] = value;
         using var process = Process.Start(start)!;
         var output = process.StandardOutput.ReadToEndAsync(Cancelled);
         var errors = process.StandardError.ReadToEndAsync(Cancelled);

@@ -7,7 +7,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Clients survive a restart of the whole cluster: all replicas are killed during their calls, and every call succeeds once.</summary>
+/// <summary>
+/// Clients survive a restart of the whole cluster: all replicas are killed during their calls, and every call succeeds
+/// once.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class SurvivalTests : IDisposable
 {
@@ -74,17 +77,25 @@ public sealed class SurvivalTests : IDisposable
 
     private static string Text(KeyValueAnswer answer) => Encoding.UTF8.GetString(answer.Result.Value.Span);
 
-    private Task<SiloProcess> StartAsync(string url) => SiloProcess.StartAsync(
-        $"--Urls={url}", "--Pbft:Durability=Sync", $"--Pbft:JournalDirectory={_directory.FullName}");
+    private Task<SiloProcess> StartAsync(string url) =>
+        SiloProcess.StartAsync(
+            $"--Urls={url}",
+            "--Pbft:Durability=Sync",
+            $"--Pbft:JournalDirectory={_directory.FullName}"
+        );
 
-    /// <summary>Waits until the clients have had some more answers, so that the kills come during their calls.</summary>
+    /// <summary>
+    /// Waits until the clients have had some more answers, so that the kills come during their calls.
+    /// </summary>
     private async Task AnswersAsync(Task[] calls)
     {
         var ended = Task.WhenAny(calls);
         for (var i = 0; i < CallsBetween; i++)
         {
             var answer = _answers.WaitAsync(Cancelled);
-            if (await Task.WhenAny(answer, ended).InTime() == ended) await await ended; // a call ends before it is told to only if it fails
+            // A call ends before it is told to only if it fails.
+            if (await Task.WhenAny(answer, ended).InTime() == ended)
+                await await ended;
         }
     }
 
@@ -96,12 +107,17 @@ public sealed class SurvivalTests : IDisposable
         var store = new KeyValueClient(client);
         while (!_isEnding)
         {
-            var together = await Task.WhenAll(Enumerable.Range(0, 3).Select(_ => store.IncrementAsync(Key(number), 1, Cancelled)));
+            var together = await Task.WhenAll(
+                Enumerable.Range(0, 3).Select(_ => store.IncrementAsync(Key(number), 1, Cancelled))
+            );
             Assert.All(together, static answer => Assert.Equal(KeyValueOutcome.Written, answer.Result.Outcome));
 
             // The three may be executed in any order. Each is executed once, so the highest value is their number.
             _acknowledged[number] += together.Length;
-            Assert.Equal(_acknowledged[number], together.Max(static answer => long.Parse(Text(answer), CultureInfo.InvariantCulture)));
+            Assert.Equal(
+                _acknowledged[number],
+                together.Max(static answer => long.Parse(Text(answer), CultureInfo.InvariantCulture))
+            );
             _answers.Release(together.Length);
         }
     }

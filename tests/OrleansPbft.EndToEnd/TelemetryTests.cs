@@ -5,23 +5,37 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>What real processes export, checked with a receiver that OpenTelemetry wrote. The processes also work without a receiver.</summary>
+/// <summary>
+/// What real processes export, checked with a receiver that OpenTelemetry wrote. The processes also work without a
+/// receiver.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class TelemetryTests
 {
     private static readonly string[] AllReplicas = ["0", "1", "2", "3"];
 
     // Prevents view changes, even on a slow machine.
-    private static readonly string[] Patient = ["--Pbft:RequestTimeout=00:00:30", "--Pbft:ViewChangeTimeout=00:00:30", "--Pbft:PrimaryTerm=01:00:00"];
+    private static readonly string[] Patient =
+    [
+        "--Pbft:RequestTimeout=00:00:30",
+        "--Pbft:ViewChangeTimeout=00:00:30",
+        "--Pbft:PrimaryTerm=01:00:00",
+    ];
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    /// <summary>One request is one trace across four processes and the client, with the spans and parents that docs/reference/telemetry.md describes.</summary>
+    /// <summary>
+    /// One request is one trace across four processes and the client, with the spans and parents that
+    /// docs/reference/telemetry.md describes.
+    /// </summary>
     [Fact]
     public async Task One_request_to_a_federation_is_one_trace_across_all_processes()
     {
         await using var receiver = await OtlpReceiver.StartAsync();
-        await using var federation = await Federation.CreateAsync(settings: Patient, environment: receiver.Environment("http/protobuf"));
+        await using var federation = await Federation.CreateAsync(
+            settings: Patient,
+            environment: receiver.Environment("http/protobuf")
+        );
         await federation.StartAllAsync();
 
         var (exitCode, said) = await federation.AskAsync("put", "greeting", "hello");
@@ -41,15 +55,22 @@ public sealed class TelemetryTests
         Assert.Equal("client", client.Name);
 
         // On a slow machine the client sends again, to all, and a backup may forward the request first.
-        string[] parents = [client.Id, .. spans.Where(span => span.Name == "forward" && span.Parent == client.Id).Select(static span => span.Id)];
+        string[] parents =
+        [
+            client.Id,
+            .. spans.Where(span => span.Name == "forward" && span.Parent == client.Id).Select(static span => span.Id),
+        ];
         var order = Assert.Single(spans, span => span.Name == "order" && parents.Contains(span.Parent));
         Assert.Equal("0", order.Replica);
         Assert.Equal(client.Attributes["pbft.sequence"], order.Attributes["pbft.sequence"]);
-        foreach (var phase in new[] { "pre-prepare", "commit", "execute", "reply" }) Assert.Equal(AllReplicas, PhaseOf(order, phase));
-        Assert.InRange(PhaseOf(order, "prepare").Length, 3, 4); // a replica that q COMMITs reach first need not be prepared any more
+        foreach (var phase in new[] { "pre-prepare", "commit", "execute", "reply" })
+            Assert.Equal(AllReplicas, PhaseOf(order, phase));
+        // A replica that q COMMITs reach first need not be prepared any more.
+        Assert.InRange(PhaseOf(order, "prepare").Length, 3, 4);
 
         AssertResources(spans);
-        foreach (var span in spans) Assert.True(span.Nanoseconds.Ended >= span.Nanoseconds.Began, $"{span} ended before it began");
+        foreach (var span in spans)
+            Assert.True(span.Nanoseconds.Ended >= span.Nanoseconds.Began, $"{span} ended before it began");
 
         string[] PhaseOf(OtlpSpan order, string phase)
         {
@@ -61,13 +82,19 @@ public sealed class TelemetryTests
         await AssertMetricsAndLogsAsync(receiver, federation);
     }
 
-    /// <summary>The primary is gone. The request's trace continues in the next view. The view change is one trace of all its replicas, linked to the request.</summary>
+    /// <summary>
+    /// The primary is gone. The request's trace continues in the next view. The view change is one trace of all its
+    /// replicas, linked to the request.
+    /// </summary>
     [Fact]
     [Trait("Category", "Nightly")]
     public async Task A_view_change_has_its_own_trace_with_a_link_to_the_delayed_request()
     {
         await using var receiver = await OtlpReceiver.StartAsync();
-        await using var federation = await Federation.CreateAsync(settings: Federation.Quick, environment: receiver.Environment("http/protobuf"));
+        await using var federation = await Federation.CreateAsync(
+            settings: Federation.Quick,
+            environment: receiver.Environment("http/protobuf")
+        );
         await federation.StartAllAsync(without: 0);
 
         var (exitCode, said) = await federation.AskAsync("put", "greeting", "hello");
@@ -79,8 +106,12 @@ public sealed class TelemetryTests
             var trace = all.FirstOrDefault(static span => span.Name == "client")?.Trace;
             request = [.. all.Where(span => span.Trace == trace)];
             changes = [.. all.Where(static span => span.Name == "view-change" && span.Attributes["pbft.view"] == "1")];
-            var isWhole = request.Any(static span => span.Name == "forward" && span.Attributes["pbft.peer"] == "0")
-                && request.Where(static span => span.Name == "order").All(order => request.Any(span => span.Id == order.Parent)); // each silo exports at its own time
+            var isWhole =
+                request.Any(static span => span.Name == "forward" && span.Attributes["pbft.peer"] == "0")
+                // Each silo exports at its own time.
+                && request
+                    .Where(static span => span.Name == "order")
+                    .All(order => request.Any(span => span.Id == order.Parent));
             return request.Any(static span => span.Name == "client") && isWhole && changes.Length == 3
                 ? null
                 : $"the client's spans, those it was passed on in, and three of the view change; there are:\n{string.Join('\n', all.AsEnumerable())}\n{federation.Logs()}";
@@ -91,9 +122,12 @@ public sealed class TelemetryTests
         Assert.NotEqual(request[0].Trace, changes[0].Trace);
         Assert.All(changes, static span => Assert.Equal("", span.Parent));
         Assert.Contains(changes, change => change.Links.Contains(request[0].Trace));
-        Assert.Contains(changes, static change => change.Attributes["pbft.cause"] is "PrimarySilent" or "NoProgress"); // silence comes first, unless a replica is held up
+        // Silence comes first, unless a replica is held up.
+        Assert.Contains(changes, static change => change.Attributes["pbft.cause"] is "PrimarySilent" or "NoProgress");
         Assert.Contains(request, static span => span.Name == "forward" && span.Attributes["pbft.peer"] == "0");
-        Assert.All(request.Where(static span => span.Name == "order"), static span => Assert.NotEqual("0", span.Replica));
+        Assert.All(request.Where(static span => span.Name == "order"), static span =>
+            Assert.NotEqual("0", span.Replica)
+        );
         var byId = request.ToDictionary(static span => span.Id);
         foreach (var order in request.Where(static span => span.Name == "order"))
         {
@@ -107,10 +141,17 @@ public sealed class TelemetryTests
     {
         const string Trace = "0af7651916cd43dd8448eb211c80319c";
         await using var receiver = await OtlpReceiver.StartAsync();
-        await using var silo = ProgramProcess.Start("Silo", ["--Urls=http://127.0.0.1:0"], receiver.Environment("grpc"));
+        await using var silo = ProgramProcess.Start(
+            "Silo",
+            ["--Urls=http://127.0.0.1:0"],
+            receiver.Environment("grpc")
+        );
         using var http = await HttpOfAsync(silo);
 
-        using var request = new HttpRequestMessage(HttpMethod.Put, "/v1/kv/a") { Content = JsonContent.Create(new { value = "b" }) };
+        using var request = new HttpRequestMessage(HttpMethod.Put, "/v1/kv/a")
+        {
+            Content = JsonContent.Create(new { value = "b" }),
+        };
         request.Headers.Add("traceparent", $"00-{Trace}-b7ad6b7169203331-01");
         using var response = await http.SendAsync(request, Cancelled);
         response.EnsureSuccessStatusCode();
@@ -118,19 +159,39 @@ public sealed class TelemetryTests
         await receiver.UntilAsync(all =>
         {
             spans = [.. all.Where(static span => span.Trace == Trace)];
-            var isWhole = spans.Count(static span => span.Name == "reply") == 4 && spans.Any(static span => span.Parent == "b7ad6b7169203331"); // the span that ends last
-            return isWhole ? null : $"all replies of the trace, and its client; there are:\n{string.Join('\n', all.AsEnumerable())}";
+            // The span that ends last.
+            var isWhole =
+                spans.Count(static span => span.Name == "reply") == 4
+                && spans.Any(static span => span.Parent == "b7ad6b7169203331");
+            return isWhole
+                ? null
+                : $"all replies of the trace, and its client; there are:\n{string.Join('\n', all.AsEnumerable())}";
         });
 
         var client = Assert.Single(spans, static span => span.Name == "client");
         var call = Assert.Single(spans, span => span.Id == client.Parent);
         Assert.Equal(("PUT /v1/kv/{key}", "b7ad6b7169203331"), (call.Name, call.Parent));
-        Assert.All(spans, static span => Assert.Equal(span.Replica.Length > 0 ? $"replica-{span.Replica}" : "orleanspbft-silo", span.Resource["service.name"]));
-        Assert.Equal(AllReplicas, spans.Where(static span => span.Name == "reply").Select(static span => span.Replica).Distinct().Order(StringComparer.Ordinal));
+        Assert.All(spans, static span =>
+            Assert.Equal(
+                span.Replica.Length > 0 ? $"replica-{span.Replica}" : "orleanspbft-silo",
+                span.Resource["service.name"]
+            )
+        );
+        Assert.Equal(
+            AllReplicas,
+            spans
+                .Where(static span => span.Name == "reply")
+                .Select(static span => span.Replica)
+                .Distinct()
+                .Order(StringComparer.Ordinal)
+        );
         Assert.Equal(["grpc"], receiver.Protocols());
     }
 
-    /// <summary>One collector does not run, another accepts everything but never answers. The silo still serves, and stops cleanly.</summary>
+    /// <summary>
+    /// One collector does not run, another accepts everything but never answers. The silo still serves, and stops
+    /// cleanly.
+    /// </summary>
     [Theory]
     [InlineData("grpc", false)]
     [InlineData("http/protobuf", false)]
@@ -142,11 +203,16 @@ public sealed class TelemetryTests
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         var endpoint = listener.LocalEndpoint.ToString();
-        if (!accepts) listener.Stop(); // then it refuses connections; otherwise its backlog accepts them, and nobody reads from them
+        // Then it refuses connections; otherwise its backlog accepts them, and nobody reads from them.
+        if (!accepts)
+            listener.Stop();
         (string, string)[] environment =
         [
-            ("OTEL_EXPORTER_OTLP_ENDPOINT", $"http://{endpoint}"), ("OTEL_EXPORTER_OTLP_PROTOCOL", protocol),
-            ("OTEL_BSP_SCHEDULE_DELAY", "50"), ("OTEL_METRIC_EXPORT_INTERVAL", "100"), ("Pbft__Telemetry__SampleRatio", "1"),
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", $"http://{endpoint}"),
+            ("OTEL_EXPORTER_OTLP_PROTOCOL", protocol),
+            ("OTEL_BSP_SCHEDULE_DELAY", "50"),
+            ("OTEL_METRIC_EXPORT_INTERVAL", "100"),
+            ("Pbft__Telemetry__SampleRatio", "1"),
         ];
         await using var silo = ProgramProcess.Start("Silo", ["--Urls=http://127.0.0.1:0"], environment);
         using var http = await HttpOfAsync(silo);
@@ -157,10 +223,15 @@ public sealed class TelemetryTests
             put.EnsureSuccessStatusCode();
         }
 
-        await using var client = ProgramProcess.Start("Client", ["get", "99", "--endpoint", http.BaseAddress!.ToString()], environment);
+        await using var client = ProgramProcess.Start(
+            "Client",
+            ["get", "99", "--endpoint", http.BaseAddress!.ToString()],
+            environment
+        );
         Assert.Equal(0, await client.ExitAsync());
         Assert.Contains("99 = b", client.Output, StringComparison.Ordinal);
-        if (OperatingSystem.IsWindows()) return; // signals
+        if (OperatingSystem.IsWindows())
+            return; // signals
         silo.Signal(ProgramProcess.Terminate);
         Assert.Equal(0, await silo.ExitAsync());
     }
@@ -169,18 +240,36 @@ public sealed class TelemetryTests
     public async Task A_silo_does_not_start_with_an_invalid_collector_address_or_protocol()
     {
         await using var silo = ProgramProcess.Start(
-            "Silo", ["--Urls=http://127.0.0.1:0"], ("OTEL_EXPORTER_OTLP_ENDPOINT", "localhost"), ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/json"));
+            "Silo",
+            ["--Urls=http://127.0.0.1:0"],
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", "localhost"),
+            ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/json")
+        );
 
         Assert.Equal(2, await silo.ExitAsync());
-        Assert.Contains("OTEL_EXPORTER_OTLP_ENDPOINT ('localhost') must be an address such as http://127.0.0.1:4317.", silo.Errors, StringComparison.Ordinal);
-        Assert.Contains("OTEL_EXPORTER_OTLP_PROTOCOL ('http/json') must be grpc or http/protobuf.", silo.Errors, StringComparison.Ordinal);
+        Assert.Contains(
+            "OTEL_EXPORTER_OTLP_ENDPOINT ('localhost') must be an address such as http://127.0.0.1:4317.",
+            silo.Errors,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "OTEL_EXPORTER_OTLP_PROTOCOL ('http/json') must be grpc or http/protobuf.",
+            silo.Errors,
+            StringComparison.Ordinal
+        );
     }
 
     private static async Task<HttpClient> HttpOfAsync(ProgramProcess silo)
     {
         await silo.LineAsync("Serving.");
         var line = await silo.LineAsync("  HTTP API");
-        return new() { BaseAddress = new(new Uri(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[^1]).GetLeftPart(UriPartial.Authority)), Timeout = SafetyNet.Limit };
+        return new()
+        {
+            BaseAddress = new(
+                new Uri(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[^1]).GetLeftPart(UriPartial.Authority)
+            ),
+            Timeout = SafetyNet.Limit,
+        };
     }
 
     private static void AssertResources(OtlpSpan[] spans)
@@ -192,7 +281,9 @@ public sealed class TelemetryTests
             Assert.Equal(span.Replica, span.Resource["pbft.replica"]);
             Assert.EndsWith($"/replica-{span.Replica}", span.Resource["service.instance.id"], StringComparison.Ordinal);
         });
-        Assert.All(spans.Except(silos), static span => Assert.Equal("orleanspbft-client", span.Resource["service.name"]));
+        Assert.All(spans.Except(silos), static span =>
+            Assert.Equal("orleanspbft-client", span.Resource["service.name"])
+        );
         Assert.All(spans, static span =>
         {
             Assert.Matches(@"^\d+\.\d+\.\d+(-|$)", span.Resource["service.version"]);
@@ -203,24 +294,43 @@ public sealed class TelemetryTests
 
     private static async Task AssertMetricsAndLogsAsync(OtlpReceiver receiver, Federation federation)
     {
-        if (OperatingSystem.IsWindows()) return; // signals
-        for (var i = 0; i < Federation.Replicas; i++) federation[i].Signal(ProgramProcess.Terminate);
-        for (var i = 0; i < Federation.Replicas; i++) Assert.Equal(0, await federation[i].ExitAsync()); // on exit, a silo exports what is left
+        if (OperatingSystem.IsWindows())
+            return; // signals
+        for (var i = 0; i < Federation.Replicas; i++)
+            federation[i].Signal(ProgramProcess.Terminate);
+        // On exit, a silo exports what is left.
+        for (var i = 0; i < Federation.Replicas; i++)
+            Assert.Equal(0, await federation[i].ExitAsync());
 
         var metrics = receiver.Metrics();
         foreach (var replica in AllReplicas)
         {
             var own = metrics.Where(metric => metric.Resource.GetValueOrDefault("pbft.replica") == replica).ToArray();
-            foreach (var (name, unit) in new[]
+            foreach (
+                var (name, unit) in new[]
+                {
+                    ("pbft.phase.duration", "s"),
+                    ("pbft.last_executed", "{sequence}"),
+                    ("pbft.view", "{view}"),
+                    ("pbft.peer.lag", "{sequence}"),
+                    ("pbft.journal.flush.duration", "s"),
+                    ("pbft.journal.written", "By"),
+                    ("pbft.crypto.duration", "s"),
+                    ("pbft.link.queue", "By"),
+                    ("pbft.link.dials", "{dial}"),
+                    ("pbft.replica.state", "{replica}"),
+                }
+            )
             {
-                ("pbft.phase.duration", "s"), ("pbft.last_executed", "{sequence}"), ("pbft.view", "{view}"), ("pbft.peer.lag", "{sequence}"), ("pbft.journal.flush.duration", "s"),
-                ("pbft.journal.written", "By"), ("pbft.crypto.duration", "s"), ("pbft.link.queue", "By"), ("pbft.link.dials", "{dial}"), ("pbft.replica.state", "{replica}"),
-            })
-            {
-                Assert.Contains(own, metric => metric.Name == name && metric.Unit == unit && metric.Description.Length > 0);
+                Assert.Contains(own, metric =>
+                    metric.Name == name && metric.Unit == unit && metric.Description.Length > 0
+                );
             }
 
-            Assert.Contains(receiver.Logs(), log => log.Resource.GetValueOrDefault("pbft.replica") == replica && log.Body.Contains("replica", StringComparison.OrdinalIgnoreCase));
+            Assert.Contains(receiver.Logs(), log =>
+                log.Resource.GetValueOrDefault("pbft.replica") == replica
+                && log.Body.Contains("replica", StringComparison.OrdinalIgnoreCase)
+            );
         }
     }
 }

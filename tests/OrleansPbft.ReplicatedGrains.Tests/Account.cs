@@ -33,7 +33,14 @@ public sealed class AccountState
 }
 
 [GenerateSerializer]
-public sealed record Profile(string Name, decimal Limit, Colour Colour, IReadOnlyList<string> Tags, Dictionary<string, int> Scores, DateOnly? Born = null);
+public sealed record Profile(
+    string Name,
+    decimal Limit,
+    Colour Colour,
+    IReadOnlyList<string> Tags,
+    Dictionary<string, int> Scores,
+    DateOnly? Born = null
+);
 
 public enum Colour
 {
@@ -49,7 +56,8 @@ public sealed class Account(Fees fees) : ReplicatedGrain<AccountState>, IAccount
     {
         await GrainFactory.GetGrain<IAccount>(to).Deposit(cents);
         State.Cents -= cents;
-        if (State.Cents < 0) throw new InvalidOperationException($"{Key} is {-State.Cents} cents short.");
+        if (State.Cents < 0)
+            throw new InvalidOperationException($"{Key} is {-State.Cents} cents short.");
     }
 
     public async Task<string> TryTransfer(string to, long cents)

@@ -6,7 +6,10 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>What a grain's developer may expect. Two replicas execute each call, and must agree.</summary>
 public sealed class CallTests
 {
-    private readonly ReplicatedGrainTester _grains = new(new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider(), typeof(Account));
+    private readonly ReplicatedGrainTester _grains = new(
+        new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider(),
+        typeof(Account)
+    );
 
     private IAccount Alice => _grains.GetGrain<IAccount>("alice");
 
@@ -75,18 +78,44 @@ public sealed class CallTests
 
     [Theory]
     [InlineData("""{"grain":"Accoun","key":"a","call":"Deposit","args":[1]}""", "There is no grain Accoun.")]
-    [InlineData("""{"grain":"Account","key":"a","call":"Steal","args":[1]}""", "The grain Account has no method Steal.")]
-    [InlineData("""{"grain":"Account","key":"a","call":"Deposit","args":[]}""", "The method is Deposit(Int64 cents): Int64, not 0 arguments.")]
-    [InlineData("""{"grain":"Account","key":"a","call":"Deposit","args":["1"]}""", "The method is Deposit(Int64 cents): Int64, and argument 1 is something else.")]
-    [InlineData("""{"grain":"Account","key":"a","call":"Deposit","args":[null]}""", "The method is Deposit(Int64 cents): Int64, and argument 1 is something else.")]
-    [InlineData("""{"grain":"Account","key":"a","call":"Transfer","args":[null,1]}""", "The method is Transfer(String to, Int64 cents), and argument 1 is null.")]
+    [InlineData(
+        """{"grain":"Account","key":"a","call":"Steal","args":[1]}""",
+        "The grain Account has no method Steal."
+    )]
+    [InlineData(
+        """{"grain":"Account","key":"a","call":"Deposit","args":[]}""",
+        "The method is Deposit(Int64 cents): Int64, not 0 arguments."
+    )]
+    [InlineData(
+        """{"grain":"Account","key":"a","call":"Deposit","args":["1"]}""",
+        "The method is Deposit(Int64 cents): Int64, and argument 1 is something else."
+    )]
+    [InlineData(
+        """{"grain":"Account","key":"a","call":"Deposit","args":[null]}""",
+        "The method is Deposit(Int64 cents): Int64, and argument 1 is something else."
+    )]
+    [InlineData(
+        """{"grain":"Account","key":"a","call":"Transfer","args":[null,1]}""",
+        "The method is Transfer(String to, Int64 cents), and argument 1 is null."
+    )]
     [InlineData("""{"grain":"","key":"a","call":"Deposit","args":[]}""", "The call names no grain.")]
-    [InlineData("""{"grain":"Account","key":"a","call":"Deposit","args":[1],"type":"System.Object"}""", "The command is not valid JSON for this service.")]
-    [InlineData("""{"grain":"Account","key":"a","call":"Deposit"}""", "The command is not valid JSON for this service.")]
-    [InlineData("""{"grain":"Account","key":"a","call":"Deposit","args":[1""", "The command is not valid JSON for this service.")]
+    [InlineData(
+        """{"grain":"Account","key":"a","call":"Deposit","args":[1],"type":"System.Object"}""",
+        "The command is not valid JSON for this service."
+    )]
+    [InlineData(
+        """{"grain":"Account","key":"a","call":"Deposit"}""",
+        "The command is not valid JSON for this service."
+    )]
+    [InlineData(
+        """{"grain":"Account","key":"a","call":"Deposit","args":[1""",
+        "The command is not valid JSON for this service."
+    )]
     public void A_wrong_call_gets_a_clear_error(string call, string error)
     {
-        var refusal = Assert.Throws<OperationRejectedException>(() => Apply(CreateService(), System.Text.Encoding.UTF8.GetBytes(call)));
+        var refusal = Assert.Throws<OperationRejectedException>(() =>
+            Apply(CreateService(), System.Text.Encoding.UTF8.GetBytes(call))
+        );
 
         Assert.StartsWith(error, refusal.Message, StringComparison.Ordinal);
     }
@@ -94,12 +123,17 @@ public sealed class CallTests
     [Fact]
     public void Nested_calls_do_not_exhaust_the_stack()
     {
-        byte[] deep = [.. """{"grain":"Account","key":"a","call":"Deposit","args":["""u8, .. Enumerable.Repeat((byte)'[', 200_000)];
+        byte[] deep =
+        [
+            .. """{"grain":"Account","key":"a","call":"Deposit","args":["""u8,
+            .. Enumerable.Repeat((byte)'[', 200_000),
+        ];
 
         Assert.Throws<OperationRejectedException>(() => Apply(CreateService(), deep));
     }
 
-    private static ReplicatedGrainService CreateService() => new(new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider()));
+    private static ReplicatedGrainService CreateService() =>
+        new(new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider()));
 
     private static void Apply(ReplicatedGrainService service, ReadOnlySpan<byte> call) =>
         service.Apply(call, new(new(1), new(1), new(1), 0, 0), new System.Buffers.ArrayBufferWriter<byte>());

@@ -9,7 +9,9 @@ public sealed class ChargeTests
     private const string Stopped = "The call took more than 5000000 steps, so it was stopped.";
 
     private readonly ReplicatedGrainTester _grains = new(
-        new ServiceCollection().AddSingleton<Table>().AddKeyedSingleton<Table>("other").BuildServiceProvider(), typeof(Busy));
+        new ServiceCollection().AddSingleton<Table>().AddKeyedSingleton<Table>("other").BuildServiceProvider(),
+        typeof(Busy)
+    );
 
     private IBusy Busy => _grains.GetGrain<IBusy>("a");
 
@@ -22,7 +24,8 @@ public sealed class ChargeTests
     }
 
     [Fact]
-    public async Task The_name_of_a_reminder_counts() => Assert.Equal(Stopped, (await Assert.ThrowsAsync<OperationRejectedException>(() => Busy.Cancel(6))).Message);
+    public async Task The_name_of_a_reminder_counts() =>
+        Assert.Equal(Stopped, (await Assert.ThrowsAsync<OperationRejectedException>(() => Busy.Cancel(6))).Message);
 
     /// <summary>Only the first replica makes the tables. Each takes more steps than the call has left.</summary>
     [Fact]
@@ -50,7 +53,8 @@ public sealed class Table
     public static long SumOf(int count)
     {
         var sum = 0L;
-        for (var i = 0; i < count; i++) sum += i;
+        for (var i = 0; i < count; i++)
+            sum += i;
         return sum;
     }
 }
@@ -61,19 +65,22 @@ public sealed class Busy([FromKeyedServices("other")] Table other, IServiceProvi
 
     public Task Set(int reminders)
     {
-        for (var i = 0; i < reminders; i++) SetReminder("a", TimeSpan.Zero);
+        for (var i = 0; i < reminders; i++)
+            SetReminder("a", TimeSpan.Zero);
         return Task.CompletedTask;
     }
 
     public Task Cancel(int reminders)
     {
         var name = new string('x', 1_000_000);
-        for (var i = 0; i < reminders; i++) CancelReminder(name);
+        for (var i = 0; i < reminders; i++)
+            CancelReminder(name);
         return Task.CompletedTask;
     }
 
     public async Task Visit(int grains)
     {
-        for (var i = 0; i < grains; i++) await GrainFactory.GetGrain<IBusy>($"{i}").Visit(0);
+        for (var i = 0; i < grains; i++)
+            await GrainFactory.GetGrain<IBusy>($"{i}").Visit(0);
     }
 }

@@ -9,39 +9,70 @@ public sealed class ContractTests
 {
     [Theory]
     [InlineData(typeof(Grain<Dated>), "Box.State.at is of the type DateTime, which replicas could write differently")]
-    [InlineData(typeof(Grain<Deep>), "Box.State.inner[].any is of the type Object, which replicas could write differently")]
-    [InlineData(typeof(Grain<Hashed>), "Box.State.set is of the type ImmutableHashSet<String>, which replicas could write differently")]
+    [InlineData(
+        typeof(Grain<Deep>),
+        "Box.State.inner[].any is of the type Object, which replicas could write differently"
+    )]
+    [InlineData(
+        typeof(Grain<Hashed>),
+        "Box.State.set is of the type ImmutableHashSet<String>, which replicas could write differently"
+    )]
     [InlineData(typeof(Grain<Lost>), "Box.State.names is written, but cannot be read again. Give it a public setter.")]
     [InlineData(typeof(Grain<Converted>), "Box.State.day has a converter, which may write anything. Remove it.")]
     [InlineData(typeof(Grain<Open>), "Box.State.Count is a field, which is not written. Make it a property.")]
-    [InlineData(typeof(Grain<Ordered>), "Box.State.prices is of the type IReadOnlyDictionary<String, Int32>, which replicas could write differently")]
-    [InlineData(typeof(Grain<Parent>), "Box.State.entries[] can be a Child, of which only the Entry would be written. Add [JsonDerivedType(typeof(Child), \"name\")]")]
+    [InlineData(
+        typeof(Grain<Ordered>),
+        "Box.State.prices is of the type IReadOnlyDictionary<String, Int32>, which replicas could write differently"
+    )]
+    [InlineData(
+        typeof(Grain<Parent>),
+        "Box.State.entries[] can be a Child, of which only the Entry would be written. Add [JsonDerivedType(typeof(Child), \"name\")]"
+    )]
     [InlineData(typeof(Twice), "Pair has two methods Put. Give one of them an [Alias].")]
     [InlineData(typeof(Idle), "IIdle.Count returns IAsyncEnumerable<Int32>. Let it return a Task or ValueTask.")]
     [InlineData(typeof(Nothing), "Nothing must implement one interface that is an IReplicatedGrain, not 0.")]
     public void A_grain_that_replicas_could_disagree_about_is_refused(Type grain, string problem)
     {
-        Assert.StartsWith(problem, Assert.Throws<NotSupportedException>(() => Create(grain)).Message, StringComparison.Ordinal);
+        Assert.StartsWith(
+            problem,
+            Assert.Throws<NotSupportedException>(() => Create(grain)).Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
-    public void Two_classes_cannot_be_the_same_grain() => Assert.Equal(
-        "Two classes are the grain Box. Give one of their interfaces an [Alias].",
-        Assert.Throws<NotSupportedException>(() => Create(typeof(Grain<Fine>), typeof(Grain<Finer>))).Message);
+    public void Two_classes_cannot_be_the_same_grain() =>
+        Assert.Equal(
+            "Two classes are the grain Box. Give one of their interfaces an [Alias].",
+            Assert.Throws<NotSupportedException>(() => Create(typeof(Grain<Fine>), typeof(Grain<Finer>))).Message
+        );
 
     [Fact]
     public void The_contract_says_how_to_call_a_grain()
     {
-        var classes = new GrainClasses([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider());
+        var classes = new GrainClasses(
+            [typeof(Account)],
+            new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider()
+        );
 
         Assert.Equal(
-            ["Balance(): Int64", "Close()", "Deposit(Int64 cents): Int64", "Meet(): String", "Rename(Profile profile)", "Transfer(String to, Int64 cents)",
-                "TryTransfer(String to, Int64 cents): String", "Who(): Profile"],
-            Assert.Single(classes.Contracts).Methods.Select(static method => method.ToString()));
+            [
+                "Balance(): Int64",
+                "Close()",
+                "Deposit(Int64 cents): Int64",
+                "Meet(): String",
+                "Rename(Profile profile)",
+                "Transfer(String to, Int64 cents)",
+                "TryTransfer(String to, Int64 cents): String",
+                "Who(): Profile",
+            ],
+            Assert.Single(classes.Contracts).Methods.Select(static method => method.ToString())
+        );
         Assert.Empty(classes.Uncounted);
     }
 
-    private static GrainClasses Create(params Type[] types) => new(types, new ServiceCollection().BuildServiceProvider());
+    private static GrainClasses Create(params Type[] types) =>
+        new(types, new ServiceCollection().BuildServiceProvider());
 
     public interface IBox : IReplicatedGrain
     {

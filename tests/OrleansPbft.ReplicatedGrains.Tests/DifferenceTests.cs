@@ -6,7 +6,10 @@ using OrleansPbft.Grains.Replicated;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>A silo says in what its grains differ from those of the others. The types of <see cref="Old"/> and <see cref="Next"/> have the same names.</summary>
+/// <summary>
+/// A silo says in what its grains differ from those of the others. The types of <see cref="Old"/> and
+/// <see cref="Next"/> have the same names.
+/// </summary>
 public sealed class DifferenceTests
 {
     [Theory]
@@ -17,16 +20,22 @@ public sealed class DifferenceTests
     [InlineData("Lamp: Tone { Warm = 0, Cold = 1 }", "Lamp: Tone { Cold = 0, Warm = 1 }")]
     public void What_differs_is_named(string before, string after)
     {
-        var (mine, theirs) = GrainsKeeper.FindDifference(ContractsOf(typeof(Old.Lamp)), ContractsOf(typeof(Next.Lamp)))!.Value;
+        var (mine, theirs) = GrainsKeeper
+            .FindDifference(ContractsOf(typeof(Old.Lamp)), ContractsOf(typeof(Next.Lamp)))!
+            .Value;
 
         Assert.Contains(before, mine.Split("; "));
         Assert.Contains(after, theirs.Split("; "));
     }
 
     [Fact]
-    public void Equal_grains_do_not_differ() => Assert.Null(GrainsKeeper.FindDifference(ContractsOf(typeof(Old.Lamp)), ContractsOf(typeof(Old.Lamp))));
+    public void Equal_grains_do_not_differ() =>
+        Assert.Null(GrainsKeeper.FindDifference(ContractsOf(typeof(Old.Lamp)), ContractsOf(typeof(Old.Lamp))));
 
-    /// <summary>Any client could otherwise split the replicas' states while the silos are replaced, because sessions keep results.</summary>
+    /// <summary>
+    /// Any client could otherwise split the replicas' states while the silos are replaced, because sessions keep
+    /// results.
+    /// </summary>
     [Fact]
     public void The_list_of_grains_is_never_the_result_of_an_ordered_call()
     {
@@ -36,7 +45,8 @@ public sealed class DifferenceTests
         Assert.Throws<Core.OperationRejectedException>(() => grains.Run(GrainCall.Describe, isReadOnly: false));
     }
 
-    private static GrainContract[] ContractsOf(Type grain) => new GrainClasses([grain], new ServiceCollection().BuildServiceProvider()).Contracts;
+    private static GrainContract[] ContractsOf(Type grain) =>
+        new GrainClasses([grain], new ServiceCollection().BuildServiceProvider()).Contracts;
 
     public static class Old
     {

@@ -16,13 +16,21 @@ public sealed class FirstUseTests
     }
 
     [Fact]
-    public async Task A_grain_that_was_never_written_can_be_read_although_its_members_are_null() => Assert.Equal("not opened yet", await GetShop().Name());
+    public async Task A_grain_that_was_never_written_can_be_read_although_its_members_are_null() =>
+        Assert.Equal("not opened yet", await GetShop().Name());
 
-    /// <summary>Only one replica of a process makes it. If that could fail the call, the replicas would differ.</summary>
+    /// <summary>
+    /// Only one replica of a process makes it. If that could fail the call, the replicas would differ.
+    /// </summary>
     [Fact]
-    public async Task A_singleton_is_made_outside_of_the_call_that_first_needs_it() => Assert.False(await GetShop().WasClerkMadeInCall());
+    public async Task A_singleton_is_made_outside_of_the_call_that_first_needs_it() =>
+        Assert.False(await GetShop().WasClerkMadeInCall());
 
-    private static IShop GetShop() => new ReplicatedGrainTester(new ServiceCollection().AddSingleton<Clerk>().BuildServiceProvider(), typeof(Shop)).GetGrain<IShop>("a");
+    private static IShop GetShop() =>
+        new ReplicatedGrainTester(
+            new ServiceCollection().AddSingleton<Clerk>().BuildServiceProvider(),
+            typeof(Shop)
+        ).GetGrain<IShop>("a");
 
     public sealed class Clerk
     {

@@ -9,7 +9,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>Whatever bytes a client sends, a replica answers with a result or a refusal, and its state stays readable.</summary>
+/// <summary>
+/// Whatever bytes a client sends, a replica answers with a result or a refusal, and its state stays readable.
+/// </summary>
 public sealed class FuzzTests
 {
     private static readonly string[] Calls =
@@ -21,10 +23,29 @@ public sealed class FuzzTests
         """{"grain":"","key":"","call":"Describe","args":[]}""",
     ];
 
-    private static readonly byte[] CutEmoji = """{"grain":"Account","key":"a","call":"Deposit","args":["\ud800"],"id":"a"}"""u8.ToArray();
+    private static readonly byte[] CutEmoji =
+        """{"grain":"Account","key":"a","call":"Deposit","args":["\ud800"],"id":"a"}"""u8.ToArray();
 
     private static readonly string[] Pieces =
-        ["{", "}", "[", "]", ",", ":", "\"", "\\", "null", "1e999", "-0", "99999999999999999999", "\"\\ud800\"", "\"~call/\"", "\"$type\":\"x\",", "\u0000", "\"id\":\"a\","];
+    [
+        "{",
+        "}",
+        "[",
+        "]",
+        ",",
+        ":",
+        "\"",
+        "\\",
+        "null",
+        "1e999",
+        "-0",
+        "99999999999999999999",
+        "\"\\ud800\"",
+        "\"~call/\"",
+        "\"$type\":\"x\",",
+        "\u0000",
+        "\"id\":\"a\",",
+    ];
 
     [Theory]
     [InlineData(1)]
@@ -33,7 +54,9 @@ public sealed class FuzzTests
     public void Any_bytes_get_an_answer(int seed)
     {
         var random = new Random(seed);
-        var service = new ReplicatedGrainService(new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider()));
+        var service = new ReplicatedGrainService(
+            new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider())
+        );
         var done = 0;
         for (var i = 0; i < 10_000; i++)
         {
@@ -43,24 +66,27 @@ public sealed class FuzzTests
                 service.Apply(call, new(new(1), new(i + 1), new(i + 1), 0, 0), new ArrayBufferWriter<byte>());
                 done++;
             }
-            catch (OperationRejectedException)
-            {
-            }
+            catch (OperationRejectedException) { }
 
             try
             {
                 service.Query(call, new ArrayBufferWriter<byte>());
             }
-            catch (OperationRejectedException)
-            {
-            }
+            catch (OperationRejectedException) { }
         }
 
         Assert.InRange(done, 1_000, 9_500); // or it would test only one side
-        Assert.True(new ReplicatedGrainService(new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider())).Restore(service.State.Fork()));
+        Assert.True(
+            new ReplicatedGrainService(
+                new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider())
+            ).Restore(service.State.Fork())
+        );
     }
 
-    /// <summary>Calls have their own reader and writer. The serializer's are the reference, because the digest of a call is part of the state.</summary>
+    /// <summary>
+    /// Calls have their own reader and writer. The serializer's are the reference, because the digest of a call is part
+    /// of the state.
+    /// </summary>
     [Fact]
     public void A_call_is_read_and_written_as_the_serializer_would()
     {
@@ -77,11 +103,14 @@ public sealed class FuzzTests
         var random = new Random(1);
         var all = Calls.Concat(odd).Select(Encoding.UTF8.GetBytes).ToArray();
         var accepted = 0;
-        foreach (var call in all.Concat(Enumerable.Range(0, 20_000).Select(_ => Change(random.GetItems(all, 1)[0], random))))
+        foreach (
+            var call in all.Concat(Enumerable.Range(0, 20_000).Select(_ => Change(random.GetItems(all, 1)[0], random)))
+        )
         {
             var expected = Again<PlainCall>(call);
             Assert.Equal(expected, Again<GrainCall>(call));
-            if (expected.StartsWith('{')) accepted++;
+            if (expected.StartsWith('{'))
+                accepted++;
         }
 
         Assert.InRange(accepted, 100, 19_000);
@@ -97,7 +126,8 @@ public sealed class FuzzTests
             {
                 return Encoding.UTF8.GetString(StateMachine<TCall, JsonElement>.Encode(read));
             }
-            catch (Exception problem) when (problem is JsonException or InvalidOperationException) // an argument has a text that is not Unicode
+            // An argument has a text that is not Unicode.
+            catch (Exception problem) when (problem is JsonException or InvalidOperationException)
             {
                 return problem.GetType().Name;
             }
@@ -116,11 +146,21 @@ public sealed class FuzzTests
             var at = random.Next(bytes.Count);
             switch (random.Next(5))
             {
-                case 0: bytes[at] = (byte)random.Next(256); break;
-                case 1: bytes.RemoveRange(at, Math.Min(random.Next(8), bytes.Count - at)); break;
-                case 2: bytes.RemoveRange(at, bytes.Count - at); break;
-                case 3: bytes.InsertRange(at, bytes.GetRange(at, Math.Min(random.Next(30), bytes.Count - at))); break;
-                default: bytes.InsertRange(at, Encoding.UTF8.GetBytes(Pieces[random.Next(Pieces.Length)])); break;
+                case 0:
+                    bytes[at] = (byte)random.Next(256);
+                    break;
+                case 1:
+                    bytes.RemoveRange(at, Math.Min(random.Next(8), bytes.Count - at));
+                    break;
+                case 2:
+                    bytes.RemoveRange(at, bytes.Count - at);
+                    break;
+                case 3:
+                    bytes.InsertRange(at, bytes.GetRange(at, Math.Min(random.Next(30), bytes.Count - at)));
+                    break;
+                default:
+                    bytes.InsertRange(at, Encoding.UTF8.GetBytes(Pieces[random.Next(Pieces.Length)]));
+                    break;
             }
         }
 
@@ -128,5 +168,10 @@ public sealed class FuzzTests
     }
 
     private sealed record PlainCall(
-        string Grain, string Key, string Call, JsonElement[] Args, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Id = null);
+        string Grain,
+        string Key,
+        string Call,
+        JsonElement[] Args,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Id = null
+    );
 }

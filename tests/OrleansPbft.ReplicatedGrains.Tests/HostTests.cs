@@ -32,7 +32,9 @@ public sealed class HostTests
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
-    /// <summary>The call goes through a gateway, so everything is serialized on the way, and the refusal on the way back.</summary>
+    /// <summary>
+    /// The call goes through a gateway, so everything is serialized on the way, and the refusal on the way back.
+    /// </summary>
     [Fact]
     public async Task An_orleans_client_calls_a_replicated_grain()
     {
@@ -58,21 +60,46 @@ public sealed class HostTests
         Assert.Equal(2, await kettle.Fill(1));
         Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
         Assert.Equal(3, await kettle.WithCallId("a").WithCallId("b").Fill(1));
-        Assert.Equal(1, (await silo.Services.GetRequiredService<GrainClient>().AskAsync( // as over HTTP: the silo's own key has the id
-            new("Kettle", "kitchen", "Fill", [System.Text.Json.JsonElement.Parse("1")], "a"), isReadOnly: false, TestContext.Current.CancellationToken)).Value.GetInt32());
+        // As over HTTP: the silo's own key has the id.
+        Assert.Equal(
+            1,
+            (
+                await silo
+                    .Services.GetRequiredService<GrainClient>()
+                    .AskAsync(
+                        new("Kettle", "kitchen", "Fill", [System.Text.Json.JsonElement.Parse("1")], "a"),
+                        isReadOnly: false,
+                        TestContext.Current.CancellationToken
+                    )
+            ).Value.GetInt32()
+        );
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
-    /// <summary>One of four replicas computes something else, because its code is not deterministic. The next checkpoint finds it, and the event names the grain.</summary>
+    /// <summary>
+    /// One of four replicas computes something else, because its code is not deterministic. The next checkpoint finds
+    /// it, and the event names the grain.
+    /// </summary>
     [Fact]
     public async Task A_grain_that_differs_at_one_replica_is_named()
     {
-        using var silo = await StartAsync(typeof(Odd), static options => options.Protocol = options.Protocol with { CheckpointInterval = 8, LogWindow = 16 });
+        using var silo = await StartAsync(typeof(Odd), static options =>
+            options.Protocol = options.Protocol with { CheckpointInterval = 8, LogWindow = 16 }
+        );
         var client = silo.Services.GetRequiredService<GrainClient>();
         var history = silo.Services.GetRequiredService<ProtocolHistory>();
 
         var sequence = 0L;
-        while (sequence < 8) sequence = (await client.AskAsync(new("Odd", "a", "Count", []), isReadOnly: false, TestContext.Current.CancellationToken)).Sequence.Value;
+        while (sequence < 8)
+            sequence = (
+                await client.AskAsync(
+                    new("Odd", "a", "Count", []),
+                    isReadOnly: false,
+                    TestContext.Current.CancellationToken
+                )
+            )
+                .Sequence
+                .Value;
 
         await EventuallyAsync(() => Task.FromResult(Events("DifferenceFound").Any()));
         Assert.Equal(8, Assert.Single(Events("StateDiverged")).Sequence);
@@ -96,7 +123,9 @@ public sealed class HostTests
             released.Task.Wait(SafetyNet.Limit, CancellationToken.None);
         });
         var grains = silo.Services.GetRequiredService<IGrainFactory>();
-        var oven = isThroughOrleans ? grains.GetGrain<IOven>("kitchen") : grains.GetPbftClient("Ada").GetGrain<IOven>("kitchen");
+        var oven = isThroughOrleans
+            ? grains.GetGrain<IOven>("kitchen")
+            : grains.GetPbftClient("Ada").GetGrain<IOven>("kitchen");
         using var cancel = new CancellationTokenSource();
 
         var call = oven.Bake(cancel.Token);
@@ -125,9 +154,15 @@ public sealed class HostTests
     [Fact]
     public async Task A_grain_that_replicas_could_disagree_about_stops_the_start()
     {
-        var failure = await Assert.ThrowsAsync<OptionsValidationException>(() => StartAsync(typeof(ContractTests.Grain<ContractTests.Dated>)));
+        var failure = await Assert.ThrowsAsync<OptionsValidationException>(() =>
+            StartAsync(typeof(ContractTests.Grain<ContractTests.Dated>))
+        );
 
-        Assert.StartsWith("Box.State.at is of the type DateTime, ", Assert.Single(failure.Failures), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "Box.State.at is of the type DateTime, ",
+            Assert.Single(failure.Failures),
+            StringComparison.Ordinal
+        );
     }
 
     internal static Task EventuallyAsync(Func<Task<bool>> condition)
@@ -136,16 +171,24 @@ public sealed class HostTests
 
         async Task AskAsync()
         {
-            while (!await condition()) await Task.Delay(50, TestContext.Current.CancellationToken);
+            while (!await condition())
+                await Task.Delay(50, TestContext.Current.CancellationToken);
         }
     }
 
     internal static async Task<IHost> StartAsync(
-        Type grain, Action<PbftOptions>? configure = null, Action<CancellationToken>? hold = null, Action<ISiloBuilder>? add = null)
+        Type grain,
+        Action<PbftOptions>? configure = null,
+        Action<CancellationToken>? hold = null,
+        Action<ISiloBuilder>? add = null
+    )
     {
-        var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { ContentRootPath = AppContext.BaseDirectory });
+        var builder = Host.CreateApplicationBuilder(
+            new HostApplicationBuilderSettings { ContentRootPath = AppContext.BaseDirectory }
+        );
         builder.Logging.SetMinimumLevel(LogLevel.Warning);
-        if (hold is not null) builder.Services.AddSingleton(hold);
+        if (hold is not null)
+            builder.Services.AddSingleton(hold);
         builder.UseOrleans(silo =>
         {
             AddGrain(silo.UseOneProcess().AddPbft(configure), grain);
@@ -156,10 +199,13 @@ public sealed class HostTests
         return host;
     }
 
-    internal static void AddGrain(ISiloBuilder silo, Type grain) => silo.Services.PostConfigure<TypeManifestOptions>(types =>
-    {
-        // Some in this project are bad on purpose.
-        types.InterfaceImplementations.RemoveWhere(static type => type.IsSubclassOf(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain)));
-        types.InterfaceImplementations.Add(grain);
-    });
+    internal static void AddGrain(ISiloBuilder silo, Type grain) =>
+        silo.Services.PostConfigure<TypeManifestOptions>(types =>
+        {
+            // Some in this project are bad on purpose.
+            types.InterfaceImplementations.RemoveWhere(static type =>
+                type.IsSubclassOf(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain))
+            );
+            types.InterfaceImplementations.Add(grain);
+        });
 }

@@ -96,7 +96,10 @@ public sealed class OddState
     public bool IsOdd { get; set; }
 }
 
-/// <summary>Breaks the rules on purpose: a static field is not replicated. So one of four replicas in a process keeps something else.</summary>
+/// <summary>
+/// Breaks the rules on purpose: a static field is not replicated. So one of four replicas in a process keeps something
+/// else.
+/// </summary>
 public sealed class Odd : ReplicatedGrain<OddState>, IOdd
 {
     private static int _calls;

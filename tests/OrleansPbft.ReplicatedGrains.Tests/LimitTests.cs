@@ -21,26 +21,41 @@ public sealed class LimitTests
     [InlineData(nameof(IWild.InsertOften), "The call took memory for more than 16777216 elements, so it was stopped.")]
     [InlineData(nameof(IWild.Search), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.Broadcast), "The call took more than 5000000 steps, so it was stopped.")]
-    [InlineData(nameof(IWild.AppendForever), "The call took memory for more than 16777216 elements, so it was stopped.")]
+    [InlineData(
+        nameof(IWild.AppendForever),
+        "The call took memory for more than 16777216 elements, so it was stopped."
+    )]
     [InlineData(nameof(IWild.Answer), "The result takes more than 8388608 bytes.")]
     [InlineData(nameof(IWild.PileUp), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.StackInLoop), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.FailInBackground), "Nobody waits for this.")]
-    [InlineData(nameof(IWild.CutEmoji), "The value at Wild/a cannot be kept: it has two equal names, perhaps because a surrogate pair in them was cut.")]
-    [InlineData(nameof(IWild.Stack), "The call took more than 1024 bytes on the stack at once, so it was stopped. Use an array.")]
+    [InlineData(
+        nameof(IWild.CutEmoji),
+        "The value at Wild/a cannot be kept: it has two equal names, perhaps because a surrogate pair in them was cut."
+    )]
+    [InlineData(
+        nameof(IWild.Stack),
+        "The call took more than 1024 bytes on the stack at once, so it was stopped. Use an array."
+    )]
     [InlineData(nameof(IWild.CallYourself), "Grains called each other 32 times deep.")]
-    [InlineData(nameof(IWild.Wait), "Wild.Wait waits for something outside. A replicated grain may only wait for other replicated grains.")]
+    [InlineData(
+        nameof(IWild.Wait),
+        "Wild.Wait waits for something outside. A replicated grain may only wait for other replicated grains."
+    )]
     [InlineData(nameof(IWild.Parse), "Wild.Parse failed with FormatException.")]
     public void It_ends_as_an_error(string method, string error)
     {
-        var refusal = Assert.Throws<OperationRejectedException>(() => _grains.Run(new(nameof(Wild), "a", method, []), isReadOnly: false));
+        var refusal = Assert.Throws<OperationRejectedException>(() =>
+            _grains.Run(new(nameof(Wild), "a", method, []), isReadOnly: false)
+        );
 
         Assert.Equal(error, refusal.Message);
     }
 
     /// <summary>Queries over queries take stack when they run. As many as a call may make must fit.</summary>
     [Fact]
-    public void Piled_up_queries_fit_on_the_stack() => _grains.Run(new(nameof(Wild), "few", nameof(IWild.PileUp), []), isReadOnly: false);
+    public void Piled_up_queries_fit_on_the_stack() =>
+        _grains.Run(new(nameof(Wild), "few", nameof(IWild.PileUp), []), isReadOnly: false);
 
     [Fact]
     public async Task A_state_can_have_several_megabytes_but_not_more()
@@ -60,7 +75,9 @@ public sealed class LimitTests
         await _grains.GetGrain<IWild>("a").Grow(5_000_000);
         await _grains.GetGrain<IWild>("b").Grow(5_000_000);
 
-        var refusal = await Assert.ThrowsAsync<OperationRejectedException>(() => _grains.GetGrain<IWild>("a").GrowWith("b"));
+        var refusal = await Assert.ThrowsAsync<OperationRejectedException>(() =>
+            _grains.GetGrain<IWild>("a").GrowWith("b")
+        );
         Assert.Equal("The call took more than 5000000 steps, so it was stopped.", refusal.Message);
     }
 }
@@ -135,9 +152,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
 {
     public Task Spin()
     {
-        while (true)
-        {
-        }
+        while (true) { }
     }
 
     public Task SpinAndCatch()
@@ -148,9 +163,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
             {
                 Deeper(0);
             }
-            catch (OperationRejectedException)
-            {
-            }
+            catch (OperationRejectedException) { }
         }
     }
 
@@ -159,21 +172,24 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
     public Task Allocate()
     {
         var all = new List<byte[]>();
-        for (var i = 0; i < 1000; i++) all.Add(new byte[1 << 20]);
+        for (var i = 0; i < 1000; i++)
+            all.Add(new byte[1 << 20]);
         return Task.FromResult(all);
     }
 
     public Task KeepCopies()
     {
         var (all, list) = (new List<byte[]>(), new List<byte>(new byte[100_000]));
-        while (all.Count < 1000) all.Add(list.ToArray());
+        while (all.Count < 1000)
+            all.Add(list.ToArray());
         return Task.CompletedTask;
     }
 
     public Task Double()
     {
         var text = "12345678";
-        for (var i = 0; i < 100; i++) text += text;
+        for (var i = 0; i < 100; i++)
+            text += text;
         return Task.FromResult(text);
     }
 
@@ -193,14 +209,16 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
     {
         List<int> all = [.. Enumerable.Range(0, 1_000_000)];
         var found = 0;
-        for (var i = 0; i < 100_000; i++) found += all.Contains(-1) ? 1 : 0;
+        for (var i = 0; i < 100_000; i++)
+            found += all.Contains(-1) ? 1 : 0;
         return Task.FromResult(found);
     }
 
     public async Task Broadcast()
     {
         var text = new string('x', 250_000);
-        for (var i = 0; i < 10_000; i++) await GrainFactory.GetGrain<IWild>($"{i}").Receive(text);
+        for (var i = 0; i < 10_000; i++)
+            await GrainFactory.GetGrain<IWild>($"{i}").Receive(text);
     }
 
     public Task Receive(string text)
@@ -212,7 +230,8 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
     public Task AppendForever()
     {
         var (text, part) = (new System.Text.StringBuilder(), new string('x', 100_000));
-        while (true) text.Append(part);
+        while (true)
+            text.Append(part);
     }
 
     public Task<List<string>> Answer() => Task.FromResult(Enumerable.Repeat(new string('x', 100_000), 20_000).ToList());
@@ -220,7 +239,8 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
     public Task PileUp()
     {
         IEnumerable<int> all = [1];
-        for (var i = 0; i < (Key == "few" ? 4_900 : 200_000); i++) all = all.Except([i]);
+        for (var i = 0; i < (Key == "few" ? 4_900 : 200_000); i++)
+            all = all.Except([i]);
         return Task.FromResult(all.Count());
     }
 
@@ -250,7 +270,12 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
 
     public Task CutEmoji()
     {
-        State.Counts = new() { ["😀"[..1]] = 1, ["😃😃"[2..3]] = 2, ["😀"[1..]] = 3 };
+        State.Counts = new()
+        {
+            ["😀"[..1]] = 1,
+            ["😃😃"[2..3]] = 2,
+            ["😀"[1..]] = 3,
+        };
         return Task.CompletedTask;
     }
 

@@ -16,17 +16,29 @@ public sealed class OffsetTests
     public void Grains_and_services_refuse_it(string times)
     {
         Assert.Equal(Refusal, Assert.Throws<OperationRejectedException>(() => Echo(times)).Message);
-        Assert.Equal(Refusal, Assert.Throws<OperationRejectedException>(
-            () => StateMachine<Dictionary<DateTimeOffset, DateTimeOffset?>, int>.Read(System.Text.Encoding.UTF8.GetBytes(times))).Message);
+        Assert.Equal(
+            Refusal,
+            Assert
+                .Throws<OperationRejectedException>(() =>
+                    StateMachine<Dictionary<DateTimeOffset, DateTimeOffset?>, int>.Read(
+                        System.Text.Encoding.UTF8.GetBytes(times)
+                    )
+                )
+                .Message
+        );
     }
 
     [Fact]
-    public void An_offset_is_kept() => Assert.Equal(
-        """{"2030-12-31T00:00:00-05:00":"2030-12-31T00:00:00+00:00","2030-12-31T00:00:00+02:00":null}""",
-        Echo("""{"2030-12-31T00:00:00-05:00":"2030-12-31T00:00:00Z","2030-12-31T00:00:00\u002B02:00":null}"""));
+    public void An_offset_is_kept() =>
+        Assert.Equal(
+            """{"2030-12-31T00:00:00-05:00":"2030-12-31T00:00:00+00:00","2030-12-31T00:00:00+02:00":null}""",
+            Echo("""{"2030-12-31T00:00:00-05:00":"2030-12-31T00:00:00Z","2030-12-31T00:00:00\u002B02:00":null}""")
+        );
 
     private static string Echo(string times) =>
-        new ReplicatedGrainTester(typeof(Diary)).Run(new(nameof(Diary), "a", nameof(IDiary.Echo), [JsonElement.Parse(times)]), isReadOnly: false).GetRawText()
+        new ReplicatedGrainTester(typeof(Diary))
+            .Run(new(nameof(Diary), "a", nameof(IDiary.Echo), [JsonElement.Parse(times)]), isReadOnly: false)
+            .GetRawText()
             .Replace("\\u002B", "+", StringComparison.Ordinal);
 }
 
@@ -37,5 +49,6 @@ public interface IDiary : IReplicatedGrain
 
 public sealed class Diary : ReplicatedGrain, IDiary
 {
-    public Task<Dictionary<DateTimeOffset, DateTimeOffset?>> Echo(Dictionary<DateTimeOffset, DateTimeOffset?> times) => Task.FromResult(times);
+    public Task<Dictionary<DateTimeOffset, DateTimeOffset?>> Echo(Dictionary<DateTimeOffset, DateTimeOffset?> times) =>
+        Task.FromResult(times);
 }

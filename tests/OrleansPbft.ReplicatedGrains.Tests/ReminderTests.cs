@@ -90,7 +90,8 @@ public sealed class Egg : ReplicatedGrain<EggState>, IEgg
     protected override ValueTask OnReminder(string reminder)
     {
         State.Rung++;
-        if (Key == "loud") throw new InvalidOperationException(new('x', 200_000));
+        if (Key == "loud")
+            throw new InvalidOperationException(new('x', 200_000));
         return Key == "broken" ? throw new InvalidOperationException("The egg broke.") : default;
     }
 }

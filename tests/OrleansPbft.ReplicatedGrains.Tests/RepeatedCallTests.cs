@@ -7,7 +7,10 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>A call with an id is executed once, however often its client sends it within a day.</summary>
 public sealed class RepeatedCallTests
 {
-    private readonly ReplicatedGrainTester _grains = new(new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider(), typeof(Account));
+    private readonly ReplicatedGrainTester _grains = new(
+        new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider(),
+        typeof(Account)
+    );
 
     [Fact]
     public void A_repeated_call_returns_the_first_result()
@@ -22,7 +25,10 @@ public sealed class RepeatedCallTests
     {
         var alice = _grains.GetGrain<IAccount>("alice");
 
-        Assert.Equal((10, 20, 10), (await alice.WithCallId("a").Deposit(10), await alice.Deposit(10), await alice.WithCallId("a").Deposit(10)));
+        Assert.Equal(
+            (10, 20, 10),
+            (await alice.WithCallId("a").Deposit(10), await alice.Deposit(10), await alice.WithCallId("a").Deposit(10))
+        );
     }
 
     [Fact]
@@ -31,7 +37,11 @@ public sealed class RepeatedCallTests
         Deposit(10, "a");
 
         var refusal = Assert.Throws<OperationRejectedException>(() => Deposit(11, "a"));
-        Assert.StartsWith("This client has given the id a to another call, which has executed.", refusal.Message, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "This client has given the id a to another call, which has executed.",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
         _grains.Client = new(2);
         Assert.Equal(20, Deposit(10, "a"));
     }
@@ -58,5 +68,8 @@ public sealed class RepeatedCallTests
     private long Deposit(long cents, string? id) => Call("Deposit", id, cents).GetInt64();
 
     private JsonElement Call(string method, string? id, params object[] args) =>
-        _grains.Run(new("Account", "alice", method, [.. args.Select(static one => JsonSerializer.SerializeToElement(one))], id), isReadOnly: false);
+        _grains.Run(
+            new("Account", "alice", method, [.. args.Select(static one => JsonSerializer.SerializeToElement(one))], id),
+            isReadOnly: false
+        );
 }

@@ -5,7 +5,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>The calls of a request share its steps, and the room for results. A call that finds too little left changes nothing, so its client can send it again.</summary>
+/// <summary>
+/// The calls of a request share its steps, and the room for results. A call that finds too little left changes nothing,
+/// so its client can send it again.
+/// </summary>
 public sealed class SharedRequestTests
 {
     private const long Second = 1_000_000;
@@ -16,7 +19,8 @@ public sealed class SharedRequestTests
     private readonly ReminderClock _clock = new();
     private readonly ReplicatedGrainService _service;
 
-    public SharedRequestTests() => _service = new(new([typeof(Wild), typeof(Egg)], new ServiceCollection().BuildServiceProvider()), _clock);
+    public SharedRequestTests() =>
+        _service = new(new([typeof(Wild), typeof(Egg)], new ServiceCollection().BuildServiceProvider()), _clock);
 
     [Fact]
     public void Only_a_call_that_had_all_its_steps_fails()
@@ -35,7 +39,10 @@ public sealed class SharedRequestTests
         Apply(Call(nameof(Wild), nameof(IWild.Grow), 4_000_000), at: 0);
         var size = Call(nameof(Wild), nameof(IWild.Size));
 
-        Assert.Equal(["4000000", "4000000"], Read(new(new() { Cluster = new(4) }, default, _service), out var cost, size, size));
+        Assert.Equal(
+            ["4000000", "4000000"],
+            Read(new(new() { Cluster = new(4) }, default, _service), out var cost, size, size)
+        );
         Assert.InRange(cost, 4_000_000, 4_001_000); // each reads the state, and writes it to see that it is unchanged
     }
 
@@ -69,7 +76,11 @@ public sealed class SharedRequestTests
     {
         Apply(Boil with { Key = "loud" }, at: 0);
 
-        Assert.StartsWith("""{"next":null,"problem":"xxx""", Apply(GrainCall.Remind, at: Second), StringComparison.Ordinal);
+        Assert.StartsWith(
+            """{"next":null,"problem":"xxx""",
+            Apply(GrainCall.Remind, at: Second),
+            StringComparison.Ordinal
+        );
     }
 
     private static GrainCall Call(string grain, string method, params int[] args) =>
@@ -77,7 +88,12 @@ public sealed class SharedRequestTests
 
     private static string[] Read(ReplicatedState state, out long cost, params GrainCall[] calls)
     {
-        Assert.True(OperationResults.TryRead(state.Query(new(new(1), 1, [.. calls.Select(ReplicatedGrainService.Encode)], default), out cost), out var results));
+        Assert.True(
+            OperationResults.TryRead(
+                state.Query(new(new(1), 1, [.. calls.Select(ReplicatedGrainService.Encode)], default), out cost),
+                out var results
+            )
+        );
         return [.. results.Select(static result => result.ToString())];
     }
 
@@ -85,9 +101,12 @@ public sealed class SharedRequestTests
     {
         var before = (_service.State.Root, _clock.Next);
         _service.BeginRequest();
-        if (lacksSteps) Assert.Throws<OperationRejectedException>(() => Apply(Spin, at));
+        if (lacksSteps)
+            Assert.Throws<OperationRejectedException>(() => Apply(Spin, at));
 
-        Assert.Throws<ResultTooLargeException>(() => Apply(call, at, room: lacksSteps ? 1024 : OperationResults.BytesMin(1)));
+        Assert.Throws<ResultTooLargeException>(() =>
+            Apply(call, at, room: lacksSteps ? 1024 : OperationResults.MinBytes(1))
+        );
 
         Assert.Equal(before, (_service.State.Root, _clock.Next));
         _service.BeginRequest();
@@ -99,6 +118,6 @@ public sealed class SharedRequestTests
         results.Start(1, room);
         results.StartResult();
         _service.Apply(ReplicatedGrainService.Encode(call), new(new(1), new(at), new(1), 0, 0), results);
-        return System.Text.Encoding.UTF8.GetString(results.ToArray().AsSpan(OperationResults.BytesMin(1)));
+        return System.Text.Encoding.UTF8.GetString(results.ToArray().AsSpan(OperationResults.MinBytes(1)));
     }
 }

@@ -24,7 +24,10 @@ public sealed class StoredStateTests
     [InlineData(typeof(Purse<long, Colour, RenamedLine>), "'text'")]
     [InlineData(typeof(Purse<long, Colour, ComputedLine>), "'text'")]
     [InlineData(typeof(Purse<long, Colour, IgnoredLine>), "'text'")]
-    [InlineData(typeof(Purse<long, Colour, ShoutedLine>), "the stored value of $.lines[].text would be lost or changed")]
+    [InlineData(
+        typeof(Purse<long, Colour, ShoutedLine>),
+        "the stored value of $.lines[].text would be lost or changed"
+    )]
     [InlineData(typeof(Purse<long, Colour, LineWithoutDefault>), "'memo'")]
     public void A_change_that_would_lose_a_value_is_refused_with_the_name_of_the_property(Type state, string name)
     {
@@ -47,12 +50,16 @@ public sealed class StoredStateTests
                 "Box/alice: there is no grain Box any more. If its interface was renamed, give that [Alias(\"Box\")].",
                 "Clock/hall has the reminder ring, but there is no grain Clock any more. If its interface was renamed, give that [Alias(\"Clock\")].",
             ],
-            StoredStateCheck.FindLosses(none, old.State));
+            StoredStateCheck.FindLosses(none, old.State)
+        );
     }
 
     private static IReadOnlyList<string> FindLosses(Type state)
     {
-        var classes = new GrainClasses([typeof(ContractTests.Grain<>).MakeGenericType(state)], new ServiceCollection().BuildServiceProvider());
+        var classes = new GrainClasses(
+            [typeof(ContractTests.Grain<>).MakeGenericType(state)],
+            new ServiceCollection().BuildServiceProvider()
+        );
         var old = new ReplicatedGrainService(classes);
         old.Values.PutJson("Box/alice", Encoding.UTF8.GetBytes(Stored));
         return StoredStateCheck.FindLosses(classes, old.State);
@@ -99,7 +106,11 @@ public sealed class StoredStateTests
 
     public sealed class ShoutedLine
     {
-        public string Text { get; set => field = value.ToUpperInvariant(); } = "";
+        public string Text
+        {
+            get;
+            set => field = value.ToUpperInvariant();
+        } = "";
     }
 
     public sealed class IgnoredLine

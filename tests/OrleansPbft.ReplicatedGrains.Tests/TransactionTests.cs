@@ -11,7 +11,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>A call that is answered with an error has changed nothing, and what only looks replicated is refused.</summary>
+/// <summary>
+/// A call that is answered with an error has changed nothing, and what only looks replicated is refused.
+/// </summary>
 public sealed class TransactionTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
@@ -29,7 +31,10 @@ public sealed class TransactionTests
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => grains.GetGrain<ITill>("a").Escape(how));
 
         Assert.StartsWith(problem, refusal.Message, StringComparison.Ordinal);
-        Assert.Equal((1, 1), (await grains.GetGrain<IKettle>("kitchen").Fill(1), await grains.GetGrain<ITill>("a").Add(1)));
+        Assert.Equal(
+            (1, 1),
+            (await grains.GetGrain<IKettle>("kitchen").Fill(1), await grains.GetGrain<ITill>("a").Add(1))
+        );
         await silo.StopAsync(Cancelled);
     }
 
@@ -43,8 +48,16 @@ public sealed class TransactionTests
         var direct = await Assert.ThrowsAnyAsync<Exception>(() => teller.Fill(throughClient: false));
         var throughClient = await Assert.ThrowsAnyAsync<Exception>(() => teller.Fill(throughClient: true));
 
-        Assert.StartsWith("IKettle.Fill was called inside an Orleans transaction", direct.GetBaseException().Message, StringComparison.Ordinal);
-        Assert.StartsWith("IClientGrain.Submit was called inside an Orleans transaction", throughClient.GetBaseException().Message, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "IKettle.Fill was called inside an Orleans transaction",
+            direct.GetBaseException().Message,
+            StringComparison.Ordinal
+        );
+        Assert.StartsWith(
+            "IClientGrain.Submit was called inside an Orleans transaction",
+            throughClient.GetBaseException().Message,
+            StringComparison.Ordinal
+        );
         Assert.Equal((0, 1), (await teller.Look(), await grains.GetGrain<IKettle>("kitchen").Fill(1)));
         await silo.StopAsync(Cancelled);
     }
@@ -56,7 +69,10 @@ public sealed class TransactionTests
     [InlineData(typeof(Injected), "Injected asks for an IGrainFactory, whose calls would leave the transaction.")]
     [InlineData(typeof(Joining), "IJoining.Add has [Transaction]")]
     [InlineData(typeof(Activated), "Activated.OnActivateAsync would never be called")]
-    [InlineData(typeof(Numbered), "Numbered is an IGrainWithIntegerKey, but the key of a replicated grain is a string.")]
+    [InlineData(
+        typeof(Numbered),
+        "Numbered is an IGrainWithIntegerKey, but the key of a replicated grain is a string."
+    )]
     public async Task A_grain_that_would_not_do_what_it_seems_to_stops_the_start(Type grain, string problem)
     {
         var failure = await Assert.ThrowsAsync<OptionsValidationException>(() => HostTests.StartAsync(grain));
@@ -77,7 +93,12 @@ public sealed class TransactionTests
 
         Func<Task>[] calls = [() => b.Read(how), () => a.AddAndRead("b", how)];
 
-        foreach (var call in calls) Assert.StartsWith(problem, (await Assert.ThrowsAsync<OperationRejectedException>(call)).Message, StringComparison.Ordinal);
+        foreach (var call in calls)
+            Assert.StartsWith(
+                problem,
+                (await Assert.ThrowsAsync<OperationRejectedException>(call)).Message,
+                StringComparison.Ordinal
+            );
         Assert.Equal((0, 5, 0), (await a.Read(""), await b.Read(""), await grains.GetGrain<ITill>("fees").Read("")));
     }
 
@@ -86,7 +107,10 @@ public sealed class TransactionTests
     {
         var till = Tester().GetGrain<ITill>("a");
 
-        Assert.Equal((0, 2, 2), (await till.AddAndRead("new", ""), await till.AddAndRead("a", ""), await till.Read("")));
+        Assert.Equal(
+            (0, 2, 2),
+            (await till.AddAndRead("new", ""), await till.AddAndRead("a", ""), await till.Read(""))
+        );
     }
 
     [Fact]
@@ -97,7 +121,11 @@ public sealed class TransactionTests
         var nested = await Assert.ThrowsAsync<OperationRejectedException>(() => till.Escape("names a nested call"));
         var read = await Assert.ThrowsAsync<OperationRejectedException>(() => till.WithCallId("a").Read(""));
 
-        Assert.StartsWith("A call between replicated grains cannot have an id.", nested.Message, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "A call between replicated grains cannot have an id.",
+            nested.Message,
+            StringComparison.Ordinal
+        );
         Assert.StartsWith("A call id is for calls that change something.", read.Message, StringComparison.Ordinal);
     }
 
@@ -116,11 +144,18 @@ public sealed class TransactionTests
     public async Task The_silo_logs_a_failed_call_once_with_its_stack()
     {
         using var log = new CapturedLog();
-        using var silo = await HostTests.StartAsync(typeof(Till), add: silo => silo.ConfigureLogging(logging => logging.AddProvider(log)));
+        using var silo = await HostTests.StartAsync(typeof(Till), add: silo =>
+            silo.ConfigureLogging(logging => logging.AddProvider(log))
+        );
 
-        await Assert.ThrowsAsync<PbftOperationException>(() => silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ITill>("a").Escape("has a bug"));
+        await Assert.ThrowsAsync<PbftOperationException>(() =>
+            silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ITill>("a").Escape("has a bug")
+        );
 
-        Assert.Matches(@"(?s)^Till/a\.Escape failed, and has changed nothing.*FormatException.*Till\.Escape.*TransactionTests\.cs", await log.LineAsync("Till/a.Escape"));
+        Assert.Matches(
+            @"(?s)^Till/a\.Escape failed, and has changed nothing.*FormatException.*Till\.Escape.*TransactionTests\.cs",
+            await log.LineAsync("Till/a.Escape")
+        );
         await silo.StopAsync(Cancelled);
     }
 
@@ -132,20 +167,29 @@ public sealed class TransactionTests
         using var factory = LoggerFactory.Create(logging => logging.AddProvider(log));
         var failures = new FailureLog(time, factory.CreateLogger<FailureLog>());
 
-        for (var i = 0; i < 50; i++) failures.Report($"Till/{i}.Add", new FormatException());
+        for (var i = 0; i < 50; i++)
+            failures.Report($"Till/{i}.Add", new FormatException());
         Assert.Equal(1, log.CountOf("failed"));
-        for (var i = 0; i < 50; i++) failures.Report($"Till/a.Method{i}", new FormatException());
+        for (var i = 0; i < 50; i++)
+            failures.Report($"Till/a.Method{i}", new FormatException());
         Assert.Equal(FailureLog.MaxPerPeriod, log.CountOf("failed"));
         time.Advance(FailureLog.Period);
         failures.Report("Till/a.Add", new FormatException());
 
-        Assert.Equal(1, log.CountOf("Till/a.Add failed, and has changed nothing. Reports of failures left out since the last one: 41"));
+        Assert.Equal(
+            1,
+            log.CountOf(
+                "Till/a.Add failed, and has changed nothing. Reports of failures left out since the last one: 41"
+            )
+        );
     }
 
     private static ReplicatedGrainTester Tester() => new(typeof(Till));
 
     private static void AddKettle(ISiloBuilder silo) =>
-        silo.Services.PostConfigure<Orleans.Serialization.Configuration.TypeManifestOptions>(static types => types.InterfaceImplementations.Add(typeof(Kettle)));
+        silo.Services.PostConfigure<Orleans.Serialization.Configuration.TypeManifestOptions>(static types =>
+            types.InterfaceImplementations.Add(typeof(Kettle))
+        );
 
     public interface ITill : IReplicatedGrain
     {
@@ -172,13 +216,20 @@ public sealed class TransactionTests
         public async Task Escape(string how)
         {
             State.Cents -= 100;
-            if (how == "has a bug") State.Cents = int.Parse(how, System.Globalization.CultureInfo.InvariantCulture);
-            if (how == "names a nested call") await GrainFactory.GetGrain<ITill>("b").WithCallId("a").Add(1);
-            if (how == "uses a client") await services.GetRequiredKeyedService<Grains.Clients.SiloClient>(GrainCall.Service).GetGrain<IKettle>("kitchen").Fill(2);
+            if (how == "has a bug")
+                State.Cents = int.Parse(how, System.Globalization.CultureInfo.InvariantCulture);
+            if (how == "names a nested call")
+                await GrainFactory.GetGrain<ITill>("b").WithCallId("a").Add(1);
+            if (how == "uses a client")
+                await services
+                    .GetRequiredKeyedService<Grains.Clients.SiloClient>(GrainCall.Service)
+                    .GetGrain<IKettle>("kitchen")
+                    .Fill(2);
             var call = services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen").Fill(2);
             try
             {
-                if (how != "forgets") await call;
+                if (how != "forgets")
+                    await call;
             }
             catch (OperationRejectedException) when (how == "catches")
             {
@@ -194,10 +245,14 @@ public sealed class TransactionTests
 
         public async Task<int> Read(string how)
         {
-            if (how == "changes its state") State.Cents--;
-            if (how == "calls a writer") await GrainFactory.GetGrain<ITill>("fees").Add(1);
-            if (how == "cancels a reminder") CancelReminder("a");
-            if (how != "clears its state") return State.Cents;
+            if (how == "changes its state")
+                State.Cents--;
+            if (how == "calls a writer")
+                await GrainFactory.GetGrain<ITill>("fees").Add(1);
+            if (how == "cancels a reminder")
+                CancelReminder("a");
+            if (how != "clears its state")
+                return State.Cents;
             ClearState();
             return 0;
         }
@@ -215,7 +270,11 @@ public sealed class TransactionTests
     public sealed class Teller : Grain, ITeller
     {
         public Task<int> Fill(bool throughClient) =>
-            (throughClient ? GrainFactory.GetPbftClient("a").GetGrain<IKettle>("kitchen") : GrainFactory.GetGrain<IKettle>("kitchen")).Fill(2);
+            (
+                throughClient
+                    ? GrainFactory.GetPbftClient("a").GetGrain<IKettle>("kitchen")
+                    : GrainFactory.GetGrain<IKettle>("kitchen")
+            ).Fill(2);
 
         public Task<int> Look() => GrainFactory.GetGrain<IKettle>("kitchen").Litres();
     }

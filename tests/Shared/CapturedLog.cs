@@ -18,18 +18,26 @@ internal sealed class CapturedLog : ILoggerProvider, ILogger
     {
         lock (_gate)
         {
-            if (_lines.FirstOrDefault(line => line.Contains(part, StringComparison.Ordinal)) is { } line) return Task.FromResult(line);
+            if (_lines.FirstOrDefault(line => line.Contains(part, StringComparison.Ordinal)) is { } line)
+                return Task.FromResult(line);
             var seen = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
             _waiting.Add((part, seen));
             return seen.Task.InTime();
         }
     }
 
-    public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("OrleansPbft", StringComparison.Ordinal) ? this : new Silent();
+    public ILogger CreateLogger(string categoryName) =>
+        categoryName.StartsWith("OrleansPbft", StringComparison.Ordinal) ? this : new Silent();
 
     public bool IsEnabled(LogLevel logLevel) => true;
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    public void Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
     {
         var line = exception is null ? formatter(state, exception) : $"{formatter(state, exception)}\n{exception}";
         lock (_gate)
@@ -38,7 +46,8 @@ internal sealed class CapturedLog : ILoggerProvider, ILogger
             _waiting.RemoveAll(wait =>
             {
                 var isIt = line.Contains(wait.Part, StringComparison.Ordinal);
-                if (isIt) wait.Seen.SetResult(line);
+                if (isIt)
+                    wait.Seen.SetResult(line);
                 return isIt;
             });
         }
@@ -47,17 +56,19 @@ internal sealed class CapturedLog : ILoggerProvider, ILogger
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
 
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 
     private sealed class Silent : ILogger
     {
         public bool IsEnabled(LogLevel logLevel) => false;
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
-        {
-        }
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) { }
 
         public IDisposable? BeginScope<TState>(TState state)
             where TState : notnull => null;

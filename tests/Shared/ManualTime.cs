@@ -13,7 +13,8 @@ internal sealed class ManualTime : TimeProvider
     {
         get
         {
-            lock (_gate) return _timers.Count;
+            lock (_gate)
+                return _timers.Count;
         }
     }
 
@@ -21,18 +22,21 @@ internal sealed class ManualTime : TimeProvider
 
     public override DateTimeOffset GetUtcNow()
     {
-        lock (_gate) return _now + _wallClockSet;
+        lock (_gate)
+            return _now + _wallClockSet;
     }
 
     public override long GetTimestamp()
     {
-        lock (_gate) return _now.Ticks;
+        lock (_gate)
+            return _now.Ticks;
     }
 
     /// <summary>Moves the wall clock forward or back. Timers are not affected.</summary>
     public void SetWallClock(TimeSpan by)
     {
-        lock (_gate) _wallClockSet += by;
+        lock (_gate)
+            _wallClockSet += by;
     }
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
@@ -52,11 +56,15 @@ internal sealed class ManualTime : TimeProvider
             lock (_gate)
             {
                 next = _timers.Where(timer => timer.Due <= until).MinBy(timer => timer.Due);
-                _now = next is null ? until : next.Due > _now ? next.Due : _now;
+                _now =
+                    next is null ? until
+                    : next.Due > _now ? next.Due
+                    : _now;
                 next?.Elapse();
             }
 
-            if (next is null) return;
+            if (next is null)
+                return;
             next.Callback(next.State);
         }
     }
@@ -77,7 +85,8 @@ internal sealed class ManualTime : TimeProvider
             {
                 _period = period;
                 time._timers.Remove(this);
-                if (dueTime == Timeout.InfiniteTimeSpan) return true;
+                if (dueTime == Timeout.InfiniteTimeSpan)
+                    return true;
                 Due = time._now + dueTime;
                 time._timers.Add(this);
                 return true;
@@ -87,7 +96,8 @@ internal sealed class ManualTime : TimeProvider
         public void Elapse()
         {
             time._timers.Remove(this);
-            if (_period == Timeout.InfiniteTimeSpan || _period == TimeSpan.Zero) return;
+            if (_period == Timeout.InfiniteTimeSpan || _period == TimeSpan.Zero)
+                return;
             Due = time._now + _period;
             time._timers.Add(this);
         }

@@ -13,7 +13,9 @@ internal static class RecordedSpans
         {
             ShouldListenTo = static source => source.Name.StartsWith(PbftTelemetry.Name, StringComparison.Ordinal),
             Sample = static (ref ActivityCreationOptions<ActivityContext> options) =>
-                options.Parent.TraceFlags.HasFlag(ActivityTraceFlags.Recorded) ? ActivitySamplingResult.AllDataAndRecorded : ActivitySamplingResult.None,
+                options.Parent.TraceFlags.HasFlag(ActivityTraceFlags.Recorded)
+                    ? ActivitySamplingResult.AllDataAndRecorded
+                    : ActivitySamplingResult.None,
             ActivityStopped = onEnded,
         };
         ActivitySource.AddActivityListener(listener);

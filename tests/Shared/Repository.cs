@@ -8,7 +8,9 @@ internal static class Repository
     private static string Find()
     {
         var directory = new DirectoryInfo(AppContext.BaseDirectory);
-        while (directory is not null && !File.Exists(Path.Combine(directory.FullName, "OrleansPbft.sln"))) directory = directory.Parent;
-        return directory?.FullName ?? throw new InvalidOperationException("The tests do not run below the project's folder.");
+        while (directory is not null && !File.Exists(Path.Combine(directory.FullName, "OrleansPbft.sln")))
+            directory = directory.Parent;
+        return directory?.FullName
+            ?? throw new InvalidOperationException("The tests do not run below the project's folder.");
     }
 }

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Tests;
 
-/// <summary>A time limit for everything that a test waits for. If something never comes, the test fails and the run continues.</summary>
+/// <summary>
+/// A time limit for everything that a test waits for. If something never comes, the test fails and the run continues.
+/// </summary>
 internal static class SafetyNet
 {
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);

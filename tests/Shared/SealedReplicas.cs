@@ -22,13 +22,19 @@ internal sealed class SealedReplicas : IDisposable
         {
             Cluster = new(4),
             SessionWindow = window,
-            OperationsMax = 8,
-            RequestBytesMax = 4096,
-            ResultBytesMax = 2048,
-            BatchBytesMax = 8192,
+            MaxOperationsPerRequest = 8,
+            MaxRequestBytes = 4096,
+            MaxResultBytes = 2048,
+            MaxBatchBytes = 8192,
         };
         Cluster = new(
-            new Membership([.. _keys.Select(static key => key.PublicKey)], ClusterParameters.DigestOf(Service, Options)), Options, Service);
+            new Membership(
+                [.. _keys.Select(static key => key.PublicKey)],
+                ClusterParameters.DigestOf(Service, Options)
+            ),
+            Options,
+            Service
+        );
         _sealers = [.. Enumerable.Range(0, 4).Select(i => new ReplicaSealer(Cluster.Id, new(i), _keys[i]))];
     }
 
@@ -46,10 +52,19 @@ internal sealed class SealedReplicas : IDisposable
         return KeyPair.FromSecret(bytes);
     }
 
-    /// <summary>A sealed reply of replica <paramref name="i"/>, signed with its own key or with that of <paramref name="key"/>.</summary>
+    /// <summary>
+    /// A sealed reply of replica <paramref name="i"/>, signed with its own key or with that of <paramref name="key"/>.
+    /// </summary>
     public byte[] Seal(
-        int i, RequestId request, ReplyStatus status, byte[]? results = null, long sequence = 7, long view = 0, int? key = null,
-        Digest? executed = null)
+        int i,
+        RequestId request,
+        ReplyStatus status,
+        byte[]? results = null,
+        long sequence = 7,
+        long view = 0,
+        int? key = null,
+        Digest? executed = null
+    )
     {
         var reply = new Reply(new(view), request, new(sequence), status, results, new(i))
         {
@@ -61,8 +76,20 @@ internal sealed class SealedReplicas : IDisposable
 
     /// <summary>A sealed reply of replica <paramref name="i"/> to a read.</summary>
     public byte[] SealRead(
-        int i, ClientId client, long number, byte[]? results = null, long executed = 7, long? prepared = null, ReadStatus status = ReadStatus.Answered, long view = 0) =>
-        _sealers[i].SealReplies([], [new(new(view), client, number, new(executed), new(prepared ?? executed), status, results, new(i))])[0];
+        int i,
+        ClientId client,
+        long number,
+        byte[]? results = null,
+        long executed = 7,
+        long? prepared = null,
+        ReadStatus status = ReadStatus.Answered,
+        long view = 0
+    ) =>
+        _sealers[i]
+            .SealReplies(
+                [],
+                [new(new(view), client, number, new(executed), new(prepared ?? executed), status, results, new(i))]
+            )[0];
 
     /// <summary>Replies to several requests under one signature of replica <paramref name="i"/>.</summary>
     public byte[][] SealTogether(int i, params ReadOnlySpan<RequestId> requests)
@@ -70,7 +97,10 @@ internal sealed class SealedReplicas : IDisposable
         var replies = new Reply[requests.Length];
         for (var k = 0; k < replies.Length; k++)
         {
-            replies[k] = new(new(0), requests[k], new(7), ReplyStatus.Executed, Results("r"), new(i)) { RequestDigest = DigestOf(requests[k]) };
+            replies[k] = new(new(0), requests[k], new(7), ReplyStatus.Executed, Results("r"), new(i))
+            {
+                RequestDigest = DigestOf(requests[k]),
+            };
         }
 
         return _sealers[i].SealReplies(replies);
@@ -96,6 +126,7 @@ internal sealed class SealedReplicas : IDisposable
 
     public void Dispose()
     {
-        foreach (var key in _keys) key.Dispose();
+        foreach (var key in _keys)
+            key.Dispose();
     }
 }

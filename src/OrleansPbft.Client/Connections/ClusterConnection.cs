@@ -10,17 +10,23 @@ public sealed class ClusterConnection : IAsyncDisposable
     private readonly ClientMailboxes _mailboxes;
     private readonly PublicKey? _provenKey; // the key that the TLS certificates prove to the replicas of a federation
 
-    /// <summary>Prepares a connection to a cluster that is known already. It connects when the first request is sent.</summary>
+    /// <summary>
+    /// Prepares a connection to a cluster that is known already. It connects when the first request is sent.
+    /// </summary>
     /// <param name="endpoint">The address of one of its silos, such as http://127.0.0.1:5080.</param>
     /// <param name="cluster">The cluster that must answer there.</param>
     /// <param name="options">How the connection behaves.</param>
     public ClusterConnection(Uri endpoint, ClusterInfo cluster, WebSocketTransportOptions? options = null)
-        : this(endpoint, cluster, options, verifier: null)
-    {
-    }
+        : this(endpoint, cluster, options, verifier: null) { }
 
     /// <summary>The same with a verifier of signatures, which several connections of a process can share.</summary>
-    internal ClusterConnection(Uri endpoint, ClusterInfo cluster, WebSocketTransportOptions? options, SignatureVerifier? verifier, TimeProvider? time = null)
+    internal ClusterConnection(
+        Uri endpoint,
+        ClusterInfo cluster,
+        WebSocketTransportOptions? options,
+        SignatureVerifier? verifier,
+        TimeProvider? time = null
+    )
     {
         Endpoint = endpoint;
         Cluster = cluster;
@@ -29,9 +35,14 @@ public sealed class ClusterConnection : IAsyncDisposable
         _mailboxes = new(Cluster, _transport, verifier ?? new(new()), time);
     }
 
-    /// <summary>Prepares connections to every replica of a federation, none of which is trusted alone. It connects when the first request is sent.</summary>
+    /// <summary>
+    /// Prepares connections to every replica of a federation, none of which is trusted alone. It connects when the
+    /// first request is sent.
+    /// </summary>
     /// <param name="file">The keys and addresses of the replicas. It must come from a source that you trust.</param>
-    /// <param name="keyPair">The key of the client. The replicas send replies to this client only. Not disposed with the connection.</param>
+    /// <param name="keyPair">
+    /// The key of the client. The replicas send replies to this client only. Not disposed with the connection.
+    /// </param>
     /// <param name="options">How the connections behave.</param>
     /// <param name="verifier">Verifies signatures. Several connections of a process can share one.</param>
     /// <param name="time">The clock; the system's by default.</param>
@@ -40,7 +51,8 @@ public sealed class ClusterConnection : IAsyncDisposable
         KeyPair keyPair,
         WebSocketTransportOptions? options = null,
         SignatureVerifier? verifier = null,
-        TimeProvider? time = null)
+        TimeProvider? time = null
+    )
     {
         ArgumentNullException.ThrowIfNull(file);
         ArgumentNullException.ThrowIfNull(keyPair);
@@ -61,10 +73,14 @@ public sealed class ClusterConnection : IAsyncDisposable
     internal IClusterTransport Transport => _transport;
 
     /// <summary>Asks a silo which cluster it serves, and prepares a connection to that cluster.</summary>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer does not describe a cluster.</exception>
+    /// <exception cref="PbftConnectionException">
+    /// Nobody answers there, or the answer does not describe a cluster.
+    /// </exception>
     public static async Task<ClusterConnection> ConnectAsync(
-        Uri endpoint, WebSocketTransportOptions? options = null, CancellationToken cancellationToken = default) =>
-        new(endpoint, await ClusterInfo.FetchAsync(endpoint, cancellationToken), options);
+        Uri endpoint,
+        WebSocketTransportOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => new(endpoint, await ClusterInfo.FetchAsync(endpoint, cancellationToken), options);
 
     /// <summary>Makes a client. The caller disposes the client and its key.</summary>
     /// <exception cref="ArgumentException">The connection is to a federation and was made with another key.</exception>
@@ -73,7 +89,10 @@ public sealed class ClusterConnection : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(keyPair);
         if (_provenKey is { } proven && keyPair.PublicKey != proven)
         {
-            throw new ArgumentException("This connection was made with another key, and gets the replies to that client only. Make a connection for each key.", nameof(keyPair));
+            throw new ArgumentException(
+                "This connection was made with another key, and gets the replies to that client only. Make a connection for each key.",
+                nameof(keyPair)
+            );
         }
 
         return new(Cluster, keyPair, _transport, options, _time, _mailboxes);

@@ -2,17 +2,19 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Where a program finds its cluster: at any silo with all replicas, or at all replicas of a federation.</summary>
+/// <summary>
+/// Where a program finds its cluster: at any silo with all replicas, or at all replicas of a federation.
+/// </summary>
 internal sealed record ClusterTarget
 {
-    private ClusterTarget()
-    {
-    }
+    private ClusterTarget() { }
 
     /// <summary>The address of the first silo; null for a federation.</summary>
     public Uri? Endpoint => Silos is [var first, ..] ? first : null;
 
-    /// <summary>The addresses of silos that are one Orleans cluster. If one does not answer, the next one is asked.</summary>
+    /// <summary>
+    /// The addresses of silos that are one Orleans cluster. If one does not answer, the next one is asked.
+    /// </summary>
     private Uri[] Silos { get; init; } = [];
 
     /// <summary>The client's folder; null for a silo.</summary>
@@ -25,20 +27,29 @@ internal sealed record ClusterTarget
 
     public static ClusterTarget Federation(string folder) => new() { Folder = folder };
 
-    /// <summary>Reads the address of a silo, the addresses of several with commas, or the path of a client's folder.</summary>
+    /// <summary>
+    /// Reads the address of a silo, the addresses of several with commas, or the path of a client's folder.
+    /// </summary>
     /// <exception cref="ArgumentException">It is neither.</exception>
     public static ClusterTarget Parse(string where)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(where);
-        if (File.Exists(Path.Combine(where, ConfigFolder.Cluster))) return Federation(where);
+        if (File.Exists(Path.Combine(where, ConfigFolder.Cluster)))
+            return Federation(where);
         var silos = where.Split(',', StringSplitOptions.TrimEntries);
-        return silos.All(static silo => Uri.TryCreate(silo, UriKind.Absolute, out var uri) && uri.Scheme is "http" or "https")
+        return silos.All(static silo =>
+            Uri.TryCreate(silo, UriKind.Absolute, out var uri) && uri.Scheme is "http" or "https"
+        )
             ? Silo([.. silos.Select(static silo => new Uri(silo))])
-            : throw new ArgumentException($"'{where}' is neither the address of a silo, such as http://127.0.0.1:5080, nor a folder with a {ConfigFolder.Cluster}.", nameof(where));
+            : throw new ArgumentException(
+                $"'{where}' is neither the address of a silo, such as http://127.0.0.1:5080, nor a folder with a {ConfigFolder.Cluster}.",
+                nameof(where)
+            );
     }
 
     /// <summary>True for the same silos or the same folder. The prompt then goes on with its connection.</summary>
-    public bool Equals(ClusterTarget? other) => other is not null && Folder == other.Folder && Silos.SequenceEqual(other.Silos);
+    public bool Equals(ClusterTarget? other) =>
+        other is not null && Folder == other.Folder && Silos.SequenceEqual(other.Silos);
 
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(Folder, Endpoint);
@@ -46,25 +57,35 @@ internal sealed record ClusterTarget
     /// <summary>Describes the cluster, from the silo's answer or from the file in the folder.</summary>
     public async Task<ClusterInfo> DescribeAsync(CancellationToken cancellationToken)
     {
-        if (Endpoint is not null) return await AskAnyAsync(ClusterInfo.FetchAsync, cancellationToken);
+        if (Endpoint is not null)
+            return await AskAnyAsync(ClusterInfo.FetchAsync, cancellationToken);
         var file = LoadFile();
         return new(file.Membership, file.Options, file.AllServices);
     }
 
     /// <summary>Gets the status that the replicas report.</summary>
     public Task<StatusDocument> FetchStatusAsync(CancellationToken cancellationToken) =>
-        Endpoint is not null ? AskAnyAsync(StatusDocument.FetchAsync, cancellationToken) : StatusDocument.FetchAsync(LoadFile(), cancellationToken);
+        Endpoint is not null
+            ? AskAnyAsync(StatusDocument.FetchAsync, cancellationToken)
+            : StatusDocument.FetchAsync(LoadFile(), cancellationToken);
 
-    /// <summary>Gets the client's key: the one in the folder, or a new one for a silo, which serves every client.</summary>
-    /// <exception cref="System.Security.Cryptography.CryptographicException">The folder's key file can be read by others, or has no key.</exception>
-    public KeyPair CreateKeys() => Folder is null ? KeyPair.Create() : KeyFile.Load(Path.Combine(Folder, ConfigFolder.ClientKey));
+    /// <summary>
+    /// Gets the client's key: the one in the folder, or a new one for a silo, which serves every client.
+    /// </summary>
+    /// <exception cref="System.Security.Cryptography.CryptographicException">
+    /// The folder's key file can be read by others, or has no key.
+    /// </exception>
+    public KeyPair CreateKeys() =>
+        Folder is null ? KeyPair.Create() : KeyFile.Load(Path.Combine(Folder, ConfigFolder.ClientKey));
 
     /// <summary>Makes a connection for clients with this key.</summary>
     /// <param name="cluster">The result of <see cref="DescribeAsync"/>.</param>
     /// <param name="keys">The result of <see cref="CreateKeys"/>. Only a federation needs it.</param>
     /// <param name="verifier">Verifies signatures. Several connections can share one.</param>
     public ClusterConnection Connect(ClusterInfo cluster, KeyPair? keys, SignatureVerifier? verifier = null) =>
-        Endpoint is not null ? new(Endpoint, cluster, new() { OtherSilos = Silos[1..] }, verifier) : new(LoadFile(), keys!, verifier: verifier);
+        Endpoint is not null
+            ? new(Endpoint, cluster, new() { OtherSilos = Silos[1..] }, verifier)
+            : new(LoadFile(), keys!, verifier: verifier);
 
     private async Task<T> AskAnyAsync<T>(Func<Uri, CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
     {

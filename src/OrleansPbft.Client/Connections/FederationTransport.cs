@@ -6,8 +6,10 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.Client;
 
 /// <summary>Connects to every replica of a federation at its own silo, and trusts none of them alone.</summary>
-/// <remarks>It counts as connected while f + 1 replicas are, because fewer cannot give an accepted answer. A client counts as not listed when f + 1
-/// replicas say so.</remarks>
+/// <remarks>
+/// It counts as connected while f + 1 replicas are, because fewer cannot give an accepted answer. A client counts as
+/// not listed when f + 1 replicas say so.
+/// </remarks>
 internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
 {
     private static readonly TimeSpan CertificateTime = TimeSpan.FromDays(3650);
@@ -17,25 +19,40 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
     private readonly int _needed;
     private volatile bool _isClosed;
 
-    public FederationTransport(ClusterFile file, ClusterInfo cluster, KeyPair keys, WebSocketTransportOptions options, TimeProvider time)
+    public FederationTransport(
+        ClusterFile file,
+        ClusterInfo cluster,
+        KeyPair keys,
+        WebSocketTransportOptions options,
+        TimeProvider time
+    )
     {
         var now = time.GetUtcNow();
         _certificate = ClientCertificate.Create(keys, now - CertificateTime, now + CertificateTime);
         _needed = cluster.Cluster.WeakQuorum;
-        _replicas = [.. file.Addresses.Select((address, i) => new WebSocketClusterTransport(new(i), address, cluster, _certificate, options, time))];
+        _replicas =
+        [
+            .. file.Addresses.Select(
+                (address, i) => new WebSocketClusterTransport(new(i), address, cluster, _certificate, options, time)
+            ),
+        ];
     }
 
     /// <inheritdoc/>
     public TransportState State =>
-        _isClosed ? TransportState.Closed : Connected >= _needed ? TransportState.Connected : TransportState.Disconnected;
+        _isClosed ? TransportState.Closed
+        : Connected >= _needed ? TransportState.Connected
+        : TransportState.Disconnected;
 
     /// <inheritdoc/>
     public string? Problem
     {
         get
         {
-            if (_isClosed) return "The connection was closed by this side.";
-            if (Connected >= _needed) return null;
+            if (_isClosed)
+                return "The connection was closed by this side.";
+            if (Connected >= _needed)
+                return null;
             var problems = _replicas.Select(static replica => replica.Problem).OfType<string>().ToArray();
             return problems.Length == 0
                 ? null
@@ -52,8 +69,11 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
         for (var i = 0; i < _replicas.Length; i++)
         {
             var replica = new ReplicaId(i);
-            if (to.Contains(replica)) any |= _replicas[i].Send(ReplicaSet.Empty.With(replica), envelope, traceParent);
-            else _replicas[i].Connect(); // this replica gets the request from the primary, and needs a connection for its reply
+            if (to.Contains(replica))
+                any |= _replicas[i].Send(ReplicaSet.Empty.With(replica), envelope, traceParent);
+            // This replica gets the request from the primary, and needs a connection for its reply.
+            else
+                _replicas[i].Connect();
         }
 
         return any;
@@ -63,14 +83,16 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
     public IDisposable Attach(ClientId client, IEnvelopeReceiver receiver)
     {
         var one = new Attachment(receiver, new ClusterSize(_replicas.Length).Quorum);
-        for (var i = 0; i < _replicas.Length; i++) one.Add(_replicas[i].Attach(client, one.ReceiverOf(new(i))));
+        for (var i = 0; i < _replicas.Length; i++)
+            one.Add(_replicas[i].Attach(client, one.ReceiverOf(new(i))));
         return one;
     }
 
     /// <summary>Closes all connections.</summary>
     public async ValueTask DisposeAsync()
     {
-        if (_isClosed) return;
+        if (_isClosed)
+            return;
         _isClosed = true;
         await Task.WhenAll(_replicas.Select(static replica => replica.DisposeAsync().AsTask()));
         _certificate.Dispose();
@@ -90,10 +112,14 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
 
         public void Dispose()
         {
-            foreach (var part in _parts) part.Dispose();
+            foreach (var part in _parts)
+                part.Dispose();
         }
 
-        /// <summary>Passes an envelope on. A replica that answers this client has it on its list, whatever the replica said before.</summary>
+        /// <summary>
+        /// Passes an envelope on. A replica that answers this client has it on its list, whatever the replica said
+        /// before.
+        /// </summary>
         private void OnEnvelope(ReplicaId replica, ReadOnlyMemory<byte> envelope)
         {
             if (EnvelopeEncoding.IsRepeated(envelope.Span, replica.Index))
@@ -102,17 +128,20 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
                 return;
             }
 
-            lock (_gate) _notListed = _notListed.Without(replica);
+            lock (_gate)
+                _notListed = _notListed.Without(replica);
             receiver.OnEnvelope(envelope);
         }
 
-        // f + 1 would be too few: a client that was just allowed may meet as many replicas that have yet to execute that.
+        // f + 1 would be too few: a client that was just allowed may meet as many replicas that have yet to execute
+        // that.
         private void OnNotListed(ReplicaId replica)
         {
             lock (_gate)
             {
                 _notListed = _notListed.With(replica);
-                if (_notListed.Count < needed) return;
+                if (_notListed.Count < needed)
+                    return;
                 _notListed = ReplicaSet.Empty; // the lists may change, so the replicas must say so again next time
             }
 
@@ -123,7 +152,8 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
         {
             lock (_gate)
             {
-                if (_isClosed) return;
+                if (_isClosed)
+                    return;
                 _isClosed = true;
             }
 

@@ -4,18 +4,24 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The sending half of a link. Envelopes wait in a bounded queue, and each message carries many of them. Thread-safe.</summary>
-/// <param name="bytesMax">The most bytes that can wait.</param>
-/// <param name="messageBytes">The size up to which a message is filled. A larger frame gets a message of its own.</param>
-/// <param name="isMoreLikely">Says whether more envelopes may come in a moment. A small message then waits briefly for them. Null for never.</param>
-internal sealed class FramePump(int bytesMax, int messageBytes, Func<bool>? isMoreLikely = null)
+/// <summary>
+/// The sending half of a link. Envelopes wait in a bounded queue, and each message carries many of them. Thread-safe.
+/// </summary>
+/// <param name="maxBytes">The most bytes that can wait.</param>
+/// <param name="messageBytes">
+/// The size up to which a message is filled. A larger frame gets a message of its own.
+/// </param>
+/// <param name="isMoreLikely">
+/// Says whether more envelopes may come in a moment. A small message then waits briefly for them. Null for never.
+/// </param>
+internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMoreLikely = null)
 {
     // If more is likely, a message yields to other work this many times, or until it has this many bytes.
     private const int GatherTurns = 2;
     private const int GatherBytes = 4 << 10;
 
     private readonly Lock _gate = new();
-    private readonly OutgoingFrames _frames = new(bytesMax); // guarded by _gate
+    private readonly OutgoingFrames _frames = new(maxBytes); // guarded by _gate
     private TaskCompletionSource? _asleep; // null while the pump is sending; guarded by _gate
     private (WebSocketCloseStatus Status, string Reason)? _close; // guarded by _gate
 
@@ -24,11 +30,15 @@ internal sealed class FramePump(int bytesMax, int messageBytes, Func<bool>? isMo
     {
         get
         {
-            lock (_gate) return _frames.Bytes;
+            lock (_gate)
+                return _frames.Bytes;
         }
     }
 
-    /// <summary>Adds an envelope for each replica of a set. If there is no room, it is lost. Returns false if it is lost for all of them.</summary>
+    /// <summary>
+    /// Adds an envelope for each replica of a set. If there is no room, it is lost. Returns false if it is lost for all
+    /// of them.
+    /// </summary>
     /// <param name="to">The replicas that get it.</param>
     /// <param name="envelope">The envelope. It must not change afterwards.</param>
     /// <param name="notice">A notice to send before each copy; null for none.</param>
@@ -37,8 +47,10 @@ internal sealed class FramePump(int bytesMax, int messageBytes, Func<bool>? isMo
         var any = false;
         lock (_gate)
         {
-            foreach (var replica in to) any |= notice is null ? _frames.TryAdd(replica, envelope) : _frames.TryAdd(replica, envelope, notice);
-            if (any) Wake();
+            foreach (var replica in to)
+                any |= notice is null ? _frames.TryAdd(replica, envelope) : _frames.TryAdd(replica, envelope, notice);
+            if (any)
+                Wake();
         }
 
         return any;
@@ -64,10 +76,14 @@ internal sealed class FramePump(int bytesMax, int messageBytes, Func<bool>? isMo
     /// <returns>How many were dropped.</returns>
     public int DropOldest(int bytes)
     {
-        lock (_gate) return _frames.DropOldest(bytes);
+        lock (_gate)
+            return _frames.DropOldest(bytes);
     }
 
-    /// <summary>Closes the link once everything that waits has been sent. If there are several calls, the first one's status and reason count.</summary>
+    /// <summary>
+    /// Closes the link once everything that waits has been sent. If there are several calls, the first one's status and
+    /// reason count.
+    /// </summary>
     public void Close(WebSocketCloseStatus status, string reason)
     {
         lock (_gate)
@@ -77,8 +93,10 @@ internal sealed class FramePump(int bytesMax, int messageBytes, Func<bool>? isMo
         }
     }
 
-    /// <summary>Sends until the link is closed or the socket fails. After a failure it can run again with another socket, and sends what still waits.
-    /// The message that was being sent is lost. Only one call can run at a time.</summary>
+    /// <summary>
+    /// Sends until the link is closed or the socket fails. After a failure it can run again with another socket, and
+    /// sends what still waits. The message that was being sent is lost. Only one call can run at a time.
+    /// </summary>
     /// <param name="socket">An open socket that nobody else sends on.</param>
     /// <param name="sendTimeout">How long the other side may leave one message unread.</param>
     /// <param name="time">The clock for that time-out.</param>
@@ -86,10 +104,20 @@ internal sealed class FramePump(int bytesMax, int messageBytes, Func<bool>? isMo
     /// <param name="cancellationToken">Stops at once.</param>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     /// <exception cref="WebSocketException">The connection is lost.</exception>
-    public async Task RunAsync(WebSocket socket, TimeSpan sendTimeout, TimeProvider time, Action onUnread, CancellationToken cancellationToken)
+    public async Task RunAsync(
+        WebSocket socket,
+        TimeSpan sendTimeout,
+        TimeProvider time,
+        Action onUnread,
+        CancellationToken cancellationToken
+    )
     {
         await using var unread = time.CreateTimer(
-            static onUnread => ((Action)onUnread!)(), onUnread, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            static onUnread => ((Action)onUnread!)(),
+            onUnread,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
         var buffer = ArrayPool<byte>.Shared.Rent(messageBytes);
         try
         {
@@ -99,7 +127,8 @@ internal sealed class FramePump(int bytesMax, int messageBytes, Func<bool>? isMo
                 if (asleep is not null)
                 {
                     await asleep.WaitAsync(cancellationToken);
-                    if (isMoreLikely is not null) await GatherAsync(isMoreLikely);
+                    if (isMoreLikely is not null)
+                        await GatherAsync(isMoreLikely);
                     continue;
                 }
 
@@ -110,7 +139,12 @@ internal sealed class FramePump(int bytesMax, int messageBytes, Func<bool>? isMo
                     return;
                 }
 
-                await socket.SendAsync(buffer.AsMemory(0, bytes), WebSocketMessageType.Binary, endOfMessage: true, cancellationToken);
+                await socket.SendAsync(
+                    buffer.AsMemory(0, bytes),
+                    WebSocketMessageType.Binary,
+                    endOfMessage: true,
+                    cancellationToken
+                );
                 unread.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
             }
         }
@@ -123,10 +157,15 @@ internal sealed class FramePump(int bytesMax, int messageBytes, Func<bool>? isMo
     /// <summary>Waits briefly for more envelopes, because a message costs both sides more than a frame in it.</summary>
     private async ValueTask GatherAsync(Func<bool> isMoreLikely)
     {
-        for (var i = 0; i < GatherTurns && Bytes < GatherBytes && isMoreLikely(); i++) await Task.Yield();
+        for (var i = 0; i < GatherTurns && Bytes < GatherBytes && isMoreLikely(); i++)
+            await Task.Yield();
     }
 
-    private int TakeMessage(ref byte[] buffer, out (WebSocketCloseStatus Status, string Reason)? close, out Task? asleep)
+    private int TakeMessage(
+        ref byte[] buffer,
+        out (WebSocketCloseStatus Status, string Reason)? close,
+        out Task? asleep
+    )
     {
         lock (_gate)
         {

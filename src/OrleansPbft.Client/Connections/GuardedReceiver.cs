@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Catches what a receiver throws, because the reader of the transport serves other clients too. It counts the failure and tells the receiver.</summary>
+/// <summary>
+/// Catches what a receiver throws, because the reader of the transport serves other clients too. It counts the failure
+/// and tells the receiver.
+/// </summary>
 internal sealed class GuardedReceiver(IEnvelopeReceiver receiver) : IEnvelopeReceiver
 {
     /// <inheritdoc/>

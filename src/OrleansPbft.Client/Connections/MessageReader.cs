@@ -3,14 +3,17 @@ using System.Net.WebSockets;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The receiving half of a link. It reads whole binary messages into one buffer, which grows up to a limit. Not thread-safe.</summary>
-/// <param name="messageBytesMax">The longest message. A longer one is refused before it is read to its end.</param>
+/// <summary>
+/// The receiving half of a link. It reads whole binary messages into one buffer, which grows up to a limit. Not
+/// thread-safe.
+/// </summary>
+/// <param name="maxMessageBytes">The longest message. A longer one is refused before it is read to its end.</param>
 /// <param name="onGrown">Called with the new size when the buffer has grown; null for nobody.</param>
-internal sealed class MessageReader(int messageBytesMax, Action<int>? onGrown = null) : IDisposable
+internal sealed class MessageReader(int maxMessageBytes, Action<int>? onGrown = null) : IDisposable
 {
-    private const int BufferBytesMin = 16 << 10;
+    private const int MinBufferBytes = 16 << 10;
 
-    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(Math.Min(BufferBytesMin, messageBytesMax + 1));
+    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(Math.Min(MinBufferBytes, maxMessageBytes + 1));
     private int _length;
     private long _messages;
 
@@ -25,36 +28,51 @@ internal sealed class MessageReader(int messageBytesMax, Action<int>? onGrown = 
 
     /// <summary>Reads the next message.</summary>
     /// <exception cref="WebSocketException">The connection is lost.</exception>
-    /// <exception cref="OperationCanceledException">The token was cancelled. The socket cannot be used any more.</exception>
+    /// <exception cref="OperationCanceledException">
+    /// The token was cancelled. The socket cannot be used any more.
+    /// </exception>
     public async ValueTask<MessageReadResult> ReadAsync(WebSocket socket, CancellationToken cancellationToken)
     {
         _length = 0;
         while (true)
         {
-            if (_length == _buffer.Length) Grow();
+            if (_length == _buffer.Length)
+                Grow();
             var received = await socket.ReceiveAsync(_buffer.AsMemory(_length), cancellationToken);
-            if (received.MessageType == WebSocketMessageType.Close) return MessageReadResult.Closed;
-            if (received.MessageType != WebSocketMessageType.Binary) return MessageReadResult.NotBinary;
+            if (received.MessageType == WebSocketMessageType.Close)
+                return MessageReadResult.Closed;
+            if (received.MessageType != WebSocketMessageType.Binary)
+                return MessageReadResult.NotBinary;
             _length += received.Count;
             IsInMessage = !received.EndOfMessage;
-            if (_length > messageBytesMax) return MessageReadResult.TooLarge;
-            if (!received.EndOfMessage) continue;
+            if (_length > maxMessageBytes)
+                return MessageReadResult.TooLarge;
+            if (!received.EndOfMessage)
+                continue;
             Interlocked.Increment(ref _messages);
             return MessageReadResult.Message;
         }
     }
 
-    /// <summary>Waits until the other side also closes the link, and ignores the messages before that. Returns false if there are more bytes than can
-    /// have been on their way, because then the other side does not mean to close.</summary>
+    /// <summary>
+    /// Waits until the other side also closes the link, and ignores the messages before that. Returns false if there
+    /// are more bytes than can have been on their way, because then the other side does not mean to close.
+    /// </summary>
     /// <exception cref="WebSocketException">The connection is lost.</exception>
-    /// <exception cref="OperationCanceledException">The token was cancelled. The socket cannot be used any more.</exception>
-    public async ValueTask<bool> TryDrainAsync(WebSocket socket, long bytesMax, CancellationToken cancellationToken)
+    /// <exception cref="OperationCanceledException">
+    /// The token was cancelled. The socket cannot be used any more.
+    /// </exception>
+    public async ValueTask<bool> TryDrainAsync(WebSocket socket, long maxBytes, CancellationToken cancellationToken)
     {
         var bytes = 0L;
-        while (socket.State is WebSocketState.Open or WebSocketState.CloseSent && await ReadAsync(socket, cancellationToken) != MessageReadResult.Closed)
+        while (
+            socket.State is WebSocketState.Open or WebSocketState.CloseSent
+            && await ReadAsync(socket, cancellationToken) != MessageReadResult.Closed
+        )
         {
             bytes += _length;
-            if (bytes > bytesMax) return false;
+            if (bytes > maxBytes)
+                return false;
         }
 
         return true;
@@ -70,7 +88,7 @@ internal sealed class MessageReader(int messageBytesMax, Action<int>? onGrown = 
 
     private void Grow()
     {
-        var larger = ArrayPool<byte>.Shared.Rent((int)Math.Min(2L * _buffer.Length, messageBytesMax + 1L));
+        var larger = ArrayPool<byte>.Shared.Rent((int)Math.Min(2L * _buffer.Length, maxMessageBytes + 1L));
         _buffer.AsSpan(0, _length).CopyTo(larger);
         ArrayPool<byte>.Shared.Return(_buffer);
         _buffer = larger;

@@ -6,15 +6,19 @@ using PublicKey = OrleansPbft.Cryptography.PublicKey;
 
 namespace OrleansPbft.Client;
 
-/// <summary>TLS 1.3 to one replica. Its certificate must have the key that the cluster file gives for it. Authorities and host names do not
-/// matter.</summary>
+/// <summary>
+/// TLS 1.3 to one replica. Its certificate must have the key that the cluster file gives for it. Authorities and host
+/// names do not matter.
+/// </summary>
 /// <param name="pin">The replica's key.</param>
 /// <param name="holder">The replica's name in messages, such as <c>replica 2</c>.</param>
 /// <param name="time">The clock that the certificate's dates are compared with.</param>
 /// <param name="own">The certificate to show; null for none.</param>
 internal sealed class PinnedTls(PublicKey pin, string holder, TimeProvider time, X509Certificate2? own = null)
 {
-    private readonly SslStreamCertificateContext? _own = own is null ? null : SslStreamCertificateContext.Create(own, additionalCertificates: null, offline: true);
+    private readonly SslStreamCertificateContext? _own = own is null
+        ? null
+        : SslStreamCertificateContext.Create(own, additionalCertificates: null, offline: true);
     private volatile string? _problem;
 
     /// <summary>Why the last certificate was not accepted; null if it was, or if there was none.</summary>
@@ -32,14 +36,23 @@ internal sealed class PinnedTls(PublicKey pin, string holder, TimeProvider time,
             AllowTlsResume = false, // so that each connection shows its certificate
             RemoteCertificateValidationCallback = (_, certificate, _, _) => Accepts(certificate as X509Certificate2),
         };
-        if (_own is not null) options.ClientCertificateContext = _own;
-        return new() { UseProxy = false, UseCookies = false, AllowAutoRedirect = false, ConnectTimeout = connectTimeout, SslOptions = options };
+        if (_own is not null)
+            options.ClientCertificateContext = _own;
+        return new()
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ConnectTimeout = connectTimeout,
+            SslOptions = options,
+        };
     }
 
     private bool Accepts(X509Certificate2? certificate)
     {
         var problem = ReplicaCertificate.FindProblem(certificate, pin, time.GetUtcNow());
-        _problem = problem == CertificateProblem.None ? null : ReplicaCertificate.Describe(problem, certificate, holder, pin);
+        _problem =
+            problem == CertificateProblem.None ? null : ReplicaCertificate.Describe(problem, certificate, holder, pin);
         return problem == CertificateProblem.None;
     }
 }

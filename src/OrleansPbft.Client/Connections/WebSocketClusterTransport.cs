@@ -7,13 +7,20 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Reaches all replicas of a cluster through the client port of one silo, over one WebSocket that many clients can share.</summary>
-/// <remarks>It connects when there is something to send. After a failure it tries again as long as anybody waits for an answer, with growing pauses.</remarks>
+/// <summary>
+/// Reaches all replicas of a cluster through the client port of one silo, over one WebSocket that many clients can
+/// share.
+/// </summary>
+/// <remarks>
+/// It connects when there is something to send. After a failure it tries again as long as anybody waits for an answer,
+/// with growing pauses.
+/// </remarks>
 internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDisposable
 {
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
 
-    // One message can answer many clients, and most of them then send another request. They are still waiting for a thread while work items are pending.
+    // One message can answer many clients, and most of them then send another request. They are still waiting for a
+    // thread while work items are pending.
     private static readonly Func<bool> IsMoreLikely = static () => ThreadPool.PendingWorkItemCount > 0;
 
     private readonly (string Name, Uri Address)[] _silos; // one, but for an Orleans cluster of several silos
@@ -43,11 +50,21 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     /// <param name="options">How it behaves.</param>
     /// <param name="time">The clock; the system's by default.</param>
     /// <exception cref="ArgumentException">The address does not begin with http or https.</exception>
-    public WebSocketClusterTransport(Uri endpoint, ClusterInfo cluster, WebSocketTransportOptions? options = null, TimeProvider? time = null)
+    public WebSocketClusterTransport(
+        Uri endpoint,
+        ClusterInfo cluster,
+        WebSocketTransportOptions? options = null,
+        TimeProvider? time = null
+    )
     {
         ArgumentNullException.ThrowIfNull(endpoint);
         ArgumentNullException.ThrowIfNull(cluster);
-        _silos = [.. (options?.OtherSilos ?? []).Prepend(endpoint).Select(silo => (silo.ToString(), AddressOf(silo, cluster)))];
+        _silos =
+        [
+            .. (options?.OtherSilos ?? [])
+                .Prepend(endpoint)
+                .Select(silo => (silo.ToString(), AddressOf(silo, cluster))),
+        ];
         _cluster = cluster.Id;
         _replicas = cluster.Cluster.Replicas;
         _reached = cluster.Cluster.All;
@@ -60,11 +77,19 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     /// <param name="replica">The replica.</param>
     /// <param name="address">Where it listens.</param>
     /// <param name="cluster">The federation.</param>
-    /// <param name="certificate">Proves to the replica which client this is, so that it sends that client's replies here. Not disposed.</param>
+    /// <param name="certificate">
+    /// Proves to the replica which client this is, so that it sends that client's replies here. Not disposed.
+    /// </param>
     /// <param name="options">How it behaves.</param>
     /// <param name="time">The clock.</param>
     internal WebSocketClusterTransport(
-        ReplicaId replica, ReplicaAddress address, ClusterInfo cluster, X509Certificate2 certificate, WebSocketTransportOptions options, TimeProvider time)
+        ReplicaId replica,
+        ReplicaAddress address,
+        ClusterInfo cluster,
+        X509Certificate2 certificate,
+        WebSocketTransportOptions options,
+        TimeProvider time
+    )
     {
         cluster.Membership.TryGetKey(replica, out var pin);
         _silos = [($"replica {replica.Index} at {address}", AddressOf(Uri.UriSchemeWss, address.ToString(), cluster))];
@@ -100,7 +125,8 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     {
         lock (_gate)
         {
-            if (_pump is not null || _state == TransportState.Closed) return _pump;
+            if (_pump is not null || _state == TransportState.Closed)
+                return _pump;
             _isWanted = true;
             if (!_isRunning)
             {
@@ -117,7 +143,12 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     {
         ArgumentNullException.ThrowIfNull(receiver);
         receiver = new GuardedReceiver(receiver);
-        _receivers.AddOrUpdate(client, static (_, added) => [added], static (_, known, added) => [.. known, added], receiver);
+        _receivers.AddOrUpdate(
+            client,
+            static (_, added) => [added],
+            static (_, known, added) => [.. known, added],
+            receiver
+        );
         return new Attachment(this, client, receiver);
     }
 
@@ -135,7 +166,8 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         }
 
         TellAll(static receiver => receiver.OnClosed());
-        _stop.CancelAfter(CloseTimeout); // in case the silo does not close its side, or the connection is still being made
+        // In case the silo does not close its side, or the connection is still being made.
+        _stop.CancelAfter(CloseTimeout);
         await run;
         _stop.Dispose();
     }
@@ -149,11 +181,14 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
             {
                 var began = _time.GetTimestamp();
                 var isOpen = await TryConnectAsync(socket, patience);
-                if (isOpen && await ServeAsync(socket)) wait = _options.ReconnectAfter;
+                if (isOpen && await ServeAsync(socket))
+                    wait = _options.ReconnectAfter;
 
                 // A connection that ends soon may only be slow: its ping waits behind a large request.
-                if (isOpen && _time.GetElapsedTime(began) > _options.ReconnectAfterMax + patience) (patience, untried) = (_options.NextSiloAfter, _silos.Length - 1);
-                else if (isOpen) patience = 2 * patience < _options.SilenceMax ? 2 * patience : _options.SilenceMax;
+                if (isOpen && _time.GetElapsedTime(began) > _options.MaxReconnectAfter + patience)
+                    (patience, untried) = (_options.NextSiloAfter, _silos.Length - 1);
+                else if (isOpen)
+                    patience = 2 * patience < _options.MaxSilence ? 2 * patience : _options.MaxSilence;
             }
 
             _turn = (_turn + 1) % _silos.Length;
@@ -163,13 +198,17 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 return;
             }
 
-            if (_tls is not null) TellAll(receiver => receiver.OnLost(_reached));
-            var anybodyWaits = _receivers.Values.Any(static receivers => receivers.Any(static receiver => receiver.IsWaiting));
+            if (_tls is not null)
+                TellAll(receiver => receiver.OnLost(_reached));
+            var anybodyWaits = _receivers.Values.Any(static receivers =>
+                receivers.Any(static receiver => receiver.IsWaiting)
+            );
             lock (_gate)
             {
                 _isRunning = anybodyWaits || _isWanted;
                 _isWanted = false;
-                if (!_isRunning) return;
+                if (!_isRunning)
+                    return;
             }
 
             if (untried > 0)
@@ -179,8 +218,9 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
             }
 
             // The wait is varied by up to 50 %, so that the clients of a restarted silo do not all come at once.
-            if (!await DelayAsync(wait * (0.5 + Random.Shared.NextDouble()))) return;
-            wait = wait * 2 < _options.ReconnectAfterMax ? wait * 2 : _options.ReconnectAfterMax;
+            if (!await DelayAsync(wait * (0.5 + Random.Shared.NextDouble())))
+                return;
+            wait = wait * 2 < _options.MaxReconnectAfter ? wait * 2 : _options.MaxReconnectAfter;
         }
     }
 
@@ -202,9 +242,10 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         socket.Options.AddSubProtocol(LinkFrame.SubprotocolWithTraces);
         socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
         socket.Options.CollectHttpResponseDetails = true;
-        socket.Options.KeepAliveInterval = _silos.Length > 1 ? patience / 3 : _options.SilenceMax;
-        socket.Options.KeepAliveTimeout = _silos.Length > 1 ? patience * 2 / 3 : _options.SilenceMax;
-        if (Address.IsLoopback) socket.Options.Proxy = null;
+        socket.Options.KeepAliveInterval = _silos.Length > 1 ? patience / 3 : _options.MaxSilence;
+        socket.Options.KeepAliveTimeout = _silos.Length > 1 ? patience * 2 / 3 : _options.MaxSilence;
+        if (Address.IsLoopback)
+            socket.Options.Proxy = null;
         using var late = new CancellationTokenSource(_options.ConnectTimeout, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(late.Token, _stop.Token);
         try
@@ -217,53 +258,71 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         }
         catch (WebSocketException failure)
         {
-            // A replica of a federation that names another cluster may be restarted with the right file, so it is tried again.
+            // A replica of a federation that names another cluster may be restarted with the right file, so it is tried
+            // again.
             var isWrong = socket.HttpStatusCode is HttpStatusCode.MisdirectedRequest or HttpStatusCode.Conflict;
-            Note(_tls is null ? DescribeSilo(socket.HttpStatusCode) : DescribeReplica(socket.HttpStatusCode, failure), isFinal: isWrong && _tls is null);
+            Note(
+                _tls is null ? DescribeSilo(socket.HttpStatusCode) : DescribeReplica(socket.HttpStatusCode, failure),
+                isFinal: isWrong && _tls is null
+            );
             return false;
         }
         catch (OperationCanceledException)
         {
-            Note($"{Name} did not answer within {_options.ConnectTimeout.TotalSeconds:0.#} s.{(_tls is null ? " Is it the silo's address?" : "")}", isFinal: false);
+            Note(
+                $"{Name} did not answer within {_options.ConnectTimeout.TotalSeconds:0.#} s.{(_tls is null ? " Is it the silo's address?" : "")}",
+                isFinal: false
+            );
             return false;
         }
     }
 
-    private string DescribeSilo(HttpStatusCode status) => status switch
-    {
-        HttpStatusCode.MisdirectedRequest => $"The silo at {Name} now serves another cluster than {_cluster}, because it was restarted. Connect again.",
-        HttpStatusCode.ServiceUnavailable => $"The silo at {Name} accepts no more connections now. Try again later.",
-        HttpStatusCode.Conflict => $"The silo at {Name} has only one replica of a federation, and one replica alone cannot be trusted. "
-            + "Connect to all of them with a client's folder, such as --config cluster/client.",
-        0 => SiloHttp.NobodyAt(new(Name)),
-        _ => $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft. Give the silo's address.",
-    };
+    private string DescribeSilo(HttpStatusCode status) =>
+        status switch
+        {
+            HttpStatusCode.MisdirectedRequest =>
+                $"The silo at {Name} now serves another cluster than {_cluster}, because it was restarted. Connect again.",
+            HttpStatusCode.ServiceUnavailable =>
+                $"The silo at {Name} accepts no more connections now. Try again later.",
+            HttpStatusCode.Conflict =>
+                $"The silo at {Name} has only one replica of a federation, and one replica alone cannot be trusted. "
+                    + "Connect to all of them with a client's folder, such as --config cluster/client.",
+            0 => SiloHttp.NobodyAt(new(Name)),
+            _ =>
+                $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft. Give the silo's address.",
+        };
 
-    private string DescribeReplica(HttpStatusCode status, WebSocketException failure) => _tls!.Problem ?? status switch
-    {
-        HttpStatusCode.MisdirectedRequest => $"{Name} belongs to another cluster than {_cluster}. Compare the cluster.json files of both.",
-        HttpStatusCode.ServiceUnavailable => $"{Name} accepts no more connections now.",
-        0 => $"{Name} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.",
-        _ => $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft.",
-    };
+    private string DescribeReplica(HttpStatusCode status, WebSocketException failure) =>
+        _tls!.Problem
+        ?? status switch
+        {
+            HttpStatusCode.MisdirectedRequest =>
+                $"{Name} belongs to another cluster than {_cluster}. Compare the cluster.json files of both.",
+            HttpStatusCode.ServiceUnavailable => $"{Name} accepts no more connections now.",
+            0 => $"{Name} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.",
+            _ => $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft.",
+        };
 
     private void Note(string problem, bool isFinal)
     {
         lock (_gate)
         {
-            if (_state == TransportState.Closed) return;
+            if (_state == TransportState.Closed)
+                return;
             _problem = problem;
-            if (isFinal) _state = TransportState.Closed;
+            if (isFinal)
+                _state = TransportState.Closed;
         }
     }
 
     /// <summary>Sends and receives until the connection is lost. Returns true if anything was received.</summary>
     private async Task<bool> ServeAsync(ClientWebSocket socket)
     {
-        var pump = new FramePump(_options.OutgoingBytesMax, _options.MessageBytes, IsMoreLikely);
+        var pump = new FramePump(_options.MaxOutgoingBytes, _options.MessageBytes, IsMoreLikely);
         lock (_gate)
         {
-            if (_state == TransportState.Closed) return false;
+            if (_state == TransportState.Closed)
+                return false;
             _state = TransportState.Connected;
             _problem = null;
             _isWanted = false;
@@ -296,7 +355,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     {
         try
         {
-            await pump.RunAsync(socket, _options.SilenceMax, _time, onUnread: lost.Cancel, lost.Token);
+            await pump.RunAsync(socket, _options.MaxSilence, _time, onUnread: lost.Cancel, lost.Token);
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException)
         {
@@ -307,7 +366,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     private async Task<bool> ReceiveAllAsync(ClientWebSocket socket, CancellationToken lost)
     {
         var received = false;
-        using var reader = new MessageReader(LinkFrame.BytesOf(_limits.EnvelopeBytesMax) + (1 << 20));
+        using var reader = new MessageReader(LinkFrame.BytesOf(_limits.MaxEnvelopeBytes) + (1 << 20));
         try
         {
             while (await reader.ReadAsync(socket, lost) == MessageReadResult.Message)
@@ -331,19 +390,22 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         {
             if (LinkNotice.TryReadNotListed(ref frames, out var client))
             {
-                foreach (var receiver in _receivers.GetValueOrDefault(client, [])) receiver.OnNotListed();
+                foreach (var receiver in _receivers.GetValueOrDefault(client, []))
+                    receiver.OnNotListed();
                 continue;
             }
 
-            var reason = LinkFrame.TryRead(ref frames, _replicas, _limits.EnvelopeBytesMax, out _, out var envelope);
+            var reason = LinkFrame.TryRead(ref frames, _replicas, _limits.MaxEnvelopeBytes, out _, out var envelope);
             if (reason != RejectReason.None)
             {
                 ClientMetrics.OnRejected(reason);
                 return;
             }
 
-            if (!ReplyHeader.TryRead(envelope, _limits, _cluster, out _, out var request)) continue;
-            foreach (var receiver in _receivers.GetValueOrDefault(request.Client, [])) receiver.OnEnvelope(envelope);
+            if (!ReplyHeader.TryRead(envelope, _limits, _cluster, out _, out var request))
+                continue;
+            foreach (var receiver in _receivers.GetValueOrDefault(request.Client, []))
+                receiver.OnEnvelope(envelope);
         }
     }
 
@@ -354,16 +416,22 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
             throw new ArgumentException($"{silo} is not an address like http://127.0.0.1:5080.", nameof(silo));
         }
 
-        return AddressOf(silo.Scheme == Uri.UriSchemeHttps ? Uri.UriSchemeWss : Uri.UriSchemeWs, silo.Authority, cluster);
+        return AddressOf(
+            silo.Scheme == Uri.UriSchemeHttps ? Uri.UriSchemeWss : Uri.UriSchemeWs,
+            silo.Authority,
+            cluster
+        );
     }
 
-    private static Uri AddressOf(string scheme, string authority, ClusterInfo cluster) => new($"{scheme}://{authority}{LinkFrame.ClientPath}?cluster={cluster.Id}");
+    private static Uri AddressOf(string scheme, string authority, ClusterInfo cluster) =>
+        new($"{scheme}://{authority}{LinkFrame.ClientPath}?cluster={cluster.Id}");
 
     private void TellAll(Action<IEnvelopeReceiver> tell)
     {
         foreach (var receivers in _receivers.Values)
         {
-            foreach (var receiver in receivers) tell(receiver);
+            foreach (var receiver in receivers)
+                tell(receiver);
         }
     }
 
@@ -372,13 +440,17 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         while (_receivers.TryGetValue(client, out var known))
         {
             var rest = Array.FindAll(known, other => !ReferenceEquals(other, receiver));
-            if (rest.Length > 0
-                ? _receivers.TryUpdate(client, rest, known)
-                : _receivers.TryRemove(KeyValuePair.Create(client, known))) return;
+            if (
+                rest.Length > 0
+                    ? _receivers.TryUpdate(client, rest, known)
+                    : _receivers.TryRemove(KeyValuePair.Create(client, known))
+            )
+                return;
         }
     }
 
-    private sealed class Attachment(WebSocketClusterTransport transport, ClientId client, IEnvelopeReceiver receiver) : IDisposable
+    private sealed class Attachment(WebSocketClusterTransport transport, ClientId client, IEnvelopeReceiver receiver)
+        : IDisposable
     {
         public void Dispose() => transport.Detach(client, receiver);
     }

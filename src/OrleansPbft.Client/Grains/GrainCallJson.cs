@@ -3,26 +3,40 @@ using System.Text.Json.Serialization;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Reads and writes a <see cref="GrainCall"/> as strictly as the serializer would. Every replica reads every call, and the serializer allocates twice as much.</summary>
+/// <summary>
+/// Reads and writes a <see cref="GrainCall"/> as strictly as the serializer would. Every replica reads every call, and
+/// the serializer allocates twice as much.
+/// </summary>
 internal sealed class GrainCallJson : JsonConverter<GrainCall>
 {
     public override GrainCall Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
     {
         Require(reader.TokenType == JsonTokenType.StartObject);
-        string? grain = null, key = null, call = null, id = null;
+        string? grain = null,
+            key = null,
+            call = null,
+            id = null;
         JsonElement[]? args = null;
         var hasId = false;
         while (reader.Read() && reader.TokenType != JsonTokenType.EndObject)
         {
-            if (grain is null && reader.ValueTextEquals("grain"u8)) Require((grain = NextText(ref reader)) is not null);
-            else if (key is null && reader.ValueTextEquals("key"u8)) Require((key = NextText(ref reader)) is not null);
-            else if (call is null && reader.ValueTextEquals("call"u8)) Require((call = NextText(ref reader)) is not null);
-            else if (args is null && reader.ValueTextEquals("args"u8)) args = NextArguments(ref reader, options);
-            else if (!hasId && reader.ValueTextEquals("id"u8)) (id, hasId) = (NextText(ref reader), true);
-            else throw new JsonException("A name in a call is unknown, or there twice.");
+            if (grain is null && reader.ValueTextEquals("grain"u8))
+                Require((grain = NextText(ref reader)) is not null);
+            else if (key is null && reader.ValueTextEquals("key"u8))
+                Require((key = NextText(ref reader)) is not null);
+            else if (call is null && reader.ValueTextEquals("call"u8))
+                Require((call = NextText(ref reader)) is not null);
+            else if (args is null && reader.ValueTextEquals("args"u8))
+                args = NextArguments(ref reader, options);
+            else if (!hasId && reader.ValueTextEquals("id"u8))
+                (id, hasId) = (NextText(ref reader), true);
+            else
+                throw new JsonException("A name in a call is unknown, or there twice.");
         }
 
-        return grain is null || key is null || call is null || args is null ? throw new JsonException("A call needs grain, key, call and args.") : new(grain, key, call, args, id);
+        return grain is null || key is null || call is null || args is null
+            ? throw new JsonException("A call needs grain, key, call and args.")
+            : new(grain, key, call, args, id);
     }
 
     public override void Write(Utf8JsonWriter writer, GrainCall value, JsonSerializerOptions options)
@@ -32,9 +46,11 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
         writer.WriteString("key"u8, value.Key);
         writer.WriteString("call"u8, value.Call);
         writer.WriteStartArray("args"u8);
-        foreach (var argument in value.Args) argument.WriteTo(writer);
+        foreach (var argument in value.Args)
+            argument.WriteTo(writer);
         writer.WriteEndArray();
-        if (value.Id is not null) writer.WriteString("id"u8, value.Id);
+        if (value.Id is not null)
+            writer.WriteString("id"u8, value.Id);
         writer.WriteEndObject();
     }
 
@@ -47,14 +63,17 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
     private static JsonElement[] NextArguments(ref Utf8JsonReader reader, JsonSerializerOptions options)
     {
         Require(reader.Read() && reader.TokenType == JsonTokenType.StartArray);
-        var strict = (JsonConverter<JsonElement>)options.GetConverter(typeof(JsonElement)); // it refuses a name that is there twice
+        // It refuses a name that is there twice.
+        var strict = (JsonConverter<JsonElement>)options.GetConverter(typeof(JsonElement));
         List<JsonElement> arguments = [];
-        while (reader.Read() && reader.TokenType != JsonTokenType.EndArray) arguments.Add(strict.Read(ref reader, typeof(JsonElement), options));
+        while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
+            arguments.Add(strict.Read(ref reader, typeof(JsonElement), options));
         return [.. arguments];
     }
 
     private static void Require(bool isExpected)
     {
-        if (!isExpected) throw new JsonException("A part of a call has the wrong type.");
+        if (!isExpected)
+            throw new JsonException("A part of a call has the wrong type.");
     }
 }

@@ -19,23 +19,29 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
 {
     private const int DescribeAttempts = 5;
 
-    private readonly ServiceClient<GrainCall, JsonElement> _service = client.For<GrainCall, JsonElement>(GrainCall.Service);
+    private readonly ServiceClient<GrainCall, JsonElement> _service = client.For<GrainCall, JsonElement>(
+        GrainCall.Service
+    );
 
     /// <summary>How calls, arguments and results are written: strictly, as for every service.</summary>
     public static JsonSerializerOptions Json => StateMachine<GrainCall, JsonElement>.Json;
 
-    /// <summary>Asks what grains there are. A read that takes too long is ordered, which the replicas refuse for this one. So it asks several times.</summary>
+    /// <summary>
+    /// Asks what grains there are. A read that takes too long is ordered, which the replicas refuse for this one. So it
+    /// asks several times.
+    /// </summary>
     public async Task<GrainContract[]> DescribeAsync(CancellationToken cancellationToken)
     {
         for (var attempt = 1; ; attempt++)
         {
             try
             {
-                return (await _service.QueryAsync(GrainCall.Describe, cancellationToken)).Value.Deserialize<GrainContract[]>(Json)!;
+                return (
+                    await _service.QueryAsync(GrainCall.Describe, cancellationToken)
+                ).Value.Deserialize<GrainContract[]>(Json)!;
             }
             catch (PbftOperationException) when (attempt < DescribeAttempts) // the last failure goes to the caller
-            {
-            }
+            { }
         }
     }
 
@@ -47,6 +53,9 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     public Task<Answer<JsonElement>> AskAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken) =>
         isReadOnly ? _service.QueryAsync(call, cancellationToken) : _service.SubmitAsync(call, cancellationToken);
 
-    async Task<JsonElement> IGrainCaller.CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken) =>
-        (await AskAsync(call, isReadOnly, cancellationToken)).Value;
+    async Task<JsonElement> IGrainCaller.CallAsync(
+        GrainCall call,
+        bool isReadOnly,
+        CancellationToken cancellationToken
+    ) => (await AskAsync(call, isReadOnly, cancellationToken)).Value;
 }

@@ -26,19 +26,23 @@ public sealed record ClusterDocument
     public required int SessionWindow { get; init; }
 
     /// <summary>The most bytes of one signed request.</summary>
-    public required int RequestBytesMax { get; init; }
+    public required int MaxRequestBytes { get; init; }
 
     /// <summary>The most bytes of all results of one request together.</summary>
-    public int ResultBytesMax { get; init; } = 128 << 10;
+    public int MaxResultBytes { get; init; } = 128 << 10;
 
     /// <summary>B: the most operations in one request.</summary>
-    public required int OperationsMax { get; init; }
+    public required int MaxOperationsPerRequest { get; init; }
 
-    /// <summary>How replicas authenticate votes and replies: <c>Signatures</c> or <c>Macs</c>. Null stands for <c>Signatures</c>.
-    /// A client with the wrong mode gets no answers.</summary>
+    /// <summary>
+    /// How replicas authenticate votes and replies: <c>Signatures</c> or <c>Macs</c>. Null stands for
+    /// <c>Signatures</c>. A client with the wrong mode gets no answers.
+    /// </summary>
     public string? Authentication { get; init; }
 
-    /// <summary>The digest of the other settings that all replicas share, in 64 hexadecimal digits. Null stands for zeroes.</summary>
+    /// <summary>
+    /// The digest of the other settings that all replicas share, in 64 hexadecimal digits. Null stands for zeroes.
+    /// </summary>
     public string? Parameters { get; init; }
 
     /// <summary>The n replicas in the order of their ids.</summary>
@@ -60,6 +64,7 @@ public sealed record ReplicaDocument
     WriteIndented = true,
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     RespectNullableAnnotations = true,
-    RespectRequiredConstructorParameters = true)]
+    RespectRequiredConstructorParameters = true
+)]
 [JsonSerializable(typeof(ClusterDocument))]
 internal sealed partial class ClusterDocumentJson : JsonSerializerContext;

@@ -13,9 +13,17 @@ internal static class EventFeed
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="after">The number of the last event that you know; 0 for all that the silo keeps.</param>
     /// <param name="cancellationToken">Ends it.</param>
-    /// <exception cref="PbftRefusedException">The silo refuses, because it records nothing or has too many listeners.</exception>
-    /// <exception cref="PbftConnectionException">Nobody answers there, the answer is not a stream of events, or the stream breaks off within an event.</exception>
-    public static async IAsyncEnumerable<EventDocument> FollowAsync(Uri endpoint, long after, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    /// <exception cref="PbftRefusedException">
+    /// The silo refuses, because it records nothing or has too many listeners.
+    /// </exception>
+    /// <exception cref="PbftConnectionException">
+    /// Nobody answers there, the answer is not a stream of events, or the stream breaks off within an event.
+    /// </exception>
+    public static async IAsyncEnumerable<EventDocument> FollowAsync(
+        Uri endpoint,
+        long after,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(endpoint);
         var path = string.Create(CultureInfo.InvariantCulture, $"{EventListDocument.Path}?after={after}");
@@ -26,18 +34,29 @@ internal static class EventFeed
         var reader = new EventStreamReader(stream);
         while (await NextAsync(reader, endpoint, cancellationToken) is { } next)
         {
-            if (next.Name == "protocol") yield return SiloHttp.Read(next.Data, TraceJson.Default.EventDocument, endpoint, path);
+            if (next.Name == "protocol")
+                yield return SiloHttp.Read(next.Data, TraceJson.Default.EventDocument, endpoint, path);
         }
     }
 
-    private static async Task<HttpResponseMessage> OpenAsync(HttpClient http, Uri endpoint, string path, CancellationToken cancellationToken)
+    private static async Task<HttpResponseMessage> OpenAsync(
+        HttpClient http,
+        Uri endpoint,
+        string path,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
-            using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(endpoint, path)) { Headers = { Accept = { new("text/event-stream") } } };
+            using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(endpoint, path))
+            {
+                Headers = { Accept = { new("text/event-stream") } },
+            };
             var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
-            if (response.IsSuccessStatusCode && response.Content.Headers.ContentType?.MediaType == "text/event-stream") return response;
-            using (response) throw await SiloHttp.RefusalAsync(response, endpoint, path, cancellationToken);
+            if (response.IsSuccessStatusCode && response.Content.Headers.ContentType?.MediaType == "text/event-stream")
+                return response;
+            using (response)
+                throw await SiloHttp.RefusalAsync(response, endpoint, path, cancellationToken);
         }
         catch (HttpRequestException e)
         {
@@ -45,11 +64,19 @@ internal static class EventFeed
         }
         catch (TaskCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new PbftConnectionException($"{endpoint} did not answer within {ConnectTimeout.TotalSeconds:0} s. Is it the silo's address?", false, e);
+            throw new PbftConnectionException(
+                $"{endpoint} did not answer within {ConnectTimeout.TotalSeconds:0} s. Is it the silo's address?",
+                false,
+                e
+            );
         }
     }
 
-    private static async ValueTask<(string Name, byte[] Data)?> NextAsync(EventStreamReader reader, Uri endpoint, CancellationToken cancellationToken)
+    private static async ValueTask<(string Name, byte[] Data)?> NextAsync(
+        EventStreamReader reader,
+        Uri endpoint,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
@@ -61,24 +88,30 @@ internal static class EventFeed
         }
         catch (Exception e) when (e is IOException or HttpRequestException)
         {
-            throw new PbftConnectionException($"The connection to {endpoint.GetLeftPart(UriPartial.Authority)} was lost.", false, e);
+            throw new PbftConnectionException(
+                $"The connection to {endpoint.GetLeftPart(UriPartial.Authority)} was lost.",
+                false,
+                e
+            );
         }
     }
 }
 
-/// <summary>Reads server-sent events, as the HTML standard of the WHATWG describes them, and limits how long they can be.</summary>
+/// <summary>
+/// Reads server-sent events, as the HTML standard of the WHATWG describes them, and limits how long they can be.
+/// </summary>
 /// <param name="stream">Not disposed.</param>
 internal sealed class EventStreamReader(Stream stream)
 {
     /// <summary>The longest line, and the most data of one event, in bytes.</summary>
-    public const int BytesMax = 1 << 20;
+    public const int MaxBytes = 1 << 20;
 
     private byte[] _buffer = new byte[4096];
     private int _start;
     private int _end;
 
     /// <summary>Reads the next event; null at the end of the stream.</summary>
-    /// <exception cref="InvalidDataException">The event is longer than <see cref="BytesMax"/>.</exception>
+    /// <exception cref="InvalidDataException">The event is longer than <see cref="MaxBytes"/>.</exception>
     /// <exception cref="IOException">The stream failed.</exception>
     public async ValueTask<(string Name, byte[] Data)?> ReadAsync(CancellationToken cancellationToken)
     {
@@ -88,7 +121,8 @@ internal sealed class EventStreamReader(Stream stream)
         {
             if (line.Length == 0)
             {
-                if (data.Length > 0) return (name, data.ToArray()[..^1]);
+                if (data.Length > 0)
+                    return (name, data.ToArray()[..^1]);
                 name = "message";
                 continue;
             }
@@ -96,10 +130,14 @@ internal sealed class EventStreamReader(Stream stream)
             var colon = line.Span.IndexOf((byte)':');
             var field = Encoding.UTF8.GetString(colon < 0 ? line.Span : line.Span[..colon]);
             var value = colon < 0 ? default : line[(colon + 1)..];
-            if (value.Length > 0 && value.Span[0] == ' ') value = value[1..];
-            if (field == "event") name = Encoding.UTF8.GetString(value.Span);
-            if (field != "data") continue;
-            if (data.Length + value.Length > BytesMax) throw new InvalidDataException("The event is too long.");
+            if (value.Length > 0 && value.Span[0] == ' ')
+                value = value[1..];
+            if (field == "event")
+                name = Encoding.UTF8.GetString(value.Span);
+            if (field != "data")
+                continue;
+            if (data.Length + value.Length > MaxBytes)
+                throw new InvalidDataException("The event is too long.");
             data.Write(value.Span);
             data.WriteByte((byte)'\n');
         }
@@ -107,7 +145,10 @@ internal sealed class EventStreamReader(Stream stream)
         return null;
     }
 
-    /// <summary>Reads the next line, without its line end. The result is valid until the next call. Null if the stream ends before the line does.</summary>
+    /// <summary>
+    /// Reads the next line, without its line end. The result is valid until the next call. Null if the stream ends
+    /// before the line does.
+    /// </summary>
     private async ValueTask<ReadOnlyMemory<byte>?> ReadLineAsync(CancellationToken cancellationToken)
     {
         while (true)
@@ -122,7 +163,8 @@ internal sealed class EventStreamReader(Stream stream)
 
             MakeRoom();
             var read = await stream.ReadAsync(_buffer.AsMemory(_end), cancellationToken);
-            if (read == 0) return null;
+            if (read == 0)
+                return null;
             _end += read;
         }
     }
@@ -131,8 +173,10 @@ internal sealed class EventStreamReader(Stream stream)
     {
         _buffer.AsSpan(_start, _end - _start).CopyTo(_buffer);
         (_start, _end) = (0, _end - _start);
-        if (_end < _buffer.Length) return;
-        if (_buffer.Length >= BytesMax) throw new InvalidDataException("The line is too long.");
+        if (_end < _buffer.Length)
+            return;
+        if (_buffer.Length >= MaxBytes)
+            throw new InvalidDataException("The line is too long.");
         Array.Resize(ref _buffer, _buffer.Length * 2);
     }
 }

@@ -21,7 +21,11 @@ public sealed record EventListDocument
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftRefusedException">The silo refuses, because it records nothing.</exception>
     /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
-    public static async Task<EventListDocument> FetchAsync(Uri endpoint, int limit = LimitDefault, CancellationToken cancellationToken = default)
+    public static async Task<EventListDocument> FetchAsync(
+        Uri endpoint,
+        int limit = LimitDefault,
+        CancellationToken cancellationToken = default
+    )
     {
         var path = FormattableString.Invariant($"{Path}?limit={limit}");
         var json = await SiloHttp.AskAsync(HttpMethod.Get, endpoint, path, null, cancellationToken);
@@ -51,7 +55,9 @@ public sealed record EventDocument
     /// <summary>The replica at which it happened.</summary>
     public required int Replica { get; init; }
 
-    /// <summary>The kind, for programs: the name of a ProtocolEventKind, or Accused, MadeFaulty, Healed or Halted.</summary>
+    /// <summary>
+    /// The kind, for programs: the name of a ProtocolEventKind, or Accused, MadeFaulty, Healed or Halted.
+    /// </summary>
     public required string Kind { get; init; }
 
     /// <summary>v.</summary>

@@ -59,11 +59,15 @@ public sealed record FaultDocument
 [Experimental("PBFT902")]
 public sealed record FaultRequest
 {
-    /// <summary>The fault, such as <c>lie</c>, <c>drop:0.3</c>, or <c>censor:</c> with a client's id in 32 hexadecimal digits.</summary>
+    /// <summary>
+    /// The fault, such as <c>lie</c>, <c>drop:0.3</c>, or <c>censor:</c> with a client's id in 32 hexadecimal digits.
+    /// </summary>
     public required string Mode { get; init; }
 }
 
-/// <summary>The JSON that answers <c>POST</c> and <c>DELETE /v1/replicas/{id}/fault</c>: the faults after the change.</summary>
+/// <summary>
+/// The JSON that answers <c>POST</c> and <c>DELETE /v1/replicas/{id}/fault</c>: the faults after the change.
+/// </summary>
 [Experimental("PBFT902")]
 public sealed record FaultAnswer
 {
@@ -89,10 +93,16 @@ public sealed record FaultAnswer
     /// <param name="replica">i.</param>
     /// <param name="mode">What it shall do wrong, as in <see cref="FaultRequest.Mode"/>; null heals it.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
-    /// <exception cref="PbftRefusedException">Faults on purpose are not enabled there (403), there is no such replica (404), or no such mode (400).</exception>
+    /// <exception cref="PbftRefusedException">
+    /// Faults on purpose are not enabled there (403), there is no such replica (404), or no such mode (400).
+    /// </exception>
     /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
-    public static Task<FaultAnswer> SetAsync(Uri endpoint, int replica, string? mode, CancellationToken cancellationToken = default) =>
-        SetAsync(endpoint, replica, mode, null, cancellationToken);
+    public static Task<FaultAnswer> SetAsync(
+        Uri endpoint,
+        int replica,
+        string? mode,
+        CancellationToken cancellationToken = default
+    ) => SetAsync(endpoint, replica, mode, null, cancellationToken);
 
     /// <summary>Makes a replica faulty on purpose, or heals it, at a silo that requires a token.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
@@ -101,14 +111,30 @@ public sealed record FaultAnswer
     /// <param name="token">The silo's token (<c>Pbft:Http:Token</c>); null for none.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftRefusedException">
-    /// The token is wrong (401), faults on purpose are not enabled there (403), there is no such replica (404), or no such mode (400).
+    /// The token is wrong (401), faults on purpose are not enabled there (403), there is no such replica (404), or no
+    /// such mode (400).
     /// </exception>
     /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
-    public static async Task<FaultAnswer> SetAsync(Uri endpoint, int replica, string? mode, string? token, CancellationToken cancellationToken)
+    public static async Task<FaultAnswer> SetAsync(
+        Uri endpoint,
+        int replica,
+        string? mode,
+        string? token,
+        CancellationToken cancellationToken
+    )
     {
         var path = string.Create(CultureInfo.InvariantCulture, $"/v1/replicas/{replica}/fault");
-        var json = mode is null ? null : JsonSerializer.SerializeToUtf8Bytes(new() { Mode = mode }, FaultJson.Default.FaultRequest);
-        var answer = await SiloHttp.AskAsync(mode is null ? HttpMethod.Delete : HttpMethod.Post, endpoint, path, json, token, cancellationToken);
+        var json = mode is null
+            ? null
+            : JsonSerializer.SerializeToUtf8Bytes(new() { Mode = mode }, FaultJson.Default.FaultRequest);
+        var answer = await SiloHttp.AskAsync(
+            mode is null ? HttpMethod.Delete : HttpMethod.Post,
+            endpoint,
+            path,
+            json,
+            token,
+            cancellationToken
+        );
         return SiloHttp.Read(answer, FaultJson.Default.FaultAnswer, endpoint, path);
     }
 }
@@ -119,7 +145,8 @@ public sealed record FaultAnswer
     DefaultIgnoreCondition = JsonIgnoreCondition.Never,
     AllowDuplicateProperties = false,
     RespectNullableAnnotations = true,
-    RespectRequiredConstructorParameters = true)]
+    RespectRequiredConstructorParameters = true
+)]
 [JsonSerializable(typeof(FaultRequest))]
 [JsonSerializable(typeof(FaultAnswer))]
 [JsonSerializable(typeof(FaultDocument))]

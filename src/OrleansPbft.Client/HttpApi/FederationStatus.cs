@@ -10,21 +10,35 @@ internal static class FederationStatus
     /// <summary>The state of a replica that does not answer.</summary>
     public const string Unreachable = "Unreachable";
 
-    private const int DocumentBytesMax = 1 << 20;
+    private const int MaxDocumentBytes = 1 << 20;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
-    public static async Task<StatusDocument> FetchAsync(ClusterFile file, TimeProvider time, CancellationToken cancellationToken)
+    public static async Task<StatusDocument> FetchAsync(
+        ClusterFile file,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
     {
         var size = file.Membership.Cluster;
-        var answers = await Task.WhenAll(Enumerable.Range(0, size.Replicas).Select(i => AskAsync(file, new(i), time, cancellationToken)));
+        var answers = await Task.WhenAll(
+            Enumerable.Range(0, size.Replicas).Select(i => AskAsync(file, new(i), time, cancellationToken))
+        );
         if (answers.All(static answer => answer.Status is null))
         {
-            throw new PbftConnectionException($"No replica answers. {string.Join(' ', answers.Select(static answer => answer.Problem))}", mayHaveExecuted: false);
+            throw new PbftConnectionException(
+                $"No replica answers. {string.Join(' ', answers.Select(static answer => answer.Problem))}",
+                mayHaveExecuted: false
+            );
         }
 
-        // This is the highest view that f + 1 replicas have reached, so at least one correct replica has. If fewer answer, it is the lowest of their views.
-        var views = answers.Where(static answer => answer.Status is not null).Select(static answer => answer.Status!.View).OrderDescending().ToArray();
+        // This is the highest view that f + 1 replicas have reached, so at least one correct replica has. If fewer
+        // answer, it is the lowest of their views.
+        var views = answers
+            .Where(static answer => answer.Status is not null)
+            .Select(static answer => answer.Status!.View)
+            .OrderDescending()
+            .ToArray();
         var view = new View(views[Math.Min(size.MaxFaulty, views.Length - 1)]);
         return new()
         {
@@ -40,18 +54,25 @@ internal static class FederationStatus
     }
 
     private static async Task<(ReplicaStatusDocument? Status, string? Problem)> AskAsync(
-        ClusterFile file, ReplicaId replica, TimeProvider time, CancellationToken cancellationToken)
+        ClusterFile file,
+        ReplicaId replica,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
     {
         file.Membership.TryGetKey(replica, out var pin);
         var name = $"replica {replica.Index} at {file.Addresses[replica.Index]}";
         var tls = new PinnedTls(pin, name, time);
         using var handler = tls.CreateHandler(Timeout);
-        using var http = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = DocumentBytesMax };
+        using var http = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxDocumentBytes };
         try
         {
-            var json = await http.GetByteArrayAsync(new Uri($"https://{file.Addresses[replica.Index]}/v1/replicas/{replica.Index}"), cancellationToken);
+            var json = await http.GetByteArrayAsync(
+                new Uri($"https://{file.Addresses[replica.Index]}/v1/replicas/{replica.Index}"),
+                cancellationToken
+            );
             var status = JsonSerializer.Deserialize(json, StatusJson.Default.ReplicaStatusDocument);
-            return status is not null && status.Id == replica.Index && status.View is >= 0 and <= WireLimits.NumberMax
+            return status is not null && status.Id == replica.Index && status.View is >= 0 and <= WireLimits.MaxNumber
                 ? (status, null)
                 : (null, $"{name} answers for another replica.");
         }
@@ -66,5 +87,15 @@ internal static class FederationStatus
     }
 
     private static ReplicaStatusDocument Missing(int id) =>
-        new() { Id = id, State = Unreachable, View = 0, LastExecuted = 0, StableCheckpoint = 0, StateDigest = "", Pending = 0, InFlight = 0 };
+        new()
+        {
+            Id = id,
+            State = Unreachable,
+            View = 0,
+            LastExecuted = 0,
+            StableCheckpoint = 0,
+            StateDigest = "",
+            Pending = 0,
+            InFlight = 0,
+        };
 }

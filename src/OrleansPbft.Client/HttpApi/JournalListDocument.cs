@@ -2,7 +2,9 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The JSON of <c>GET /v1/journal</c>: the journals of the replicas of a silo. There are none with durability None.</summary>
+/// <summary>
+/// The JSON of <c>GET /v1/journal</c>: the journals of the replicas of a silo. There are none with durability None.
+/// </summary>
 [Experimental("PBFT902")]
 public sealed record JournalListDocument
 {
@@ -35,7 +37,10 @@ public sealed record JournalDocument
     /// <summary>How often it was flushed to the disk.</summary>
     public required long Flushes { get; init; }
 
-    /// <summary>The median time that the replica waited for a flush over the last ten seconds, in microseconds; null if there was none.</summary>
+    /// <summary>
+    /// The median time that the replica waited for a flush over the last ten seconds, in microseconds; null if there
+    /// was none.
+    /// </summary>
     public long? FlushP50Us { get; init; }
 
     /// <summary>The 99th percentile of the same.</summary>

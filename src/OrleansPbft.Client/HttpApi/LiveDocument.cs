@@ -2,7 +2,9 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The JSON of <c>GET /v1/live</c>: how fast the cluster is now, as the replicas of this silo see it.</summary>
+/// <summary>
+/// The JSON of <c>GET /v1/live</c>: how fast the cluster is now, as the replicas of this silo see it.
+/// </summary>
 [Experimental("PBFT902")]
 public sealed record LiveDocument
 {
@@ -18,7 +20,10 @@ public sealed record LiveDocument
     /// <summary>Requests in a batch, on average over the last ten seconds; 0 if there was none.</summary>
     public required double BatchMean { get; init; }
 
-    /// <summary>From a request's arrival at a replica of this silo to its execution there, over the last ten seconds; null if there was none.</summary>
+    /// <summary>
+    /// From a request's arrival at a replica of this silo to its execution there, over the last ten seconds; null if
+    /// there was none.
+    /// </summary>
     public LatencyDocument? Latency { get; init; }
 
     /// <summary>How long slots were in each phase over the last ten seconds, by replica.</summary>
@@ -44,7 +49,8 @@ public sealed record LiveDocument
 public sealed record LivePhaseDocument
 {
     /// <summary>All phases in their order.</summary>
-    public static IReadOnlyList<string> Phases { get; } = [SpanNames.PrePrepare, SpanNames.Prepare, SpanNames.Commit, SpanNames.Execute];
+    public static IReadOnlyList<string> Phases { get; } =
+    [SpanNames.PrePrepare, SpanNames.Prepare, SpanNames.Commit, SpanNames.Execute];
 
     /// <summary>i.</summary>
     public required int Replica { get; init; }
@@ -72,7 +78,9 @@ public sealed record LivePointDocument
     /// <summary>Operations executed in it.</summary>
     public required double OperationsPerSecond { get; init; }
 
-    /// <summary>The median from a request's arrival to its execution, in microseconds; 0 if nothing was executed.</summary>
+    /// <summary>
+    /// The median from a request's arrival to its execution, in microseconds; 0 if nothing was executed.
+    /// </summary>
     public required long P50Us { get; init; }
 
     /// <summary>The 99th percentile of the same.</summary>

@@ -7,19 +7,23 @@ namespace OrleansPbft.Client;
 /// <summary>Sends requests to the HTTP API of a silo, and reads its answers.</summary>
 internal static class SiloHttp
 {
-    private const int DocumentBytesMax = 4 << 20; // four times the diagram of a request with 64 replicas
+    private const int MaxDocumentBytes = 4 << 20; // four times the diagram of a request with 64 replicas
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Gets a document from a silo.</summary>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or it is not a silo. The message says what to do.</exception>
+    /// <exception cref="PbftConnectionException">
+    /// Nobody answers there, or it is not a silo. The message says what to do.
+    /// </exception>
     public static async Task<byte[]> GetAsync(Uri endpoint, string path, CancellationToken cancellationToken)
     {
         using var response = await SendAsync(HttpMethod.Get, endpoint, path, null, null, cancellationToken);
         return response.IsSuccessStatusCode
             ? await response.Content.ReadAsByteArrayAsync(cancellationToken)
             : throw new PbftConnectionException(
-                $"{endpoint} answers {(int)response.StatusCode} to GET {path}: it is not a silo of OrleansPbft. Give the silo's address.", false);
+                $"{endpoint} answers {(int)response.StatusCode} to GET {path}: it is not a silo of OrleansPbft. Give the silo's address.",
+                false
+            );
     }
 
     /// <summary>Sends any request to a silo, and returns the body of its answer.</summary>
@@ -30,8 +34,17 @@ internal static class SiloHttp
     /// <param name="token">The silo's token, which requests that change something may need; null for none.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftRefusedException">The silo refuses. The message says why.</exception>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or it is not a silo. The message says what to do.</exception>
-    public static async Task<byte[]> AskAsync(HttpMethod method, Uri endpoint, string path, byte[]? json, string? token, CancellationToken cancellationToken)
+    /// <exception cref="PbftConnectionException">
+    /// Nobody answers there, or it is not a silo. The message says what to do.
+    /// </exception>
+    public static async Task<byte[]> AskAsync(
+        HttpMethod method,
+        Uri endpoint,
+        string path,
+        byte[]? json,
+        string? token,
+        CancellationToken cancellationToken
+    )
     {
         using var response = await SendAsync(method, endpoint, path, json, token, cancellationToken);
         return response.IsSuccessStatusCode
@@ -40,31 +53,52 @@ internal static class SiloHttp
     }
 
     /// <summary>Makes the exception for an answer that is not a success.</summary>
-    public static async Task<PbftException> RefusalAsync(HttpResponseMessage response, Uri endpoint, string path, CancellationToken cancellationToken)
+    public static async Task<PbftException> RefusalAsync(
+        HttpResponseMessage response,
+        Uri endpoint,
+        string path,
+        CancellationToken cancellationToken
+    )
     {
         var status = (int)response.StatusCode;
         return await ReadProblemAsync(response, cancellationToken) is { Code: { } code, Detail: { } detail }
             ? new PbftRefusedException(status, code, detail)
             : new PbftConnectionException(
-                $"{endpoint} answers {status} to {response.RequestMessage?.Method} {path}: it is not a silo of OrleansPbft, or an older one. Give the silo's address.", false);
+                $"{endpoint} answers {status} to {response.RequestMessage?.Method} {path}: it is not a silo of OrleansPbft, or an older one. Give the silo's address.",
+                false
+            );
     }
 
     /// <summary>Sends a request that needs no token to a silo, and returns the body of its answer.</summary>
-    public static Task<byte[]> AskAsync(HttpMethod method, Uri endpoint, string path, byte[]? json, CancellationToken cancellationToken) =>
-        AskAsync(method, endpoint, path, json, null, cancellationToken);
+    public static Task<byte[]> AskAsync(
+        HttpMethod method,
+        Uri endpoint,
+        string path,
+        byte[]? json,
+        CancellationToken cancellationToken
+    ) => AskAsync(method, endpoint, path, json, null, cancellationToken);
 
     private static async Task<HttpResponseMessage> SendAsync(
-        HttpMethod method, Uri endpoint, string path, byte[]? json, string? token, CancellationToken cancellationToken)
+        HttpMethod method,
+        Uri endpoint,
+        string path,
+        byte[]? json,
+        string? token,
+        CancellationToken cancellationToken
+    )
     {
         ArgumentNullException.ThrowIfNull(endpoint);
         using var handler = new HttpClientHandler { UseProxy = !endpoint.IsLoopback };
-        using var http = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = DocumentBytesMax };
+        using var http = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxDocumentBytes };
         try
         {
             using var request = new HttpRequestMessage(method, new Uri(endpoint, path));
-            if (token is not null) request.Headers.Authorization = new("Bearer", token);
-            if (json is not null) request.Content = new ByteArrayContent(json) { Headers = { ContentType = new("application/json") } };
-            return await http.SendAsync(request, cancellationToken); // this also reads the content, up to DocumentBytesMax
+            if (token is not null)
+                request.Headers.Authorization = new("Bearer", token);
+            if (json is not null)
+                request.Content = new ByteArrayContent(json) { Headers = { ContentType = new("application/json") } };
+            // This also reads the content, up to MaxDocumentBytes.
+            return await http.SendAsync(request, cancellationToken);
         }
         catch (HttpRequestException e)
         {
@@ -72,7 +106,11 @@ internal static class SiloHttp
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new PbftConnectionException($"{endpoint} did not answer within {Timeout.TotalSeconds:0} s. Is it the silo's address?", false, e);
+            throw new PbftConnectionException(
+                $"{endpoint} did not answer within {Timeout.TotalSeconds:0} s. Is it the silo's address?",
+                false,
+                e
+            );
         }
     }
 
@@ -86,16 +124,27 @@ internal static class SiloHttp
         }
         catch (JsonException e)
         {
-            throw new PbftConnectionException($"The answer of {endpoint} to {path} is not that of a silo: {e.Message}", false, e);
+            throw new PbftConnectionException(
+                $"The answer of {endpoint} to {path} is not that of a silo: {e.Message}",
+                false,
+                e
+            );
         }
     }
 
-    private static async Task<ProblemDocument?> ReadProblemAsync(HttpResponseMessage response, CancellationToken cancellationToken)
+    private static async Task<ProblemDocument?> ReadProblemAsync(
+        HttpResponseMessage response,
+        CancellationToken cancellationToken
+    )
     {
-        if (response.Content.Headers.ContentLength > DocumentBytesMax) return null;
+        if (response.Content.Headers.ContentLength > MaxDocumentBytes)
+            return null;
         try
         {
-            return JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(cancellationToken), ProblemJson.Default.ProblemDocument);
+            return JsonSerializer.Deserialize(
+                await response.Content.ReadAsByteArrayAsync(cancellationToken),
+                ProblemJson.Default.ProblemDocument
+            );
         }
         catch (JsonException)
         {

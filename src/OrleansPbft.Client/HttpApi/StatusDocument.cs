@@ -5,7 +5,10 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The JSON of <c>GET /v1/status</c>: the status that each replica of the silo reports. It is for people, and programs should not depend on it.</summary>
+/// <summary>
+/// The JSON of <c>GET /v1/status</c>: the status that each replica of the silo reports. It is for people, and programs
+/// should not depend on it.
+/// </summary>
 [Experimental("PBFT902")]
 public sealed record StatusDocument
 {
@@ -27,13 +30,18 @@ public sealed record StatusDocument
     /// <summary>The name of the replicated service.</summary>
     public required string Service { get; init; }
 
-    /// <summary>v: the highest view that f + 1 replicas have reached. A single replica that lies cannot change it.</summary>
+    /// <summary>
+    /// v: the highest view that f + 1 replicas have reached. A single replica that lies cannot change it.
+    /// </summary>
     public required long View { get; init; }
 
     /// <summary>The primary of v.</summary>
     public required int Primary { get; init; }
 
-    /// <summary>Changes with every start of the silo, so that programs that follow it notice the restart. Null if several silos were asked.</summary>
+    /// <summary>
+    /// Changes with every start of the silo, so that programs that follow it notice the restart. Null if several silos
+    /// were asked.
+    /// </summary>
     public string? BootId { get; init; }
 
     /// <summary>Whether the silo can make replicas faulty on purpose.</summary>
@@ -57,11 +65,16 @@ public sealed record StatusDocument
         var json = await SiloHttp.GetAsync(endpoint, Path, cancellationToken);
         try
         {
-            return JsonSerializer.Deserialize(json, StatusJson.Default.StatusDocument) ?? throw new JsonException("It is null.");
+            return JsonSerializer.Deserialize(json, StatusJson.Default.StatusDocument)
+                ?? throw new JsonException("It is null.");
         }
         catch (JsonException e)
         {
-            throw new PbftConnectionException($"The answer of {endpoint} to GET {Path} is not a status: {e.Message}", false, e);
+            throw new PbftConnectionException(
+                $"The answer of {endpoint} to GET {Path} is not a status: {e.Message}",
+                false,
+                e
+            );
         }
     }
 
@@ -76,7 +89,10 @@ public sealed record StatusDocument
     }
 }
 
-/// <summary>The JSON of <c>GET /v1/replicas/{id}</c>: the status that one replica reports. It is for people, and the protocol does not depend on it.</summary>
+/// <summary>
+/// The JSON of <c>GET /v1/replicas/{id}</c>: the status that one replica reports. It is for people, and the protocol
+/// does not depend on it.
+/// </summary>
 [Experimental("PBFT902")]
 public sealed record ReplicaStatusDocument
 {
@@ -89,7 +105,10 @@ public sealed record ReplicaStatusDocument
     /// <summary>i.</summary>
     public required int Id { get; init; }
 
-    /// <summary>Normal, ViewChanging, Behind, Diverged, Learner, OutOfSpace or Halted. Or Silent, if it did not answer in time and the rest is unknown.</summary>
+    /// <summary>
+    /// Normal, ViewChanging, Behind, Diverged, Learner, OutOfSpace or Halted. Or Silent, if it did not answer in time
+    /// and the rest is unknown.
+    /// </summary>
     public required string State { get; init; }
 
     /// <summary>v.</summary>
@@ -101,7 +120,9 @@ public sealed record ReplicaStatusDocument
     /// <summary>h: the last stable checkpoint.</summary>
     public required long StableCheckpoint { get; init; }
 
-    /// <summary>The digest of its state after <see cref="LastExecuted"/>, 64 hexadecimal digits; empty if it is not known.</summary>
+    /// <summary>
+    /// The digest of its state after <see cref="LastExecuted"/>, 64 hexadecimal digits; empty if it is not known.
+    /// </summary>
     public required string StateDigest { get; init; }
 
     /// <summary>Requests that wait to be executed.</summary>
@@ -134,7 +155,10 @@ public sealed record ReplicaStatusDocument
     /// <summary>What it does wrong on purpose, such as <c>lie</c>; null if nothing.</summary>
     public string? Fault { get; init; }
 
-    /// <summary>If the state is Learner: the sequence number after which it takes part again. Null until it knows, and in all other states.</summary>
+    /// <summary>
+    /// If the state is Learner: the sequence number after which it takes part again. Null until it knows, and in all
+    /// other states.
+    /// </summary>
     public long? SilentUpTo { get; init; }
 }
 
@@ -142,7 +166,8 @@ public sealed record ReplicaStatusDocument
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     RespectNullableAnnotations = true,
-    RespectRequiredConstructorParameters = true)]
+    RespectRequiredConstructorParameters = true
+)]
 [JsonSerializable(typeof(StatusDocument))]
 [JsonSerializable(typeof(ReplicaStatusDocument))]
 internal sealed partial class StatusJson : JsonSerializerContext;

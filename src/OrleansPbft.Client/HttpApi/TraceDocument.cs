@@ -4,7 +4,10 @@ using System.Text.Json.Serialization;
 namespace OrleansPbft.Client;
 
 /// <summary>The JSON of <c>GET /v1/traces/{id}</c>: a message sequence diagram.</summary>
-/// <remarks>It shows what the replicas of this silo, or of its Orleans cluster, sent and received. What happened at others is not known.</remarks>
+/// <remarks>
+/// It shows what the replicas of this silo, or of its Orleans cluster, sent and received. What happened at others is
+/// not known.
+/// </remarks>
 [Experimental("PBFT902")]
 public sealed record TraceDocument
 {
@@ -20,7 +23,9 @@ public sealed record TraceDocument
     /// <summary>The id that stands for the newest request.</summary>
     public const string Last = "last";
 
-    /// <summary>A letter and a number: n17 for sequence number 17, v3 for the change to view 3, c128 for the checkpoint at 128.</summary>
+    /// <summary>
+    /// A letter and a number: n17 for sequence number 17, v3 for the change to view 3, c128 for the checkpoint at 128.
+    /// </summary>
     public required string Id { get; init; }
 
     /// <summary>One of <see cref="RequestKind"/>, <see cref="ViewChangeKind"/>, <see cref="CheckpointKind"/>.</summary>
@@ -29,7 +34,9 @@ public sealed record TraceDocument
     /// <summary>A title for people.</summary>
     public required string Title { get; init; }
 
-    /// <summary>When it began: UTC, by the silo's clock, in microseconds. All times in this document are relative to it.</summary>
+    /// <summary>
+    /// When it began: UTC, by the silo's clock, in microseconds. All times in this document are relative to it.
+    /// </summary>
     public required DateTime Start { get; init; }
 
     /// <summary>From <see cref="Start"/> to the last known event, in microseconds.</summary>
@@ -47,7 +54,9 @@ public sealed record TraceDocument
     /// <summary>The replicas of the silo that answers. It knows only what these saw.</summary>
     public required int[] Hosted { get; init; }
 
-    /// <summary>The last view in which the batch was proposed. For a view change this is the new view, and for a checkpoint 0.</summary>
+    /// <summary>
+    /// The last view in which the batch was proposed. For a view change this is the new view, and for a checkpoint 0.
+    /// </summary>
     public required long View { get; init; }
 
     /// <summary>The primary of <see cref="View"/>; null for a checkpoint.</summary>
@@ -68,10 +77,15 @@ public sealed record TraceDocument
     /// <summary>The id of the trace in OpenTelemetry, in 32 hexadecimal digits; null if it is not sampled.</summary>
     public string? TraceId { get; init; }
 
-    /// <summary>True if a quorum of the cluster has finished it. If this silo has fewer replicas, all of them must have.</summary>
+    /// <summary>
+    /// True if a quorum of the cluster has finished it. If this silo has fewer replicas, all of them must have.
+    /// </summary>
     public required bool Complete { get; init; }
 
-    /// <summary>The messages, ordered by when they were sent, when they arrived, kind, sender and receiver. A replica sends none to itself.</summary>
+    /// <summary>
+    /// The messages, ordered by when they were sent, when they arrived, kind, sender and receiver. A replica sends none
+    /// to itself.
+    /// </summary>
     public required TraceMessageDocument[] Messages { get; init; }
 
     /// <summary>The phases, ordered by replica and when they began.</summary>
@@ -86,7 +100,11 @@ public sealed record TraceDocument
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftRefusedException">The silo refuses, because it keeps no such trace.</exception>
     /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
-    public static async Task<TraceDocument> FetchAsync(Uri endpoint, string id, CancellationToken cancellationToken = default)
+    public static async Task<TraceDocument> FetchAsync(
+        Uri endpoint,
+        string id,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(id);
         var path = $"{TraceListDocument.Path}/{Uri.EscapeDataString(id)}";
@@ -102,7 +120,10 @@ public sealed record TracePhaseDocument
     /// <summary>i.</summary>
     public required int Replica { get; init; }
 
-    /// <summary>pre-prepare, prepare, commit, execute or reply. For a view change: suspect or change. For a checkpoint: stabilise.</summary>
+    /// <summary>
+    /// pre-prepare, prepare, commit, execute or reply. For a view change: suspect or change. For a checkpoint:
+    /// stabilise.
+    /// </summary>
     public required string Phase { get; init; }
 
     /// <summary>When it began, in microseconds after the trace's start.</summary>
@@ -119,7 +140,9 @@ public sealed record TraceMessageDocument
     /// <summary>The value of <see cref="From"/> and <see cref="To"/> for clients.</summary>
     public const int Client = -1;
 
-    /// <summary>A <see cref="Mark"/>: a replica of this silo should have sent it to another one, and it never arrived.</summary>
+    /// <summary>
+    /// A <see cref="Mark"/>: a replica of this silo should have sent it to another one, and it never arrived.
+    /// </summary>
     public const string Missing = "missing";
 
     /// <summary>A <see cref="Mark"/>: it contradicts what the others say.</summary>
@@ -128,10 +151,14 @@ public sealed record TraceMessageDocument
     /// <summary>A <see cref="Mark"/>: it was sent again, because the first one did not arrive in time.</summary>
     public const string Resent = "resent";
 
-    /// <summary>A <see cref="Mark"/>: its other end is at another organisation's silo, and only this end is known.</summary>
+    /// <summary>
+    /// A <see cref="Mark"/>: its other end is at another organisation's silo, and only this end is known.
+    /// </summary>
     public const string Unseen = "unseen";
 
-    /// <summary>request, pre-prepare, prepare, commit, reply, checkpoint, suspect, view-change, new-view or forward.</summary>
+    /// <summary>
+    /// request, pre-prepare, prepare, commit, reply, checkpoint, suspect, view-change, new-view or forward.
+    /// </summary>
     public required string Kind { get; init; }
 
     /// <summary>The replica that sent it, or <see cref="Client"/>.</summary>
@@ -143,7 +170,10 @@ public sealed record TraceMessageDocument
     /// <summary>When it was sent, in microseconds after the trace's start; null if that is not known.</summary>
     public long? SentUs { get; init; }
 
-    /// <summary>When it arrived and was verified, in microseconds after the trace's start; null if it did not arrive, or if that is not known.</summary>
+    /// <summary>
+    /// When it arrived and was verified, in microseconds after the trace's start; null if it did not arrive, or if that
+    /// is not known.
+    /// </summary>
     public long? ArrivedUs { get; init; }
 
     /// <summary>What is special about it; null if nothing.</summary>
@@ -152,7 +182,10 @@ public sealed record TraceMessageDocument
     /// <summary>An explanation for people; null if it needs none.</summary>
     public string? Note { get; init; }
 
-    /// <summary>The replicas whose silos reported it, if the traces of several silos were joined; else null. Each of them may have lied.</summary>
+    /// <summary>
+    /// The replicas whose silos reported it, if the traces of several silos were joined; else null. Each of them may
+    /// have lied.
+    /// </summary>
     public int[]? ToldBy { get; init; }
 }
 
@@ -170,13 +203,16 @@ public sealed record TraceEventDocument
     public required string Text { get; init; }
 }
 
-/// <summary>Reads and writes the JSON of traces, events, rates and journals. It leaves out members that are null.</summary>
+/// <summary>
+/// Reads and writes the JSON of traces, events, rates and journals. It leaves out members that are null.
+/// </summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     AllowDuplicateProperties = false,
     RespectNullableAnnotations = true,
-    RespectRequiredConstructorParameters = true)]
+    RespectRequiredConstructorParameters = true
+)]
 [JsonSerializable(typeof(TraceListDocument))]
 [JsonSerializable(typeof(TraceDocument))]
 [JsonSerializable(typeof(TraceSummaryDocument))]

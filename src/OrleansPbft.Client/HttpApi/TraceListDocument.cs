@@ -24,7 +24,11 @@ public sealed record TraceListDocument
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftRefusedException">The silo refuses, because it records nothing.</exception>
     /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
-    public static async Task<TraceListDocument> FetchAsync(Uri endpoint, int limit = LimitDefault, CancellationToken cancellationToken = default)
+    public static async Task<TraceListDocument> FetchAsync(
+        Uri endpoint,
+        int limit = LimitDefault,
+        CancellationToken cancellationToken = default
+    )
     {
         var path = FormattableString.Invariant($"{Path}?limit={limit}");
         var json = await SiloHttp.AskAsync(HttpMethod.Get, endpoint, path, null, cancellationToken);
@@ -39,7 +43,10 @@ public sealed record TraceSummaryDocument
     /// <summary>The id for <c>GET /v1/traces/{id}</c>, as in <see cref="TraceDocument.Id"/>.</summary>
     public required string Id { get; init; }
 
-    /// <summary>One of <see cref="TraceDocument.RequestKind"/>, <see cref="TraceDocument.ViewChangeKind"/>, <see cref="TraceDocument.CheckpointKind"/>.</summary>
+    /// <summary>
+    /// One of <see cref="TraceDocument.RequestKind"/>, <see cref="TraceDocument.ViewChangeKind"/>,
+    /// <see cref="TraceDocument.CheckpointKind"/>.
+    /// </summary>
     public required string Kind { get; init; }
 
     /// <summary>When it began: UTC, by the silo's clock, in microseconds.</summary>
@@ -48,7 +55,9 @@ public sealed record TraceSummaryDocument
     /// <summary>From <see cref="Start"/> to the last known event, in microseconds. It can still grow.</summary>
     public required long DurationUs { get; init; }
 
-    /// <summary>The last view in which the batch was proposed. For a view change this is the new view, and for a checkpoint 0.</summary>
+    /// <summary>
+    /// The last view in which the batch was proposed. For a view change this is the new view, and for a checkpoint 0.
+    /// </summary>
     public required long View { get; init; }
 
     /// <summary>n; 0 for a view change.</summary>
@@ -63,7 +72,9 @@ public sealed record TraceSummaryDocument
     /// <summary>How many messages are missing or contradict the others.</summary>
     public required int Anomalies { get; init; }
 
-    /// <summary>True if a quorum of the cluster has finished it. If this silo has fewer replicas, all of them must have.</summary>
+    /// <summary>
+    /// True if a quorum of the cluster has finished it. If this silo has fewer replicas, all of them must have.
+    /// </summary>
     public required bool Complete { get; init; }
 
     /// <summary>A title for people.</summary>

@@ -8,7 +8,8 @@ internal sealed class CallErrors(ClientContext context)
     /// <summary>The last exception in handling a message. A time-out names it as its cause.</summary>
     public (Exception? Failure, Instant At) LastFailure { get; set; }
 
-    public PbftException Closed(bool wasSent) => new PbftConnectionException(context.Transport.Problem ?? "The connection was closed.", wasSent);
+    public PbftException Closed(bool wasSent) =>
+        new PbftConnectionException(context.Transport.Problem ?? "The connection was closed.", wasSent);
 
     /// <summary>For a call whose time is over.</summary>
     /// <param name="call">The call.</param>
@@ -16,44 +17,61 @@ internal sealed class CallErrors(ClientContext context)
     public PbftException TimedOut(PendingCall call, TimeSpan retryAfter)
     {
         var seconds = $"{call.Timeout.TotalSeconds:0.###} s";
-        var fate = call.WasSent ? "The outcome is unknown: the operations may have been executed, or may be yet." : "Nothing was executed.";
+        var fate = call.WasSent
+            ? "The outcome is unknown: the operations may have been executed, or may be yet."
+            : "Nothing was executed.";
         if (context.Transport.State != TransportState.Connected)
         {
-            return new PbftConnectionException(context.Transport.Problem ?? $"There was no connection to the cluster within {seconds}.", call.WasSent);
+            return new PbftConnectionException(
+                context.Transport.Problem ?? $"There was no connection to the cluster within {seconds}.",
+                call.WasSent
+            );
         }
 
-        if (retryAfter > TimeSpan.Zero) return new PbftBusyException($"The cluster was too busy for {seconds}. {fate}", retryAfter, call.WasSent);
-        if (call.Request?.Session.Machine.FindDisagreement(call.Request.Number, out _) is { } operation) return Disagreement(operation);
+        if (retryAfter > TimeSpan.Zero)
+            return new PbftBusyException($"The cluster was too busy for {seconds}. {fate}", retryAfter, call.WasSent);
+        if (call.Request?.Session.Machine.FindDisagreement(call.Request.Number, out _) is { } operation)
+            return Disagreement(operation);
         return new PbftTimeoutException(
             call.WasSent
                 ? $"Fewer than {context.Cluster.WeakQuorum} replicas gave the same answer within {seconds}. {fate}"
                 : $"The request timed out after {seconds} in the client's queue. {fate}",
             call.WasSent,
-            LastFailure.At >= call.Submitted ? LastFailure.Failure : null);
+            LastFailure.At >= call.Submitted ? LastFailure.Failure : null
+        );
     }
 
-    public PbftException Disagreement(int operation) => new PbftFaultyClusterException(
-        $"The replicas give different answers to operation {operation + 1} of this request, which other calls may share, "
-        + $"and more of them differ than the {context.Cluster.MaxFaulty} that may be faulty. "
-        + "Probably the service is not deterministic: it may use only the command, its state and the context.");
+    public PbftException Disagreement(int operation) =>
+        new PbftFaultyClusterException(
+            $"The replicas give different answers to operation {operation + 1} of this request, which other calls may share, "
+                + $"and more of them differ than the {context.Cluster.MaxFaulty} that may be faulty. "
+                + "Probably the service is not deterministic: it may use only the command, its state and the context."
+        );
 
     /// <summary>For a reply on which f + 1 replicas agree, and that has no results for the request.</summary>
-    public PbftException Refused(AcceptedReply accepted, bool isOfAnotherRequest) => accepted.Reply.Status switch
-    {
-        _ when isOfAnotherRequest => new PbftSessionLostException(
-            "The cluster executed another request under this one's number. Read what the operations would have changed before you repeat them."),
-        ReplyStatus.ResultDropped => new PbftResultDroppedException(accepted.Reply.Sequence),
-        ReplyStatus.NotListed => new PbftNotListedException(context.Sealer.Client, mayHaveExecuted: true),
-        ReplyStatus.ExpiryTooFar => new PbftSessionLostException(
-            $"This machine's clock is ahead. {Clocks(accepted.Reply)} Set the clock. The operations were not executed, "
-            + "but a faulty replica could replay them when that time comes."),
-        ReplyStatus.SessionUnknown => new PbftSessionLostException(
-            "The request expired so long ago that the cluster cannot say whether it was executed. Read what the operations would have changed. "
-            + $"{Clocks(accepted.Reply)} If this machine's clock is behind, set it."),
-        ReplyStatus.BelowWindow or ReplyStatus.AboveWindow => new PbftSessionLostException(
-            $"The cluster answered {accepted.Reply.Status}: whether the operations were executed is unknown. Read what they would have changed."),
-        var status => new PbftFaultyClusterException($"Replicas {accepted.Agreed} agreed on an answer that no correct replica gives ({status})."),
-    };
+    public PbftException Refused(AcceptedReply accepted, bool isOfAnotherRequest) =>
+        accepted.Reply.Status switch
+        {
+            _ when isOfAnotherRequest => new PbftSessionLostException(
+                "The cluster executed another request under this one's number. Read what the operations would have changed before you repeat them."
+            ),
+            ReplyStatus.ResultDropped => new PbftResultDroppedException(accepted.Reply.Sequence),
+            ReplyStatus.NotListed => new PbftNotListedException(context.Sealer.Client, mayHaveExecuted: true),
+            ReplyStatus.ExpiryTooFar => new PbftSessionLostException(
+                $"This machine's clock is ahead. {Clocks(accepted.Reply)} Set the clock. The operations were not executed, "
+                    + "but a faulty replica could replay them when that time comes."
+            ),
+            ReplyStatus.SessionUnknown => new PbftSessionLostException(
+                "The request expired so long ago that the cluster cannot say whether it was executed. Read what the operations would have changed. "
+                    + $"{Clocks(accepted.Reply)} If this machine's clock is behind, set it."
+            ),
+            ReplyStatus.BelowWindow or ReplyStatus.AboveWindow => new PbftSessionLostException(
+                $"The cluster answered {accepted.Reply.Status}: whether the operations were executed is unknown. Read what they would have changed."
+            ),
+            var status => new PbftFaultyClusterException(
+                $"Replicas {accepted.Agreed} agreed on an answer that no correct replica gives ({status})."
+            ),
+        };
 
     private string Clocks(Reply refusal) =>
         $"It is {context.WallTime.ToDateTimeOffset():u} here, and {TimeHint.Decode(refusal)?.ToDateTimeOffset():u} in the cluster.";

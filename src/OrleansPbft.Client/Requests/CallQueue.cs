@@ -2,11 +2,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The calls that wait for a request. It decides which of them share one (ADR 0032). Its owner's lock guards it.</summary>
+/// <summary>
+/// The calls that wait for a request. It decides which of them share one (ADR 0032). Its owner's lock guards it.
+/// </summary>
 internal sealed class CallQueue(ClientContext context)
 {
     private readonly LinkedList<PendingCall> _calls = [];
-    private int _maxShared = context.Protocol.OperationsMax; // how many calls the next request may have
+    private int _maxShared = context.Protocol.MaxOperationsPerRequest; // how many calls the next request may have
 
     public int Count => _calls.Count;
 
@@ -19,13 +21,15 @@ internal sealed class CallQueue(ClientContext context)
     {
         for (var i = calls.Length - 1; i >= 0; i--)
         {
-            if (!calls[i].Task.IsCompleted) calls[i].Place = _calls.AddFirst(calls[i]);
+            if (!calls[i].Task.IsCompleted)
+                calls[i].Place = _calls.AddFirst(calls[i]);
         }
     }
 
     public void Remove(PendingCall call)
     {
-        if (call.Place is { } place) _calls.Remove(place);
+        if (call.Place is { } place)
+            _calls.Remove(place);
         call.Place = null;
     }
 
@@ -37,13 +41,15 @@ internal sealed class CallQueue(ClientContext context)
         var most = isShared && !_calls.First.Value.GoesAlone ? _maxShared : 1;
         List<PendingCall> taken = [];
         var bytes = 0L;
-        for (var place = _calls.First; place is not null && taken.Count < most;)
+        for (var place = _calls.First; place is not null && taken.Count < most; )
         {
             var call = place.Value;
             place = place.Next;
-            if (taken.Count > 0 && (!MayShare(call) || call.GoesAlone)) continue;
+            if (taken.Count > 0 && (!MayShare(call) || call.GoesAlone))
+                continue;
             bytes += call.Operations[0].Length;
-            if (context.RequestBytes(taken.Count + 1, bytes) > context.Protocol.RequestBytesMax) break;
+            if (context.RequestBytes(taken.Count + 1, bytes) > context.Protocol.MaxRequestBytes)
+                break;
             Remove(call);
             taken.Add(call);
         }
@@ -51,15 +57,22 @@ internal sealed class CallQueue(ClientContext context)
         return [.. taken];
     }
 
-    /// <summary>Requeues the calls of a shared request for whose results the others left no room. They have changed nothing.</summary>
+    /// <summary>
+    /// Requeues the calls of a shared request for whose results the others left no room. They have changed nothing.
+    /// </summary>
     public void RequeueMisfits(PendingCall[] calls, BundleOutcome outcome)
     {
         var fitted = outcome.Results.Count(static result => result.Status != OperationStatus.ResultTooLarge);
         calls[0].GoesAlone = true; // if it is still unanswered, it had nearly all the room
         Requeue(calls);
-        _maxShared = fitted < calls.Length ? Math.Max(2, fitted) : Math.Min(context.Protocol.OperationsMax, 2 * _maxShared);
+        _maxShared =
+            fitted < calls.Length
+                ? Math.Max(2, fitted)
+                : Math.Min(context.Protocol.MaxOperationsPerRequest, 2 * _maxShared);
     }
 
-    /// <summary>A bundle shares with nobody. Its operations must follow each other, so none could be sent again alone.</summary>
+    /// <summary>
+    /// A bundle shares with nobody. Its operations must follow each other, so none could be sent again alone.
+    /// </summary>
     private bool MayShare(PendingCall call) => context.Options.SharesRequests && call.Operations.Length == 1;
 }

@@ -4,7 +4,14 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.Client;
 
 /// <summary>What the parts of one <see cref="PbftClient"/> share.</summary>
-internal sealed class ClientContext(ClusterInfo cluster, PbftClientOptions options, IClusterTransport transport, ClientMailbox mailbox, ClientSealer sealer, TimeProvider time)
+internal sealed class ClientContext(
+    ClusterInfo cluster,
+    PbftClientOptions options,
+    IClusterTransport transport,
+    ClientMailbox mailbox,
+    ClientSealer sealer,
+    TimeProvider time
+)
 {
     private readonly long _startTimestamp = time.GetTimestamp();
     private readonly Instant _startTime = ToInstant(time.GetUtcNow());
@@ -31,7 +38,9 @@ internal sealed class ClientContext(ClusterInfo cluster, PbftClientOptions optio
     public Instant WallTime => ToInstant(time.GetUtcNow());
 
     /// <summary>The size of a request's envelope, with this many operations of this many bytes in all.</summary>
-    public long RequestBytes(int operations, long operationBytes) => MessageEncoding.RequestEnvelopeBytes(operations, operationBytes) + sealer.AuthenticatorBytes;
+    public long RequestBytes(int operations, long operationBytes) =>
+        MessageEncoding.RequestEnvelopeBytes(operations, operationBytes) + sealer.AuthenticatorBytes;
 
-    private static Instant ToInstant(DateTimeOffset time) => new((time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
+    private static Instant ToInstant(DateTimeOffset time) =>
+        new((time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
 }

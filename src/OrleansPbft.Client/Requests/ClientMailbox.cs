@@ -4,7 +4,10 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Receives the replies to one key over one connection. It opens each reply once for all clients that share the key. Thread-safe.</summary>
+/// <summary>
+/// Receives the replies to one key over one connection. It opens each reply once for all clients that share the key.
+/// Thread-safe.
+/// </summary>
 internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
 {
     private readonly ClusterInfo _cluster;
@@ -13,7 +16,9 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     private readonly Func<MessageKind, RequestId, bool> _isWanted;
     private readonly Lock _gate = new();
     private readonly IDisposable _attachment;
-    private readonly ConcurrentDictionary<SessionId, IReplyHandler> _bySession = new(); // the client that opened each session
+
+    // The client that opened each session.
+    private readonly ConcurrentDictionary<SessionId, IReplyHandler> _bySession = new();
     private volatile IReplyHandler[] _handlers = []; // replaced under _gate, never changed
     private ulong _lost;
 
@@ -23,7 +28,13 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     /// <param name="transport">Receives the replies.</param>
     /// <param name="verifier">Verifies signatures.</param>
     /// <param name="sessions">The session keys; null if everything is signed. Disposed with this.</param>
-    public ClientMailbox(ClusterInfo cluster, KeyPair keyPair, IClusterTransport transport, SignatureVerifier verifier, SessionKeys? sessions)
+    public ClientMailbox(
+        ClusterInfo cluster,
+        KeyPair keyPair,
+        IClusterTransport transport,
+        SignatureVerifier verifier,
+        SessionKeys? sessions
+    )
     {
         _cluster = cluster;
         _client = keyPair.PublicKey.ClientId;
@@ -51,16 +62,19 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     /// <summary>Adds a handler, which then gets the replies that it waits for.</summary>
     public void Add(IReplyHandler handler)
     {
-        lock (_gate) _handlers = [.. _handlers, handler];
+        lock (_gate)
+            _handlers = [.. _handlers, handler];
     }
 
     /// <summary>Removes a handler and its sessions.</summary>
     public void Remove(IReplyHandler handler)
     {
-        lock (_gate) _handlers = Array.FindAll(_handlers, other => other != handler);
+        lock (_gate)
+            _handlers = Array.FindAll(_handlers, other => other != handler);
         foreach (var (session, owner) in _bySession)
         {
-            if (owner == handler) _bySession.TryRemove(session, out _);
+            if (owner == handler)
+                _bySession.TryRemove(session, out _);
         }
     }
 
@@ -74,18 +88,27 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     public void OnEnvelope(ReadOnlyMemory<byte> envelope)
     {
         // Only f + 1 of the 3f + 1 replies are needed. The others are dropped here, before they cost a verification.
-        if (!ReplyHeader.TryRead(envelope, Limits, _cluster.Id, out var kind, out var request) || request.Client != _client) return;
-        if (kind is MessageKind.Reply or MessageKind.ReadReply && !IsWanted(kind, request)) return;
-        if (kind == MessageKind.Pack && !ReplyHeader.AnyInPack(envelope, Limits, _isWanted)) return;
+        if (
+            !ReplyHeader.TryRead(envelope, Limits, _cluster.Id, out var kind, out var request)
+            || request.Client != _client
+        )
+            return;
+        if (kind is MessageKind.Reply or MessageKind.ReadReply && !IsWanted(kind, request))
+            return;
+        if (kind == MessageKind.Pack && !ReplyHeader.AnyInPack(envelope, Limits, _isWanted))
+            return;
 
-        // This makes a copy, because the transport reuses the bytes, but a session keeps the reply until f + 1 are equal.
+        // This makes a copy, because the transport reuses the bytes, but a session keeps the reply until f + 1 are
+        // equal.
         var opened = new List<Input>(1);
         var reason = _opener.TryOpen(envelope.ToArray(), opened);
         if (reason != RejectReason.None)
         {
             ClientMetrics.OnRejected(reason);
-            if (kind != MessageKind.Reply) return;
-            foreach (var handler in _handlers) handler.OnRejected(request, reason);
+            if (kind != MessageKind.Reply)
+                return;
+            foreach (var handler in _handlers)
+                handler.OnRejected(request, reason);
             return;
         }
 
@@ -97,7 +120,8 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
                 continue;
             }
 
-            foreach (var handler in _handlers) handler.OnReply(input);
+            foreach (var handler in _handlers)
+                handler.OnReply(input);
         }
     }
 
@@ -105,7 +129,8 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     public void OnConnected(ReplicaSet replicas)
     {
         Interlocked.And(ref _lost, ~replicas.Bits);
-        Sessions?.Announce(replicas); // first, because requests can have MACs only after the replicas have answered this
+        // First, because requests can have MACs only after the replicas have answered this.
+        Sessions?.Announce(replicas);
         foreach (var handler in _handlers)
         {
             handler.OnConnected(replicas);
@@ -117,25 +142,29 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     public void OnLost(ReplicaSet replicas)
     {
         Interlocked.Or(ref _lost, replicas.Bits);
-        foreach (var handler in _handlers) handler.OnLost();
+        foreach (var handler in _handlers)
+            handler.OnLost();
     }
 
     /// <inheritdoc/>
     public void OnNotListed()
     {
-        foreach (var handler in _handlers) handler.OnNotListed();
+        foreach (var handler in _handlers)
+            handler.OnNotListed();
     }
 
     /// <inheritdoc/>
     public void OnClosed()
     {
-        foreach (var handler in _handlers) handler.OnClosed();
+        foreach (var handler in _handlers)
+            handler.OnClosed();
     }
 
     /// <inheritdoc/>
     public void OnFailed(Exception failure)
     {
-        foreach (var handler in _handlers) handler.OnFailed(failure);
+        foreach (var handler in _handlers)
+            handler.OnFailed(failure);
     }
 
     /// <inheritdoc/>
@@ -147,10 +176,12 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
 
     private bool IsWanted(MessageKind kind, RequestId request)
     {
-        if (kind == MessageKind.Reply && OwnerOf(request) is { } owner) return owner.Wants(kind, request);
+        if (kind == MessageKind.Reply && OwnerOf(request) is { } owner)
+            return owner.Wants(kind, request);
         foreach (var handler in _handlers)
         {
-            if (handler.Wants(kind, request)) return true;
+            if (handler.Wants(kind, request))
+                return true;
         }
 
         return false;

@@ -3,7 +3,10 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The mailboxes of one connection, one for each key. Clients with the same key share a mailbox and its session keys. Thread-safe.</summary>
+/// <summary>
+/// The mailboxes of one connection, one for each key. Clients with the same key share a mailbox and its session keys.
+/// Thread-safe.
+/// </summary>
 internal sealed class ClientMailboxes : IEnvelopeSink
 {
     private readonly ClusterInfo _cluster;
@@ -13,7 +16,12 @@ internal sealed class ClientMailboxes : IEnvelopeSink
     private readonly Lock _gate = new();
     private readonly Dictionary<PublicKey, (ClientMailbox Mailbox, int Users)> _byKey = []; // guarded by _gate
 
-    public ClientMailboxes(ClusterInfo cluster, IClusterTransport transport, SignatureVerifier verifier, TimeProvider? time)
+    public ClientMailboxes(
+        ClusterInfo cluster,
+        IClusterTransport transport,
+        SignatureVerifier verifier,
+        TimeProvider? time
+    )
     {
         ArgumentNullException.ThrowIfNull(cluster);
         ArgumentNullException.ThrowIfNull(transport);
@@ -29,7 +37,8 @@ internal sealed class ClientMailboxes : IEnvelopeSink
     {
         lock (_gate)
         {
-            if (!_byKey.TryGetValue(keyPair.PublicKey, out var shared)) shared.Mailbox = new(_cluster, keyPair, _transport, _verifier, SessionsOf(keyPair));
+            if (!_byKey.TryGetValue(keyPair.PublicKey, out var shared))
+                shared.Mailbox = new(_cluster, keyPair, _transport, _verifier, SessionsOf(keyPair));
             _byKey[keyPair.PublicKey] = (shared.Mailbox, shared.Users + 1);
             return shared.Mailbox;
         }
@@ -40,7 +49,8 @@ internal sealed class ClientMailboxes : IEnvelopeSink
     {
         lock (_gate)
         {
-            if (!_byKey.TryGetValue(keyPair.PublicKey, out var shared)) return;
+            if (!_byKey.TryGetValue(keyPair.PublicKey, out var shared))
+                return;
             if (shared.Users > 1)
             {
                 _byKey[keyPair.PublicKey] = (shared.Mailbox, shared.Users - 1);
@@ -52,7 +62,8 @@ internal sealed class ClientMailboxes : IEnvelopeSink
         }
     }
 
-    public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => _transport.Send(ReplicaSet.Empty.With(to), envelope, traceParent);
+    public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        _transport.Send(ReplicaSet.Empty.With(to), envelope, traceParent);
 
     public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope)
     {
@@ -61,7 +72,8 @@ internal sealed class ClientMailboxes : IEnvelopeSink
 
     private SessionKeys? SessionsOf(KeyPair keyPair)
     {
-        if (_cluster.Options.Authentication != AuthenticationMode.Macs) return null;
+        if (_cluster.Options.Authentication != AuthenticationMode.Macs)
+            return null;
         var sessions = SessionKeys.OfClient(_cluster.Id, _cluster.Cluster.Replicas, keyPair, time: _time);
         sessions.Attach(this);
         return sessions;

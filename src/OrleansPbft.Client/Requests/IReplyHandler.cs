@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>What a <see cref="ClientMailbox"/> tells those who wait for replies. Implementations are thread-safe.</summary>
+/// <summary>
+/// What a <see cref="ClientMailbox"/> tells those who wait for replies. Implementations are thread-safe.
+/// </summary>
 internal interface IReplyHandler
 {
     /// <summary>True if anything is unanswered.</summary>

@@ -4,8 +4,13 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>One call of a caller, until it has its answer. The lock of its dispatcher guards its fields.</summary>
-internal sealed class PendingCall(RequestDispatcher dispatcher, ReadOnlyMemory<byte>[] operations, Instant submitted, TimeSpan timeout, Activity? activity)
-    : TaskCompletionSource<BundleOutcome>(TaskCreationOptions.RunContinuationsAsynchronously)
+internal sealed class PendingCall(
+    RequestDispatcher dispatcher,
+    ReadOnlyMemory<byte>[] operations,
+    Instant submitted,
+    TimeSpan timeout,
+    Activity? activity
+) : TaskCompletionSource<BundleOutcome>(TaskCreationOptions.RunContinuationsAsynchronously)
 {
     public RequestDispatcher Dispatcher => dispatcher;
 
@@ -17,7 +22,8 @@ internal sealed class PendingCall(RequestDispatcher dispatcher, ReadOnlyMemory<b
     public TimeSpan Timeout => timeout;
 
     /// <summary>When the client gives the call up.</summary>
-    public Instant Deadline { get; } = timeout == System.Threading.Timeout.InfiniteTimeSpan ? Instant.Never : submitted.Plus(timeout);
+    public Instant Deadline { get; } =
+        timeout == System.Threading.Timeout.InfiniteTimeSpan ? Instant.Never : submitted.Plus(timeout);
 
     /// <summary>The span of the call; null if it is not traced.</summary>
     public Activity? Activity => activity;
@@ -42,15 +48,22 @@ internal sealed class PendingCall(RequestDispatcher dispatcher, ReadOnlyMemory<b
     /// <summary>Ends the call with its results, unless it has ended already.</summary>
     public void Accept(BundleOutcome outcome, Instant now)
     {
-        if (Task.IsCompleted) return;
+        if (Task.IsCompleted)
+            return;
         Cancellation.Unregister();
         CallSpans.OnAccepted(this, outcome, now);
         TrySetResult(outcome);
     }
 }
 
-/// <summary>One request that has a number and no answer yet: a bundle, or calls of one operation each. The lock of its dispatcher guards its fields.</summary>
-/// <remarks>It is also the work item that seals the request. Signing takes longer than everything else here, so it has its own turn on the thread pool.</remarks>
+/// <summary>
+/// One request that has a number and no answer yet: a bundle, or calls of one operation each. The lock of its
+/// dispatcher guards its fields.
+/// </summary>
+/// <remarks>
+/// It is also the work item that seals the request. Signing takes longer than everything else here, so it has its own
+/// turn on the thread pool.
+/// </remarks>
 internal sealed class OpenRequest(SessionInUse session, long number, PendingCall[] calls) : IThreadPoolWorkItem
 {
     public SessionInUse Session => session;
@@ -70,10 +83,13 @@ internal sealed class OpenRequest(SessionInUse session, long number, PendingCall
     public ReadOnlyMemory<byte>[] Operations { get; private set; } = [];
 
     /// <summary>The trace context to send along: that of its first call that is recorded. Null if none is.</summary>
-    public string? TraceParent { get; } = Spans.TraceParentOf(Array.Find(calls, static call => call.Activity?.Recorded == true)?.Activity);
+    public string? TraceParent { get; } =
+        Spans.TraceParentOf(Array.Find(calls, static call => call.Activity?.Recorded == true)?.Activity);
 
-    /// <summary>The signed request; null until it is sealed. This is the only field that is also used without the lock. That is safe because it is a
-    /// reference.</summary>
+    /// <summary>
+    /// The signed request; null until it is sealed. This is the only field that is also used without the lock. That is
+    /// safe because it is a reference.
+    /// </summary>
     public Request? Signed { get; set; }
 
     /// <summary>How often the transport accepted it, including an attempt that is under way.</summary>
@@ -88,14 +104,18 @@ internal sealed class OpenRequest(SessionInUse session, long number, PendingCall
     /// <summary>Fixes what the request will carry: the calls that still wait, of which there is at least one.</summary>
     public void Close()
     {
-        if (Waiting < Calls.Length) Calls = Array.FindAll(Calls, static call => !call.Task.IsCompleted);
+        if (Waiting < Calls.Length)
+            Calls = Array.FindAll(Calls, static call => !call.Task.IsCompleted);
         Operations = Calls is [var only] ? only.Operations : Array.ConvertAll(Calls, static call => call.Operations[0]);
     }
 
     void IThreadPoolWorkItem.Execute() => Calls[0].Dispatcher.SealAndSend(this);
 }
 
-/// <summary>One read under way, guarded by the lock of its dispatcher. The task's result is null if the operations must be ordered instead.</summary>
+/// <summary>
+/// One read under way, guarded by the lock of its dispatcher. The task's result is null if the operations must be
+/// ordered instead.
+/// </summary>
 internal sealed class PendingRead(ReadDispatcher dispatcher, Read read, QuorumRead machine)
     : TaskCompletionSource<BundleOutcome?>(TaskCreationOptions.RunContinuationsAsynchronously)
 {

@@ -3,7 +3,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Has a client's reads answered without ordering. <see cref="QuorumRead"/> makes the decisions. Thread-safe.</summary>
+/// <summary>
+/// Has a client's reads answered without ordering. <see cref="QuorumRead"/> makes the decisions. Thread-safe.
+/// </summary>
 internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 {
     private readonly ClientContext _context;
@@ -23,31 +25,50 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     {
         get
         {
-            lock (_gate) return _reads.Count > 0;
+            lock (_gate)
+                return _reads.Count > 0;
         }
     }
 
-    /// <summary>Asks all replicas. The result is null if they do not agree in time, so that the operations must be ordered.</summary>
+    /// <summary>
+    /// Asks all replicas. The result is null if they do not agree in time, so that the operations must be ordered.
+    /// </summary>
     /// <exception cref="PbftBusyException">Too many reads are under way.</exception>
-    public Task<BundleOutcome?> TryReadAsync(ReadOnlyMemory<byte>[] operations, TimeSpan timeout, CancellationToken cancellationToken)
+    public Task<BundleOutcome?> TryReadAsync(
+        ReadOnlyMemory<byte>[] operations,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         // The number is random, because nobody could count across restarts, or among several users of one key.
         var number = Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
         var (signed, options, now) = (_context.Sealer.SealRead(number, operations), _context.Options, _context.Now);
-        var patience = timeout == Timeout.InfiniteTimeSpan || options.RetransmitAfter < timeout ? options.RetransmitAfter : timeout;
+        var patience =
+            timeout == Timeout.InfiniteTimeSpan || options.RetransmitAfter < timeout
+                ? options.RetransmitAfter
+                : timeout;
         var read = new PendingRead(this, signed, new(_context.Cluster, signed.Client, number, now, patience));
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(PbftClient));
-            if (_reads.Count >= options.WaitingMax)
+            if (_reads.Count >= options.MaxWaitingCalls)
             {
-                throw new PbftBusyException($"This client already has {options.WaitingMax} reads under way.", options.RetransmitAfter, mayHaveExecuted: false);
+                throw new PbftBusyException(
+                    $"This client already has {options.MaxWaitingCalls} reads under way.",
+                    options.RetransmitAfter,
+                    mayHaveExecuted: false
+                );
             }
 
-            if (_context.Transport.State == TransportState.Closed) return Task.FromResult<BundleOutcome?>(null); // ordering fails with the reason
+            // Ordering fails with the reason.
+            if (_context.Transport.State == TransportState.Closed)
+                return Task.FromResult<BundleOutcome?>(null);
             _reads.Add(number, read);
             _timer.FireBy(read.Machine.Due, now);
-            read.Cancellation = cancellationToken.UnsafeRegister(static (read, token) => ((PendingRead)read!).Dispatcher.Cancel((PendingRead)read, token), read);
+            read.Cancellation = cancellationToken.UnsafeRegister(
+                static (read, token) => ((PendingRead)read!).Dispatcher.Cancel((PendingRead)read, token),
+                read
+            );
         }
 
         Send(read, _context.Cluster.All);
@@ -56,18 +77,25 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 
     public bool Wants(MessageKind kind, RequestId request)
     {
-        if (kind != MessageKind.ReadReply) return false;
-        lock (_gate) return _reads.ContainsKey(request.Number);
+        if (kind != MessageKind.ReadReply)
+            return false;
+        lock (_gate)
+            return _reads.ContainsKey(request.Number);
     }
 
     public void OnReply(in Input reply)
     {
-        if (reply.Kind != InputKind.ReadReply || reply.ReadReply.Client != _context.Sealer.Client) return;
+        if (reply.Kind != InputKind.ReadReply || reply.ReadReply.Client != _context.Sealer.Client)
+            return;
         PendingRead? read;
         lock (_gate)
         {
             var now = _context.Now;
-            if (!_reads.TryGetValue(reply.ReadReply.Number, out read) || !Advance(read, read.Machine.OnReply(now, reply.ReadReply), now)) return;
+            if (
+                !_reads.TryGetValue(reply.ReadReply.Number, out read)
+                || !Advance(read, read.Machine.OnReply(now, reply.ReadReply), now)
+            )
+                return;
         }
 
         Send(read, _context.Cluster.All);
@@ -76,23 +104,34 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     public void OnConnected(ReplicaSet replicas)
     {
         PendingRead[] reads;
-        lock (_gate) reads = [.. _reads.Values];
-        foreach (var read in reads) Send(read, replicas);
+        lock (_gate)
+            reads = [.. _reads.Values];
+        foreach (var read in reads)
+            Send(read, replicas);
     }
 
-    public void OnNotListed() => EndAll(read => read.TrySetException(new PbftNotListedException(_context.Sealer.Client, mayHaveExecuted: false)));
+    public void OnNotListed() =>
+        EndAll(read =>
+            read.TrySetException(new PbftNotListedException(_context.Sealer.Client, mayHaveExecuted: false))
+        );
 
     public void OnClosed() => EndAll(static read => read.TrySetResult(null)); // ordering fails with the reason
 
     public ValueTask DisposeAsync()
     {
-        lock (_gate) _isDisposed = true;
-        EndAll(static read => read.TrySetException(new PbftConnectionException("The client was closed before the answer came.", mayHaveExecuted: false)));
+        lock (_gate)
+            _isDisposed = true;
+        EndAll(static read =>
+            read.TrySetException(
+                new PbftConnectionException("The client was closed before the answer came.", mayHaveExecuted: false)
+            )
+        );
         _context.Mailbox.Remove(this);
         return _timer.DisposeAsync();
     }
 
-    private void Send(PendingRead read, ReplicaSet to) => _context.Transport.Send(to, read.Read.Envelope, traceParent: null);
+    private void Send(PendingRead read, ReplicaSet to) =>
+        _context.Transport.Send(to, read.Read.Envelope, traceParent: null);
 
     private void OnTimer()
     {
@@ -104,7 +143,8 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             again = Array.FindAll(_reads.Values.ToArray(), read => Advance(read, read.Machine.Tick(now), now));
         }
 
-        foreach (var read in again) Send(read, _context.Cluster.All);
+        foreach (var read in again)
+            Send(read, _context.Cluster.All);
     }
 
     /// <summary>Does what the machine of a read has decided. Returns true if the read must be sent again.</summary>
@@ -112,7 +152,8 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     {
         if (step is not (ReadStep.Accept or ReadStep.Order))
         {
-            if (step == ReadStep.AskAgain) ClientMetrics.OnRead(ReadOutcome.AskedAgain);
+            if (step == ReadStep.AskAgain)
+                ClientMetrics.OnRead(ReadOutcome.AskedAgain);
             _timer.FireBy(read.Machine.Due, now);
             return step == ReadStep.AskAgain;
         }
@@ -122,13 +163,22 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         {
             read.TrySetResult(null);
         }
-        else if (OperationResults.TryRead(accepted.Results, out var results) && results.Length == read.Read.Operations.Length)
+        else if (
+            OperationResults.TryRead(accepted.Results, out var results)
+            && results.Length == read.Read.Operations.Length
+        )
         {
-            read.TrySetResult(new(results, accepted.View, accepted.Sequence, accepted.Agreed) { Path = AnswerPath.Quorum });
+            read.TrySetResult(
+                new(results, accepted.View, accepted.Sequence, accepted.Agreed) { Path = AnswerPath.Quorum }
+            );
         }
         else
         {
-            read.TrySetException(new PbftFaultyClusterException($"Replicas {accepted.Agreed} agreed on an answer to a read that no correct replica gives."));
+            read.TrySetException(
+                new PbftFaultyClusterException(
+                    $"Replicas {accepted.Agreed} agreed on an answer to a read that no correct replica gives."
+                )
+            );
         }
 
         return false;
@@ -136,7 +186,8 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 
     private void Cancel(PendingRead read, CancellationToken token)
     {
-        lock (_gate) Remove(read);
+        lock (_gate)
+            Remove(read);
         read.TrySetCanceled(token);
     }
 

@@ -6,21 +6,35 @@ namespace OrleansPbft.Client;
 /// <summary>Reads which request an envelope answers. Most replies can then be dropped without a verification.</summary>
 internal static class ReplyHeader
 {
-    /// <summary>Reads the request that a REPLY or READ-REPLY answers. For a PACK this is the first one in it, and for a SESSION-KEY only its receiver.
-    /// Returns false for other envelopes, and for those of another cluster. Nothing is verified.</summary>
-    public static bool TryRead(ReadOnlyMemory<byte> envelope, WireLimits limits, ClusterId cluster, out MessageKind kind, out RequestId request)
+    /// <summary>
+    /// Reads the request that a REPLY or READ-REPLY answers. For a PACK this is the first one in it, and for a
+    /// SESSION-KEY only its receiver. Returns false for other envelopes, and for those of another cluster. Nothing is
+    /// verified.
+    /// </summary>
+    public static bool TryRead(
+        ReadOnlyMemory<byte> envelope,
+        WireLimits limits,
+        ClusterId cluster,
+        out MessageKind kind,
+        out RequestId request
+    )
     {
         request = default;
         kind = MessageKind.None;
-        if (EnvelopeFrame.TryRead(envelope, limits, out var frame) != RejectReason.None
-            || frame.Kind is not (MessageKind.Reply or MessageKind.ReadReply or MessageKind.Pack or MessageKind.SessionKey)
+        if (
+            EnvelopeFrame.TryRead(envelope, limits, out var frame) != RejectReason.None
+            || frame.Kind
+                is not (MessageKind.Reply or MessageKind.ReadReply or MessageKind.Pack or MessageKind.SessionKey)
             || (frame.IsFromClient && frame.Kind != MessageKind.SessionKey)
-            || frame.Cluster != cluster) return false;
+            || frame.Cluster != cluster
+        )
+            return false;
 
         kind = frame.Kind;
         if (frame.IsFromClient)
         {
-            request = new(ClientId.Of(frame.ClientKey.Span), SessionId.None, 0); // a client's own SESSION-KEY, which a replica sends back
+            // A client's own SESSION-KEY, which a replica sends back.
+            request = new(ClientId.Of(frame.ClientKey.Span), SessionId.None, 0);
             return true;
         }
 
@@ -28,24 +42,43 @@ internal static class ReplyHeader
         return kind switch
         {
             MessageKind.SessionKey => TryReadReceiver(ref reader, out request),
-            MessageKind.Pack => reader.TryReadUInt16(out _) && reader.TryReadByte(out var first) && reader.TryReadLength(out _)
-                && (MessageKind)first is MessageKind.Reply or MessageKind.ReadReply && TryReadRequest(ref reader, (MessageKind)first, out request),
+            MessageKind.Pack => reader.TryReadUInt16(out _)
+                && reader.TryReadByte(out var first)
+                && reader.TryReadLength(out _)
+                && (MessageKind)first is MessageKind.Reply or MessageKind.ReadReply
+                && TryReadRequest(ref reader, (MessageKind)first, out request),
             _ => TryReadRequest(ref reader, kind, out request),
         };
     }
 
     /// <summary>True if any reply in a PACK is wanted. Nothing is verified.</summary>
-    public static bool AnyInPack(ReadOnlyMemory<byte> envelope, WireLimits limits, Func<MessageKind, RequestId, bool> isWanted)
+    public static bool AnyInPack(
+        ReadOnlyMemory<byte> envelope,
+        WireLimits limits,
+        Func<MessageKind, RequestId, bool> isWanted
+    )
     {
-        if (EnvelopeFrame.TryRead(envelope, limits, out var frame) != RejectReason.None || frame.Kind != MessageKind.Pack) return false;
+        if (
+            EnvelopeFrame.TryRead(envelope, limits, out var frame) != RejectReason.None
+            || frame.Kind != MessageKind.Pack
+        )
+            return false;
         var reader = new WireReader(frame.Body);
-        if (!reader.TryReadUInt16(out var count)) return false;
+        if (!reader.TryReadUInt16(out var count))
+            return false;
         for (var i = 0; i < count; i++)
         {
-            if (!reader.TryReadByte(out var kind) || !reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out var body)) return false;
-            if ((MessageKind)kind is not (MessageKind.Reply or MessageKind.ReadReply)) continue;
+            if (
+                !reader.TryReadByte(out var kind)
+                || !reader.TryReadLength(out var length)
+                || !reader.TryReadBytes(length, out var body)
+            )
+                return false;
+            if ((MessageKind)kind is not (MessageKind.Reply or MessageKind.ReadReply))
+                continue;
             var one = new WireReader(body);
-            if (TryReadRequest(ref one, (MessageKind)kind, out var request) && isWanted((MessageKind)kind, request)) return true;
+            if (TryReadRequest(ref one, (MessageKind)kind, out var request) && isWanted((MessageKind)kind, request))
+                return true;
         }
 
         return false;
@@ -53,7 +86,10 @@ internal static class ReplyHeader
 
     private static bool TryReadReceiver(ref WireReader reader, out RequestId request)
     {
-        var ok = reader.TryReadInt64(out _) & reader.TryReadBytes(PublicKey.Bytes, out _) & reader.TryReadIdentifier(out var client);
+        var ok =
+            reader.TryReadInt64(out _)
+            & reader.TryReadBytes(PublicKey.Bytes, out _)
+            & reader.TryReadIdentifier(out var client);
         request = new(new(client), SessionId.None, 0);
         return ok;
     }
@@ -61,10 +97,13 @@ internal static class ReplyHeader
     private static bool TryReadRequest(ref WireReader reader, MessageKind kind, out RequestId request)
     {
         request = default;
-        if (!reader.TryReadInt64(out _) // the view
+        if (
+            !reader.TryReadInt64(out _) // the view
             || !reader.TryReadIdentifier(out var client)
             || !TryReadSession(ref reader, kind, out var session)
-            || !reader.TryReadInt64(out var number)) return false;
+            || !reader.TryReadInt64(out var number)
+        )
+            return false;
         request = new(new(client), new(session), number);
         return true;
     }
@@ -74,22 +113,32 @@ internal static class ReplyHeader
     {
         var reader = new WireReader(frame.Body);
         var session = SessionId.None.Value; // reads have none
-        if (frame.Kind == MessageKind.Request) reader.TryReadInt64(out session);
+        if (frame.Kind == MessageKind.Request)
+            reader.TryReadInt64(out session);
         reader.TryReadInt64(out var number);
         return new(client, new(session), number);
     }
 
-    /// <summary>True if a reply refuses a request or a read, because the replica is busy or the number is outside of the session's window. Nothing is
-    /// verified.</summary>
+    /// <summary>
+    /// True if a reply refuses a request or a read, because the replica is busy or the number is outside of the
+    /// session's window. Nothing is verified.
+    /// </summary>
     public static bool IsRefusal(ReadOnlyMemory<byte> envelope, WireLimits limits, out RequestId refused)
     {
         refused = default;
-        if (EnvelopeFrame.TryRead(envelope, limits, out var frame) != RejectReason.None || frame.Kind is not (MessageKind.Reply or MessageKind.ReadReply)) return false;
+        if (
+            EnvelopeFrame.TryRead(envelope, limits, out var frame) != RejectReason.None
+            || frame.Kind is not (MessageKind.Reply or MessageKind.ReadReply)
+        )
+            return false;
         var reader = new WireReader(frame.Body);
-        if (!TryReadRequest(ref reader, frame.Kind, out refused)
+        if (
+            !TryReadRequest(ref reader, frame.Kind, out refused)
             || !reader.TryReadInt64(out _) // the sequence number
             || (frame.Kind == MessageKind.ReadReply && !reader.TryReadInt64(out _)) // the highest prepared one
-            || !reader.TryReadByte(out var status)) return false;
+            || !reader.TryReadByte(out var status)
+        )
+            return false;
         return frame.Kind == MessageKind.Reply
             ? (ReplyStatus)status is ReplyStatus.Busy or ReplyStatus.AboveWindow or ReplyStatus.BelowWindow
             : (ReadStatus)status == ReadStatus.Busy;

@@ -4,11 +4,16 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Has a client's calls ordered: puts them into requests, signs and sends those, and ends each call. Thread-safe.</summary>
-/// <remarks><see cref="ClientSession"/> makes the decisions of the protocol. Signing and sending happen outside the lock.</remarks>
+/// <summary>
+/// Has a client's calls ordered: puts them into requests, signs and sends those, and ends each call. Thread-safe.
+/// </summary>
+/// <remarks>
+/// <see cref="ClientSession"/> makes the decisions of the protocol. Signing and sending happen outside the lock.
+/// </remarks>
 internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 {
-    // How often other work may go first, after many calls were answered together. Their callers usually call again at once.
+    // How often other work may go first, after many calls were answered together. Their callers usually call again at
+    // once.
     private const int GatherTurns = 2;
 
     private readonly ClientContext _context;
@@ -19,7 +24,9 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private readonly CallSpans _spans = new();
     private readonly DeadlineTimer _timer;
     private readonly SessionIdSource _sessionIds;
-    private readonly List<SessionInUse> _sessions = []; // the last takes new requests; the others still have some in flight
+
+    // The last takes new requests; the others still have some in flight.
+    private readonly List<SessionInUse> _sessions = [];
     private readonly List<ClientEffect> _effects = [];
     private bool _isGathering;
     private bool _isDisposed;
@@ -32,7 +39,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             Cluster = context.Cluster,
             Window = context.Protocol.SessionWindow,
             RetransmitAfter = context.Options.RetransmitAfter,
-            RetransmitAfterMax = context.Options.RetransmitAfterMax,
+            MaxRetransmitAfter = context.Options.MaxRetransmitAfter,
         };
         _queue = new(context);
         _errors = new(context);
@@ -45,39 +52,74 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     {
         get
         {
-            lock (_gate) return _queue.Count > 0 || Requests.Any();
+            lock (_gate)
+                return _queue.Count > 0 || Requests.Any();
         }
     }
 
     private IEnumerable<OpenRequest> Requests => _sessions.SelectMany(static session => session.InFlight.Values);
 
-    private PendingCall[] Calls => [.. _queue.Calls, .. Requests.SelectMany(static request => request.Calls).Where(static call => !call.Task.IsCompleted)];
+    private PendingCall[] Calls =>
+        [
+            .. _queue.Calls,
+            .. Requests.SelectMany(static request => request.Calls).Where(static call => !call.Task.IsCompleted),
+        ];
 
-    /// <summary>Has operations ordered. The time-out counts from <paramref name="submitted"/>, because a read may have used some of it.</summary>
-    public Task<BundleOutcome> SubmitAsync(ReadOnlyMemory<byte>[] operations, Instant submitted, TimeSpan timeout, Activity? parent, CancellationToken cancellationToken)
+    /// <summary>
+    /// Has operations ordered. The time-out counts from <paramref name="submitted"/>, because a read may have used some
+    /// of it.
+    /// </summary>
+    public Task<BundleOutcome> SubmitAsync(
+        ReadOnlyMemory<byte>[] operations,
+        Instant submitted,
+        TimeSpan timeout,
+        Activity? parent,
+        CancellationToken cancellationToken
+    )
     {
-        if (cancellationToken.IsCancellationRequested) return Task.FromCanceled<BundleOutcome>(cancellationToken);
+        if (cancellationToken.IsCancellationRequested)
+            return Task.FromCanceled<BundleOutcome>(cancellationToken);
         var now = _context.Now;
-        var call = new PendingCall(this, operations, submitted, timeout, CallSpans.Start(SpanNames.Client, operations.Length, parent));
+        var call = new PendingCall(
+            this,
+            operations,
+            submitted,
+            timeout,
+            CallSpans.Start(SpanNames.Client, operations.Length, parent)
+        );
         OpenRequest? sealHere;
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(PbftClient));
             _queue.Add(call);
-            if (_context.Transport.State == TransportState.Closed) return Fail(call, _errors.Closed(wasSent: false));
-            if (call.Deadline <= now) return TimeOut(call);
-            if (!_isGathering) StartRequests(now, sealedByCaller: call);
+            if (_context.Transport.State == TransportState.Closed)
+                return Fail(call, _errors.Closed(wasSent: false));
+            if (call.Deadline <= now)
+                return TimeOut(call);
+            if (!_isGathering)
+                StartRequests(now, sealedByCaller: call);
             sealHere = call.Request;
-            if (sealHere is null && _context.Options.WaitingMax is var most && _queue.Count > most)
+            if (sealHere is null && _context.Options.MaxWaitingCalls is var most && _queue.Count > most)
             {
-                return Fail(call, new PbftBusyException($"This client already has {most} requests waiting.", _context.Options.RetransmitAfter, mayHaveExecuted: false));
+                return Fail(
+                    call,
+                    new PbftBusyException(
+                        $"This client already has {most} requests waiting.",
+                        _context.Options.RetransmitAfter,
+                        mayHaveExecuted: false
+                    )
+                );
             }
 
             _timer.FireBy(call.Deadline, now);
-            call.Cancellation = cancellationToken.UnsafeRegister(static (call, token) => ((PendingCall)call!).Dispatcher.Cancel((PendingCall)call, token), call);
+            call.Cancellation = cancellationToken.UnsafeRegister(
+                static (call, token) => ((PendingCall)call!).Dispatcher.Cancel((PendingCall)call, token),
+                call
+            );
         }
 
-        if (sealHere is not null) SealAndSend(sealHere);
+        if (sealHere is not null)
+            SealAndSend(sealHere);
         return call.Task;
     }
 
@@ -86,13 +128,18 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     {
         lock (_gate)
         {
-            if (request.Waiting == 0) return; // it was given up meanwhile
+            if (request.Waiting == 0)
+                return; // it was given up meanwhile
             request.Close();
         }
 
         try
         {
-            request.Signed = _context.Sealer.SealRequest(request.Session.Machine.Id, request.Number, request.Operations);
+            request.Signed = _context.Sealer.SealRequest(
+                request.Session.Machine.Id,
+                request.Number,
+                request.Operations
+            );
         }
         catch (CryptographicException failure)
         {
@@ -105,44 +152,59 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 
     public bool Wants(MessageKind kind, RequestId request)
     {
-        lock (_gate) return kind == MessageKind.Reply && (_context.Options.Observer is not null || Find(request) is not null);
+        lock (_gate)
+            return kind == MessageKind.Reply && (_context.Options.Observer is not null || Find(request) is not null);
     }
 
     public void OnReply(in Input reply)
     {
-        if (reply.Kind != InputKind.Reply || reply.Reply.Request.Client != _context.Sealer.Client) return;
+        if (reply.Kind != InputKind.Reply || reply.Reply.Request.Client != _context.Sealer.Client)
+            return;
         _context.Options.Observer?.OnReply(reply.Reply);
         var now = _context.Now;
         lock (_gate)
         {
-            if (Find(reply.Reply.Request) is { } request) OnReply(request, reply.Reply, now);
+            if (Find(reply.Reply.Request) is { } request)
+                OnReply(request, reply.Reply, now);
         }
     }
 
-    public void OnRejected(RequestId request, RejectReason reason) => _context.Options.Observer?.OnRejected(request, reason);
+    public void OnRejected(RequestId request, RejectReason reason) =>
+        _context.Options.Observer?.OnRejected(request, reason);
 
-    /// <remarks>A request that was sent before may be executed already. Then f + 1 replicas must repeat their replies, so
-    /// it goes to all replicas of this connection. One that was not sent goes to its first destination.</remarks>
+    /// <remarks>
+    /// A request that was sent before may be executed already. Then f + 1 replicas must repeat their replies, so it
+    /// goes to all replicas of this connection. One that was not sent goes to its first destination.
+    /// </remarks>
     public void OnConnected(ReplicaSet replicas)
     {
         OpenRequest[] requests;
         lock (_gate)
         {
-            // A request that waited for the connection until its session expired would be refused, perhaps with an unknown outcome.
+            // A request that waited for the connection until its session expired would be refused, perhaps with an
+            // unknown outcome.
             var wallTime = _context.WallTime;
-            foreach (var stale in Requests.Where(one => !one.WasSent && _sessionIds.IsAboutToExpire(one.Session.Machine.Id, wallTime)).Reverse().ToArray()) Abandon(stale);
+            foreach (
+                var stale in Requests
+                    .Where(one => !one.WasSent && _sessionIds.IsAboutToExpire(one.Session.Machine.Id, wallTime))
+                    .Reverse()
+                    .ToArray()
+            )
+                Abandon(stale);
             requests = [.. Requests];
             StartRequests(_context.Now);
         }
 
-        foreach (var request in requests) Send(request, request.WasSent ? replicas : new(replicas.Bits & request.To.Bits));
+        foreach (var request in requests)
+            Send(request, request.WasSent ? replicas : new(replicas.Bits & request.To.Bits));
     }
 
     public void OnLost() => StepSessions((machine, now) => machine.OnLost(now, _context.Mailbox.Lost, _effects));
 
     public void OnFailed(Exception failure)
     {
-        lock (_gate) _errors.LastFailure = (failure, _context.Now);
+        lock (_gate)
+            _errors.LastFailure = (failure, _context.Now);
     }
 
     public void OnNotListed() => FailAll(call => new PbftNotListedException(_context.Sealer.Client, call.WasSent));
@@ -151,8 +213,12 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 
     public ValueTask DisposeAsync()
     {
-        lock (_gate) _isDisposed = true;
-        FailAll(static call => new PbftConnectionException("The client was closed before the answer came.", call.WasSent));
+        lock (_gate)
+            _isDisposed = true;
+        FailAll(static call => new PbftConnectionException(
+            "The client was closed before the answer came.",
+            call.WasSent
+        ));
         _context.Mailbox.Remove(this);
         return _timer.DisposeAsync();
     }
@@ -166,32 +232,44 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             var request = new OpenRequest(session, session.Machine.Begin(now, _effects), calls);
             session.Add(request, isShared);
             TakeEffects(session, now, resend: null);
-            if (sealedByCaller?.Request != request) ThreadPool.UnsafeQueueUserWorkItem(request, preferLocal: false);
+            if (sealedByCaller?.Request != request)
+                ThreadPool.UnsafeQueueUserWorkItem(request, preferLocal: false);
         }
     }
 
-    /// <summary>Returns the session for new requests. Begins another one if the last is refused, used up or about to expire.</summary>
+    /// <summary>
+    /// Returns the session for new requests. Begins another one if the last is refused, used up or about to expire.
+    /// </summary>
     private SessionInUse CurrentSession(Instant now)
     {
         var (last, wallTime) = (_sessions.LastOrDefault(), _context.WallTime);
-        if (last is { Machine: { IsLost: false, IsUsedUp: false } } && !_sessionIds.IsAboutToExpire(last.Machine.Id, wallTime)) return last;
+        if (
+            last is { Machine: { IsLost: false, IsUsedUp: false } }
+            && !_sessionIds.IsAboutToExpire(last.Machine.Id, wallTime)
+        )
+            return last;
         var id = _sessionIds.Next(wallTime, RandomNumberGenerator.GetInt32(int.MaxValue));
         var session = new SessionInUse(new(_context.Sealer.Client, _sessionOptions, id, last?.Machine));
         session.Machine.OnLost(now, _context.Mailbox.Lost, _effects);
         _context.Mailbox.Open(id, this);
         _sessions.Add(session);
-        if (last is not null) DropIfDrained(last);
+        if (last is not null)
+            DropIfDrained(last);
         return session;
     }
 
     private void DropIfDrained(SessionInUse session)
     {
-        if (session.InFlight.Count > 0 || session == _sessions[^1]) return;
+        if (session.InFlight.Count > 0 || session == _sessions[^1])
+            return;
         _sessions.Remove(session);
         _context.Mailbox.Close(session.Machine.Id);
     }
 
-    /// <summary>Sends a request. It counts as sent just before it leaves, so no caller is told wrongly that nothing was executed.</summary>
+    /// <summary>
+    /// Sends a request. It counts as sent just before it leaves, so no caller is told wrongly that nothing was
+    /// executed.
+    /// </summary>
     /// <param name="request">The request.</param>
     /// <param name="to">The replicas that get it; null for those that its session chose last.</param>
     private void Send(OpenRequest request, ReplicaSet? to)
@@ -202,15 +280,19 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             replicas = to ?? request.To;
 
             // If it is not signed yet, another thread is signing it now and will send it.
-            if (replicas == ReplicaSet.Empty || request.Waiting == 0 || request.Signed is null) return;
-            if (request.WasSent) CallSpans.OnRetransmitted(request, replicas);
+            if (replicas == ReplicaSet.Empty || request.Waiting == 0 || request.Signed is null)
+                return;
+            if (request.WasSent)
+                CallSpans.OnRetransmitted(request, replicas);
             request.TimesSent++;
         }
 
         var signed = request.Signed = _context.Sealer.Renew(request.Signed);
         _context.Options.Observer?.OnSent(signed.Id, replicas); // before sending, because replies may come at once
-        if (_context.Transport.Send(replicas, signed.Envelope, request.TraceParent)) return;
-        lock (_gate) request.TimesSent--;
+        if (_context.Transport.Send(replicas, signed.Envelope, request.TraceParent))
+            return;
+        lock (_gate)
+            request.TimesSent--;
     }
 
     /// <summary>Gives up the calls whose time is over, and sends overdue requests again.</summary>
@@ -218,16 +300,20 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     {
         lock (_gate)
         {
-            if (_isDisposed) return;
+            if (_isDisposed)
+                return;
             _timer.Reset();
             var now = _context.Now;
             foreach (var call in Calls)
             {
-                if (call.Deadline <= now) TimeOut(call);
-                else _timer.FireBy(call.Deadline, now);
+                if (call.Deadline <= now)
+                    TimeOut(call);
+                else
+                    _timer.FireBy(call.Deadline, now);
             }
 
-            if (!_isGathering) StartRequests(now);
+            if (!_isGathering)
+                StartRequests(now);
         }
 
         StepSessions((machine, now) => machine.Tick(now, _effects));
@@ -239,7 +325,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         List<(OpenRequest Request, ReplicaSet To)> resend = [];
         lock (_gate)
         {
-            if (_isDisposed) return;
+            if (_isDisposed)
+                return;
             var now = _context.Now;
             foreach (var session in _sessions)
             {
@@ -248,7 +335,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             }
         }
 
-        foreach (var (request, to) in resend) Send(request, to);
+        foreach (var (request, to) in resend)
+            Send(request, to);
     }
 
     /// <summary>Handles the effects of a session's last step. Returns the reply that it has accepted, if any.</summary>
@@ -258,8 +346,10 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         foreach (var effect in _effects)
         {
             accepted ??= effect.Accepted;
-            if (effect.Kind == ClientEffectKind.WakeAt) _timer.FireBy(effect.At, now);
-            if (effect.Kind != ClientEffectKind.Send || !session.InFlight.TryGetValue(effect.Number, out var request)) continue;
+            if (effect.Kind == ClientEffectKind.WakeAt)
+                _timer.FireBy(effect.At, now);
+            if (effect.Kind != ClientEffectKind.Send || !session.InFlight.TryGetValue(effect.Number, out var request))
+                continue;
             request.To = effect.To;
             resend?.Add((request, effect.To));
         }
@@ -284,28 +374,39 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         }
         else if (machine.FindDisagreement(request.Number, out var isFinal) is { } operation && isFinal)
         {
-            foreach (var call in request.Calls) Fail(call, _errors.Disagreement(operation));
+            foreach (var call in request.Calls)
+                Fail(call, _errors.Disagreement(operation));
         }
 
-        if (!_isGathering) StartRequests(now);
+        if (!_isGathering)
+            StartRequests(now);
     }
 
     /// <summary>Ends the calls of a request with the reply on which f + 1 replicas agree.</summary>
     private void Complete(OpenRequest request, AcceptedReply accepted, Instant now)
     {
         var (reply, calls) = (accepted.Reply, request.Calls);
-        var isOfAnotherRequest = Reply.IsExecution(reply.Status) && reply.RequestDigest != request.Signed?.ComputeDigest();
-        if (isOfAnotherRequest) request.Session.Machine.Lose();
-        if (!isOfAnotherRequest && reply.Status == ReplyStatus.Executed
-            && OperationResults.TryRead(reply.Results, out var results) && results.Length == request.Operations.Length)
+        var isOfAnotherRequest =
+            Reply.IsExecution(reply.Status) && reply.RequestDigest != request.Signed?.ComputeDigest();
+        if (isOfAnotherRequest)
+            request.Session.Machine.Lose();
+        if (
+            !isOfAnotherRequest
+            && reply.Status == ReplyStatus.Executed
+            && OperationResults.TryRead(reply.Results, out var results)
+            && results.Length == request.Operations.Length
+        )
         {
             Accept(calls, new(results, request.Session.Machine.View, reply.Sequence, accepted.Agreed), now);
             return;
         }
 
         _sessionIds.Learn(reply, _context.WallTime);
-        if (reply.Status == ReplyStatus.SessionExpired) _queue.Requeue(calls);
-        else foreach (var call in calls) Fail(call, _errors.Refused(accepted, isOfAnotherRequest));
+        if (reply.Status == ReplyStatus.SessionExpired)
+            _queue.Requeue(calls);
+        else
+            foreach (var call in calls)
+                Fail(call, _errors.Refused(accepted, isOfAnotherRequest));
     }
 
     /// <summary>Gives each call of a request its own results.</summary>
@@ -319,17 +420,21 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 
         for (var i = 0; i < calls.Length; i++)
         {
-            if (outcome.Results[i].Status != OperationStatus.ResultTooLarge) calls[i].Accept(outcome with { Results = [outcome.Results[i]] }, now);
+            if (outcome.Results[i].Status != OperationStatus.ResultTooLarge)
+                calls[i].Accept(outcome with { Results = [outcome.Results[i]] }, now);
         }
 
         _queue.RequeueMisfits(calls, outcome);
-        if (_isGathering) return;
+        if (_isGathering)
+            return;
         _isGathering = true;
         GatherLater(GatherTurns);
     }
 
-    /// <summary>Starts the next request after the callers that were just answered have had their turn. Otherwise the first
-    /// of them would get a request of its own.</summary>
+    /// <summary>
+    /// Starts the next request after the callers that were just answered have had their turn. Otherwise the first of
+    /// them would get a request of its own.
+    /// </summary>
     private void GatherLater(int turns) => ThreadPool.UnsafeQueueUserWorkItem(Gather, turns, preferLocal: false);
 
     private void Gather(int turns)
@@ -351,7 +456,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     {
         lock (_gate)
         {
-            if (call.Task.IsCompleted) return;
+            if (call.Task.IsCompleted)
+                return;
             CallSpans.OnCancelled(call);
             call.TrySetCanceled(token);
             Withdraw(call);
@@ -359,19 +465,22 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         }
     }
 
-    private Task<BundleOutcome> TimeOut(PendingCall call) => Fail(call, _errors.TimedOut(call, (call.Request ?? Requests.FirstOrDefault())?.RetryAfter ?? default));
+    private Task<BundleOutcome> TimeOut(PendingCall call) =>
+        Fail(call, _errors.TimedOut(call, (call.Request ?? Requests.FirstOrDefault())?.RetryAfter ?? default));
 
     private void FailAll(Func<PendingCall, Exception> causeOf)
     {
         lock (_gate)
         {
-            foreach (var call in Calls) Fail(call, causeOf(call));
+            foreach (var call in Calls)
+                Fail(call, causeOf(call));
         }
     }
 
     private Task<BundleOutcome> Fail(PendingCall call, Exception cause)
     {
-        if (call.Task.IsCompleted) return call.Task;
+        if (call.Task.IsCompleted)
+            return call.Task;
         call.Cancellation.Unregister(); // Dispose would wait for a callback, which may wait for the lock
         _spans.OnFailed(call, cause, _context.Now);
         call.TrySetException(cause);
@@ -379,17 +488,29 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         return call.Task;
     }
 
-    /// <summary>Removes an ended call from the queue or from its request. The number of a request that is given up is never used again.</summary>
-    /// <remarks>If the request was not sent yet, this caller is told that nothing was executed. So if it is signed already,
-    /// it must never be sent, and its other calls wait for the next one.</remarks>
+    /// <summary>
+    /// Removes an ended call from the queue or from its request. The number of a request that is given up is never used
+    /// again.
+    /// </summary>
+    /// <remarks>
+    /// If the request was not sent yet, this caller is told that nothing was executed. So if it is signed already, it
+    /// must never be sent, and its other calls wait for the next one.
+    /// </remarks>
     private void Withdraw(PendingCall call)
     {
         _queue.Remove(call);
-        if (call.Request is not { } request || (--request.Waiting > 0 && request is not { WasSent: false, Operations.Length: > 0 })) return;
+        if (
+            call.Request is not { } request
+            || (--request.Waiting > 0 && request is not { WasSent: false, Operations.Length: > 0 })
+        )
+            return;
         Abandon(request);
     }
 
-    /// <summary>Gives up a request. Its calls that have not ended wait for another one, so it must not have been sent if there are any.</summary>
+    /// <summary>
+    /// Gives up a request. Its calls that have not ended wait for another one, so it must not have been sent if there
+    /// are any.
+    /// </summary>
     private void Abandon(OpenRequest request)
     {
         request.Session.Remove(request);
@@ -402,7 +523,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     {
         foreach (var session in _sessions)
         {
-            if (session.Machine.Id == id.Session) return session.InFlight.GetValueOrDefault(id.Number);
+            if (session.Machine.Id == id.Session)
+                return session.InFlight.GetValueOrDefault(id.Number);
         }
 
         return null;

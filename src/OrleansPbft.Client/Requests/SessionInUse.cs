@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>One session and its requests in flight. The lock of its <see cref="RequestDispatcher"/> guards it.</summary>
+/// <summary>
+/// One session and its requests in flight. The lock of its <see cref="RequestDispatcher"/> guards it.
+/// </summary>
 internal sealed class SessionInUse(ClientSession machine)
 {
     // How far the numbers may run ahead of an unanswered request that calls could share. Replicas keep the largest
@@ -16,13 +18,16 @@ internal sealed class SessionInUse(ClientSession machine)
     public Dictionary<long, OpenRequest> InFlight { get; } = [];
 
     /// <summary>True if another request may begin.</summary>
-    public bool HasRoom => machine.CanBegin && (_shared is not [var oldest, ..] || machine.NextNumber - oldest < SharedWindow);
+    public bool HasRoom =>
+        machine.CanBegin && (_shared is not [var oldest, ..] || machine.NextNumber - oldest < SharedWindow);
 
     public void Add(OpenRequest request, bool isShared)
     {
-        foreach (var call in request.Calls) call.Request = request;
+        foreach (var call in request.Calls)
+            call.Request = request;
         InFlight.Add(request.Number, request);
-        if (isShared) _shared.Add(request.Number);
+        if (isShared)
+            _shared.Add(request.Number);
     }
 
     public void Remove(OpenRequest request)
@@ -30,6 +35,7 @@ internal sealed class SessionInUse(ClientSession machine)
         InFlight.Remove(request.Number);
         _shared.Remove(request.Number);
         request.Waiting = 0;
-        foreach (var call in request.Calls) call.Request = null;
+        foreach (var call in request.Calls)
+            call.Request = null;
     }
 }

@@ -16,11 +16,15 @@ internal sealed class CallSpans
     /// sampled. Otherwise returns null.</summary>
     public static Activity? Start(string name, int operations, Activity? parent = null)
     {
-        if (!PbftTelemetry.Source.HasListeners()) return null;
+        if (!PbftTelemetry.Source.HasListeners())
+            return null;
         var context = parent?.Context ?? Spans.CallersContext();
         var isRecorded = (context.TraceFlags & ActivityTraceFlags.Recorded) != 0;
-        if (!isRecorded && TraceSampling.Ratio is not null && !TraceSampling.TryBegin(out context)) return null;
-        return Spans.Begin(PbftTelemetry.Source, name, ActivityKind.Client, context)?.SetTag(PbftTelemetry.Operations, operations);
+        if (!isRecorded && TraceSampling.Ratio is not null && !TraceSampling.TryBegin(out context))
+            return null;
+        return Spans
+            .Begin(PbftTelemetry.Source, name, ActivityKind.Client, context)
+            ?.SetTag(PbftTelemetry.Operations, operations);
     }
 
     public static void OnRetransmitted(OpenRequest request, ReplicaSet to)
@@ -28,33 +32,53 @@ internal sealed class CallSpans
         ClientMetrics.OnRetransmitted();
         foreach (var call in request.Calls)
         {
-            if (call.Activity is not { IsStopped: false } span || ++call.Retransmissions > MaxRetransmissions) continue;
-            span.AddEvent(new("retransmission", tags: new() { [PbftTelemetry.Peer] = string.Join(',', to.ToIndexes()) }));
+            if (call.Activity is not { IsStopped: false } span || ++call.Retransmissions > MaxRetransmissions)
+                continue;
+            span.AddEvent(
+                new("retransmission", tags: new() { [PbftTelemetry.Peer] = string.Join(',', to.ToIndexes()) })
+            );
         }
     }
 
     public static void OnAccepted(PendingCall call, BundleOutcome outcome, Instant now)
     {
         ClientMetrics.OnAccepted(now.Since(call.Submitted));
-        if (call.Activity is { } span) Spans.End(span.SetTag(PbftTelemetry.View, outcome.View.Number).SetTag(PbftTelemetry.Sequence, outcome.Sequence.Value));
+        if (call.Activity is { } span)
+            Spans.End(
+                span.SetTag(PbftTelemetry.View, outcome.View.Number)
+                    .SetTag(PbftTelemetry.Sequence, outcome.Sequence.Value)
+            );
     }
 
     public static void OnCancelled(PendingCall call)
     {
-        if (call.Activity is { } span) Spans.End(span.SetTag(PbftTelemetry.Outcome, "cancelled"));
+        if (call.Activity is { } span)
+            Spans.End(span.SetTag(PbftTelemetry.Outcome, "cancelled"));
     }
 
-    /// <summary>Ends the span of a call that failed. If it has none it gets one now, so that traces show all errors.</summary>
+    /// <summary>
+    /// Ends the span of a call that failed. If it has none it gets one now, so that traces show all errors.
+    /// </summary>
     public void OnFailed(PendingCall call, Exception cause, Instant now)
     {
         ClientMetrics.OnFailed(cause);
         var span = call.Activity;
         if (span is null && PbftTelemetry.Source.HasListeners() && _failures.TryTake(now.Microseconds))
         {
-            span = Spans.Begin(PbftTelemetry.Source, SpanNames.Client, ActivityKind.Client, TraceSampling.Always(), DateTimeOffset.UtcNow - now.Since(call.Submitted));
+            span = Spans.Begin(
+                PbftTelemetry.Source,
+                SpanNames.Client,
+                ActivityKind.Client,
+                TraceSampling.Always(),
+                DateTimeOffset.UtcNow - now.Since(call.Submitted)
+            );
             span?.SetTag(PbftTelemetry.Operations, call.Operations.Length);
         }
 
-        if (span is not null) Spans.End(span.SetStatus(ActivityStatusCode.Error, cause.Message).SetTag(PbftTelemetry.ErrorType, cause.GetType().FullName));
+        if (span is not null)
+            Spans.End(
+                span.SetStatus(ActivityStatusCode.Error, cause.Message)
+                    .SetTag(PbftTelemetry.ErrorType, cause.GetType().FullName)
+            );
     }
 }

@@ -6,7 +6,10 @@ namespace OrleansPbft.Client;
 /// <summary>The names in traces and metrics (docs/reference/telemetry.md).</summary>
 internal static class PbftTelemetry
 {
-    /// <summary>The name of the meter, and of the source of clients' spans. Replicas have sources of their own (<see cref="SourceOf"/>).</summary>
+    /// <summary>
+    /// The name of the meter, and of the source of clients' spans. Replicas have sources of their own
+    /// (<see cref="SourceOf"/>).
+    /// </summary>
     public const string Name = "OrleansPbft";
 
     /// <summary>v, on every span of a replica.</summary>
@@ -15,7 +18,10 @@ internal static class PbftTelemetry
     /// <summary>n, on every span of a slot.</summary>
     public const string Sequence = "pbft.sequence";
 
-    /// <summary>The replica that a span or measurement comes from. A process with only one replica also sets it on everything that it exports.</summary>
+    /// <summary>
+    /// The replica that a span or measurement comes from. A process with only one replica also sets it on everything
+    /// that it exports.
+    /// </summary>
     public const string Replica = "pbft.replica";
 
     /// <summary>Another replica that a span, an event or a measurement is about.</summary>
@@ -45,9 +51,16 @@ internal static class PbftTelemetry
     /// <summary>The source of clients' spans.</summary>
     internal static readonly ActivitySource Source = new(Name);
 
-    private static readonly ActivitySource[] Replicas = [.. Enumerable.Range(0, ClusterSize.ReplicasMax).Select(static replica => new ActivitySource($"{Name}.replica-{replica}"))];
+    private static readonly ActivitySource[] Replicas =
+    [
+        .. Enumerable
+            .Range(0, ClusterSize.MaxReplicas)
+            .Select(static replica => new ActivitySource($"{Name}.replica-{replica}")),
+    ];
 
-    /// <summary>The source of a replica's spans, such as <c>OrleansPbft.replica-2</c>. Each replica has its own, so that it can be a resource of its
-    /// own in a shared process.</summary>
+    /// <summary>
+    /// The source of a replica's spans, such as <c>OrleansPbft.replica-2</c>. Each replica has its own, so that it can
+    /// be a resource of its own in a shared process.
+    /// </summary>
     public static ActivitySource SourceOf(ReplicaId replica) => Replicas[replica.Index];
 }

@@ -2,10 +2,16 @@ using System.Diagnostics;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Begins and ends spans, on any thread and often afterwards. The spans never become part of the other work of that thread.</summary>
+/// <summary>
+/// Begins and ends spans, on any thread and often afterwards. The spans never become part of the other work of that
+/// thread.
+/// </summary>
 internal static class Spans
 {
-    /// <summary>Begins a span under exactly this parent; null if nobody records it. It does not become <see cref="Activity.Current"/>.</summary>
+    /// <summary>
+    /// Begins a span under exactly this parent; null if nobody records it. It does not become
+    /// <see cref="Activity.Current"/>.
+    /// </summary>
     /// <param name="source">The source of the span.</param>
     /// <param name="name">The name of the span.</param>
     /// <param name="kind">OpenTelemetry's kind of span.</param>
@@ -13,12 +19,20 @@ internal static class Spans
     /// <param name="began">When it began; now by default.</param>
     /// <param name="links">Links to related spans.</param>
     public static Activity? Begin(
-        ActivitySource source, string name, ActivityKind kind, in ActivityContext parent, DateTimeOffset began = default, IEnumerable<ActivityLink>? links = null)
+        ActivitySource source,
+        string name,
+        ActivityKind kind,
+        in ActivityContext parent,
+        DateTimeOffset began = default,
+        IEnumerable<ActivityLink>? links = null
+    )
     {
         var current = Activity.Current;
-        if (current is not null) Activity.Current = null; // otherwise it would become the parent of a span without one
+        if (current is not null)
+            Activity.Current = null; // otherwise it would become the parent of a span without one
         var span = source.StartActivity(name, kind, parent, tags: null, links, began);
-        if (span is not null || current is not null) Activity.Current = current;
+        if (span is not null || current is not null)
+            Activity.Current = current;
         return span;
     }
 
@@ -26,7 +40,8 @@ internal static class Spans
     public static void End(Activity span, DateTimeOffset ended = default)
     {
         var current = Activity.Current;
-        if (ended != default) span.SetEndTime(ended.UtcDateTime);
+        if (ended != default)
+            span.SetEndTime(ended.UtcDateTime);
         span.Stop();
         span.Dispose();
         Activity.Current = current; // Stop has changed it to the span's parent
@@ -38,26 +53,43 @@ internal static class Spans
     /// <summary>The span of the calling code; default for none.</summary>
     public static ActivityContext CallersContext()
     {
-        if (Activity.Current is not { IdFormat: ActivityIdFormat.W3C } current) return default;
+        if (Activity.Current is not { IdFormat: ActivityIdFormat.W3C } current)
+            return default;
 
-        // A web server makes an activity without a source for every request, even if nobody records it. Its parent, if there is one, is the caller's span.
-        if (current.Source.Name.Length > 0) return current.Context;
+        // A web server makes an activity without a source for every request, even if nobody records it. Its parent, if
+        // there is one, is the caller's span.
+        if (current.Source.Name.Length > 0)
+            return current.Context;
         return current.ParentSpanId == default
             ? default
-            : new(current.TraceId, current.ParentSpanId, current.ActivityTraceFlags, current.TraceStateString, current.HasRemoteParent);
+            : new(
+                current.TraceId,
+                current.ParentSpanId,
+                current.ActivityTraceFlags,
+                current.TraceStateString,
+                current.HasRemoteParent
+            );
     }
 
-    /// <summary>The W3C trace context of the calling code, for calls that do not carry <see cref="Activity.Current"/>. Null if it is not recorded, or
-    /// if nobody listens here.</summary>
+    /// <summary>
+    /// The W3C trace context of the calling code, for calls that do not carry <see cref="Activity.Current"/>. Null if
+    /// it is not recorded, or if nobody listens here.
+    /// </summary>
     public static string? CallersTraceParent() =>
-        PbftTelemetry.Source.HasListeners() && CallersContext() is { TraceFlags: ActivityTraceFlags.Recorded } context ? $"00-{context.TraceId}-{context.SpanId}-01" : null;
+        PbftTelemetry.Source.HasListeners() && CallersContext() is { TraceFlags: ActivityTraceFlags.Recorded } context
+            ? $"00-{context.TraceId}-{context.SpanId}-01"
+            : null;
 
-    /// <summary>Restores the caller's span from a trace context, until the result is disposed; null if there is none.</summary>
+    /// <summary>
+    /// Restores the caller's span from a trace context, until the result is disposed; null if there is none.
+    /// </summary>
     public static Activity? Adopt(string? traceParent) =>
         TryRead(traceParent, out _) ? new Activity("caller").SetParentId(traceParent!).Start() : null;
 
-    /// <summary>Reads the trace context that came with a message. Returns true only if its span is recorded. The context is not authenticated, so it is
-    /// never trusted.</summary>
+    /// <summary>
+    /// Reads the trace context that came with a message. Returns true only if its span is recorded. The context is not
+    /// authenticated, so it is never trusted.
+    /// </summary>
     public static bool TryRead(string? traceParent, out ActivityContext context)
     {
         context = default;

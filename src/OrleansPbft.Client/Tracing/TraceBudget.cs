@@ -1,11 +1,14 @@
 namespace OrleansPbft.Client;
 
-/// <summary>Limits how many traces are recorded in a second, so that others cannot slow down this process by asking for traces. Not thread-safe.</summary>
-/// <param name="perSecondMax">The most in a second.</param>
-internal sealed class TraceBudget(int perSecondMax)
+/// <summary>
+/// Limits how many traces are recorded in a second, so that others cannot slow down this process by asking for traces.
+/// Not thread-safe.
+/// </summary>
+/// <param name="maxPerSecond">The most in a second.</param>
+internal sealed class TraceBudget(int maxPerSecond)
 {
     /// <summary>The most batches that a replica traces in a second.</summary>
-    public const int BatchesPerSecondMax = 100;
+    public const int MaxBatchesPerSecond = 100;
 
     private long _second = long.MinValue;
     private int _taken;
@@ -15,8 +18,10 @@ internal sealed class TraceBudget(int perSecondMax)
     public bool TryTake(long microseconds)
     {
         var second = microseconds / 1_000_000;
-        if (second != _second) (_second, _taken) = (second, 0);
-        if (_taken >= perSecondMax) return false;
+        if (second != _second)
+            (_second, _taken) = (second, 0);
+        if (_taken >= maxPerSecond)
+            return false;
         _taken++;
         return true;
     }

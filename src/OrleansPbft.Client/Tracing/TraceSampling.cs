@@ -2,45 +2,68 @@ using System.Diagnostics;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Chooses which requests without a trace begin one. A request that is not chosen costs only a random number.</summary>
+/// <summary>
+/// Chooses which requests without a trace begin one. A request that is not chosen costs only a random number.
+/// </summary>
 /// <remarks>
-/// OpenTelemetry's samplers decide later. Even if a sampler says no, .NET has made the span by then. So this class decides first, once for the whole process.
-/// A chosen trace begins with the flag "recorded", which every sampler that respects parents accepts.
+/// OpenTelemetry's samplers decide later. Even if a sampler says no, .NET has made the span by then. So this class
+/// decides first, once for the whole process. A chosen trace begins with the flag "recorded", which every sampler that
+/// respects parents accepts.
 /// </remarks>
 internal static class TraceSampling
 {
     // The bits of the ratio, so that reads and writes are atomic. NaN if the listeners' samplers decide.
     private static long _ratio = BitConverter.DoubleToInt64Bits(double.NaN);
 
-    /// <summary>The share of requests that begin a trace, from 0 (none) to 1 (all). Null, the default, leaves the choice to the listeners' samplers.</summary>
+    /// <summary>
+    /// The share of requests that begin a trace, from 0 (none) to 1 (all). Null, the default, leaves the choice to the
+    /// listeners' samplers.
+    /// </summary>
     /// <exception cref="ArgumentOutOfRangeException">The ratio is below 0 or above 1.</exception>
     public static double? Ratio
     {
-        get => Volatile.Read(ref _ratio) is var bits && BitConverter.Int64BitsToDouble(bits) is var ratio && !double.IsNaN(ratio) ? ratio : null;
+        get =>
+            Volatile.Read(ref _ratio) is var bits
+            && BitConverter.Int64BitsToDouble(bits) is var ratio
+            && !double.IsNaN(ratio)
+                ? ratio
+                : null;
         set
         {
-            if (value is { } ratio && !(ratio is >= 0 and <= 1)) throw new ArgumentOutOfRangeException(nameof(value), value, "The ratio must be 0 to 1.");
+            if (value is { } ratio && !(ratio is >= 0 and <= 1))
+                throw new ArgumentOutOfRangeException(nameof(value), value, "The ratio must be 0 to 1.");
             Volatile.Write(ref _ratio, BitConverter.DoubleToInt64Bits(value ?? double.NaN));
         }
     }
 
-    /// <summary>Decides whether a request without a trace begins one, and makes the parent of its first span. Allocates nothing if it does not.</summary>
+    /// <summary>
+    /// Decides whether a request without a trace begins one, and makes the parent of its first span. Allocates nothing
+    /// if it does not.
+    /// </summary>
     internal static bool TryBegin(out ActivityContext root)
     {
         root = default;
-        if (Ratio is not { } ratio) return true;
-        if (ratio <= 0 || Random.Shared.NextDouble() >= ratio) return false;
+        if (Ratio is not { } ratio)
+            return true;
+        if (ratio <= 0 || Random.Shared.NextDouble() >= ratio)
+            return false;
         root = RootOf(ActivityTraceId.CreateRandom());
         return true;
     }
 
-    /// <summary>Begins a trace that is always recorded: for errors, view changes, state transfers and recoveries.</summary>
+    /// <summary>
+    /// Begins a trace that is always recorded: for errors, view changes, state transfers and recoveries.
+    /// </summary>
     internal static ActivityContext Always() => RootOf(ActivityTraceId.CreateRandom());
 
-    /// <summary>Decides by its id whether a trace is recorded. Processes that begin the same trace by themselves so decide alike.</summary>
+    /// <summary>
+    /// Decides by its id whether a trace is recorded. Processes that begin the same trace by themselves so decide
+    /// alike.
+    /// </summary>
     internal static bool IsChosen(ActivityTraceId trace)
     {
-        if (Ratio is not { } ratio) return true;
+        if (Ratio is not { } ratio)
+            return true;
         Span<byte> bytes = stackalloc byte[16];
         trace.CopyTo(bytes);
         return (BitConverter.ToUInt64(bytes[8..]) >> 11) * (1.0 / (1UL << 53)) < ratio;

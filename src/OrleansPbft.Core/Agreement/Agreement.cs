@@ -27,14 +27,21 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     public MessageLog Log { get; } = new(context.Options.Cluster, context.Options.LogWindow);
 
     /// <inheritdoc cref="IReplicaState.HighestPrepared"/>
-    /// <remarks>Every write that a client knows of was prepared by q replicas. They go on naming its number, even after a
-    /// view change or a repair, because nothing else keeps a read from returning an older state.</remarks>
-    public SequenceNumber HighestPrepared => SequenceNumber.Max(_highestPrepared, SequenceNumber.Max(Replica.LastExecuted, LowWatermark));
+    /// <remarks>
+    /// Every write that a client knows of was prepared by q replicas. They go on naming its number, even after a view
+    /// change or a repair, because nothing else keeps a read from returning an older state.
+    /// </remarks>
+    public SequenceNumber HighestPrepared =>
+        SequenceNumber.Max(_highestPrepared, SequenceNumber.Max(Replica.LastExecuted, LowWatermark));
 
     public override bool HasOpenWork => Log.HighestOpen > Replica.LastExecuted;
 
-    /// <summary>Handles a proposal, whether it comes from the primary, from a peer that relays it, or from our own leader.</summary>
-    /// <remarks>A proposal that cannot be accepted now is buffered without a vote, because q COMMITs may still name it.</remarks>
+    /// <summary>
+    /// Handles a proposal, whether it comes from the primary, from a peer that relays it, or from our own leader.
+    /// </summary>
+    /// <remarks>
+    /// A proposal that cannot be accepted now is buffered without a vote, because q COMMITs may still name it.
+    /// </remarks>
     public void OnPrePrepare(PrePrepare proposal)
     {
         if (proposal.Sender != Cluster.PrimaryOf(proposal.View))
@@ -45,8 +52,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         }
 
         // A recovering replica skips this: its journal does not have what its lost incarnation proposed.
-        if (proposal.Sender == Self && proposal.View < View && !Replica.IsRecovering) NoteLateProposal(proposal);
-        if (!IsCurrent(proposal.View, proposal.Sequence, proposal.Sender)) return;
+        if (proposal.Sender == Self && proposal.View < View && !Replica.IsRecovering)
+            NoteLateProposal(proposal);
+        if (!IsCurrent(proposal.View, proposal.Sequence, proposal.Sender))
+            return;
 
         var slot = Log.At(proposal.Sequence);
         Log.MarkOpen(proposal.Sequence);
@@ -56,8 +65,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         }
         else if ((slot.Proposal ?? slot.Buffered) is { } known)
         {
-            if (known.Digest == proposal.Digest) Ignore(IgnoreReason.Duplicate, proposal.Sender);
-            else OnEquivocation(slot, known.Digest, known.Envelope, proposal);
+            if (known.Digest == proposal.Digest)
+                Ignore(IgnoreReason.Duplicate, proposal.Sender);
+            else
+                OnEquivocation(slot, known.Digest, known.Envelope, proposal);
         }
         else
         {
@@ -79,7 +90,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>Handles a PREPARE or a COMMIT.</summary>
     public void OnVote(in Vote vote)
     {
-        if (!IsCurrent(vote.View, vote.Sequence, vote.Sender)) return;
+        if (!IsCurrent(vote.View, vote.Sequence, vote.Sender))
+            return;
         if (vote.Phase == VotePhase.Prepare && vote.Sender == Primary)
         {
             Ignore(IgnoreReason.WrongSender, vote.Sender); // its PRE-PREPARE was its vote
@@ -88,13 +100,17 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         }
 
         var slot = Log.At(vote.Sequence);
-        if (Count(slot, vote)) Advance(slot);
+        if (Count(slot, vote))
+            Advance(slot);
     }
 
     /// <summary>Takes a fetched batch if f + 1 COMMITs name it.</summary>
     public void OnFetchedBatch(FetchedBatch fetched)
     {
-        if (Log.Find(fetched.Sequence) is not { } slot || slot.Commits.For(fetched.Batch.Digest).Count < Cluster.WeakQuorum)
+        if (
+            Log.Find(fetched.Sequence) is not { } slot
+            || slot.Commits.For(fetched.Batch.Digest).Count < Cluster.WeakQuorum
+        )
         {
             Ignore(IgnoreReason.NotWanted, fetched.Sender);
             return;
@@ -129,19 +145,27 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>Remembers how far the wrong state had come. The state that replaces it may be older.</summary>
     public void OnStateDiverged() => _highestPrepared = HighestPrepared;
 
-    /// <summary>Exposes a primary that has sent us another proposal than the one that prepared, by relaying ours.</summary>
-    /// <remarks>The others may have committed with the help of Byzantine replicas. Only a new view lets us follow them.</remarks>
+    /// <summary>
+    /// Exposes a primary that has sent us another proposal than the one that prepared, by relaying ours.
+    /// </summary>
+    /// <remarks>
+    /// The others may have committed with the help of Byzantine replicas. Only a new view lets us follow them.
+    /// </remarks>
     public void OnStalled()
     {
-        if (IsSilent || Log.Find(Replica.LastExecuted.Next) is not { Proposal: { Envelope.IsEmpty: false } ours } slot) return;
-        if (slot.Commits.Agreed(Cluster.WeakQuorum) is not { } theirs || theirs == ours.Digest) return;
-        foreach (var peer in slot.Commits.For(theirs).Without(Primary)) Emit(Effect.Relay(peer, ours));
+        if (IsSilent || Log.Find(Replica.LastExecuted.Next) is not { Proposal: { Envelope.IsEmpty: false } ours } slot)
+            return;
+        if (slot.Commits.Agreed(Cluster.WeakQuorum) is not { } theirs || theirs == ours.Digest)
+            return;
+        foreach (var peer in slot.Commits.For(theirs).Without(Primary))
+            Emit(Effect.Relay(peer, ours));
     }
 
     /// <summary>Casts the votes that this replica could not cast before.</summary>
     public void Resume()
     {
-        foreach (var slot in Log.SlotsUpTo(Log.HighestOpen)) AcceptOrAdvance(slot);
+        foreach (var slot in Log.SlotsUpTo(Log.HighestOpen))
+            AcceptOrAdvance(slot);
     }
 
     /// <summary>Stops voting, and forgets the votes of the view that ends. P and Q stay.</summary>
@@ -151,13 +175,20 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         Log.LeaveView();
     }
 
-    /// <summary>Makes a view the active one. Where its NEW-VIEW re-proposes a batch, no other can be accepted.</summary>
+    /// <summary>
+    /// Makes a view the active one. Where its NEW-VIEW re-proposes a batch, no other can be accepted.
+    /// </summary>
     public void EnterView(NewView newView)
     {
-        Invariant.Require(Log.LowWatermark >= newView.Decision.Start.Sequence, "the window of a view begins at its starting checkpoint, or later");
-        if (newView.View != View) LeaveView(newView.View);
+        Invariant.Require(
+            Log.LowWatermark >= newView.Decision.Start.Sequence,
+            "the window of a view begins at its starting checkpoint, or later"
+        );
+        if (newView.View != View)
+            LeaveView(newView.View);
         (LastNewView, IsActive) = (newView, true);
-        if (newView.Sender == Self) _lastOwnNewView = newView;
+        if (newView.Sender == Self)
+            _lastOwnNewView = newView;
         for (var n = Log.LowWatermark.Next; n <= newView.Decision.Last; n = n.Next)
         {
             Log.At(n).Repropose(newView.Decision.ReproposalAt(n));
@@ -183,8 +214,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>Restores a proposal, an entry of P, or a commit from the journal.</summary>
     public void Recover(in JournalRecord record)
     {
-        if (record.Kind == JournalRecordKind.Prepared) NotePrepared(record.Sequence);
-        if (Log.Admits(record.Sequence) != IgnoreReason.None) return;
+        if (record.Kind == JournalRecordKind.Prepared)
+            NotePrepared(record.Sequence);
+        if (Log.Admits(record.Sequence) != IgnoreReason.None)
+            return;
         var slot = Log.At(record.Sequence);
         var isOfActiveView = record.View == View && IsActive;
         switch (record.Kind, record.Subject)
@@ -192,7 +225,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
             case (JournalRecordKind.PrePrepared, PrePrepare proposal) when isOfActiveView:
                 Log.MarkOpen(slot.Sequence);
                 slot.Accept(proposal, LastNewView);
-                if (!IsPrimary) slot.Prepares.Count(Self, proposal.Digest);
+                if (!IsPrimary)
+                    slot.Prepares.Count(Self, proposal.Digest);
                 break;
             case (JournalRecordKind.PrePrepared, PrePrepare proposal) when proposal.View == View:
                 slot.AddBatch(proposal.Batch); // the NEW-VIEW that re-proposes it follows, unless a crash came first
@@ -205,8 +239,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
                 slot.Commits.Count(Self, record.Digest);
                 break;
             case (JournalRecordKind.Committed, var subject):
-                if (subject is PrePrepare unaccepted) slot.AddBatch(unaccepted.Batch);
-                if (subject is PrePrepare owed && isOfActiveView) // it committed without our vote, which others may need
+                if (subject is PrePrepare unaccepted)
+                    slot.AddBatch(unaccepted.Batch);
+                // It committed without our vote, which others may need.
+                if (subject is PrePrepare owed && isOfActiveView)
                 {
                     slot.Buffered ??= owed;
                     Log.MarkOpen(slot.Sequence);
@@ -220,23 +256,33 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     private bool IsCurrent(View view, SequenceNumber sequence, ReplicaId sender)
     {
         var reason = view != View ? IgnoreReason.OtherView : Log.Admits(sequence);
-        if (reason != IgnoreReason.None) Ignore(reason, sender);
+        if (reason != IgnoreReason.None)
+            Ignore(reason, sender);
         return reason == IgnoreReason.None;
     }
 
-    private bool MayAccept(Slot slot) => IsActive && slot.Proposal is null && slot.Sequence <= Log.HighWatermark && !Replica.IsRecovering;
+    private bool MayAccept(Slot slot) =>
+        IsActive && slot.Proposal is null && slot.Sequence <= Log.HighWatermark && !Replica.IsRecovering;
 
-    /// <summary>Returns true when the proposed time is near our clock, or when others have already agreed to it.</summary>
+    /// <summary>
+    /// Returns true when the proposed time is near our clock, or when others have already agreed to it.
+    /// </summary>
     /// <remarks>A view change takes one correct replica's entry in Q as proof that a batch was valid. So the time of
     /// another batch must never justify a timestamp.</remarks>
     private bool IsTimely(Slot slot, PrePrepare proposal) =>
-        IsPrimary || slot.Reproposed is not null || slot.Committed?.Digest == proposal.Digest
-        || proposal.Batch.Timestamp.Since(Context.Clock.WallTime).Duration() <= Options.TimestampSkewMax;
+        IsPrimary
+        || slot.Reproposed is not null
+        || slot.Committed?.Digest == proposal.Digest
+        || proposal.Batch.Timestamp.Since(Context.Clock.WallTime).Duration() <= Options.MaxTimestampSkew;
 
     private void AcceptOrAdvance(Slot slot)
     {
-        if (slot.Buffered is { IsUnauthenticated: false } proposal && MayAccept(slot)
-            && (slot.Reproposed ?? proposal.Digest) == proposal.Digest && IsTimely(slot, proposal))
+        if (
+            slot.Buffered is { IsUnauthenticated: false } proposal
+            && MayAccept(slot)
+            && (slot.Reproposed ?? proposal.Digest) == proposal.Digest
+            && IsTimely(slot, proposal)
+        )
         {
             Accept(slot, proposal);
         }
@@ -246,12 +292,21 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         }
     }
 
-    /// <summary>The pre-prepare phase: puts a proposal into the log and the journal. Every vote comes after this.</summary>
+    /// <summary>
+    /// The pre-prepare phase: puts a proposal into the log and the journal. Every vote comes after this.
+    /// </summary>
     private void Accept(Slot slot, PrePrepare proposal)
     {
         Invariant.Require(proposal.View == View, "only what was proposed in this view is accepted");
         slot.Accept(proposal, LastNewView);
-        Report(ProtocolEventKind.PrePrepared, slot.Sequence, proposal.Digest, proposal.Sender, proposal.Batch.Requests.Length, proposal.Batch);
+        Report(
+            ProtocolEventKind.PrePrepared,
+            slot.Sequence,
+            proposal.Digest,
+            proposal.Sender,
+            proposal.Batch.Requests.Length,
+            proposal.Batch
+        );
         if (!IsPrimary || slot.Reproposed is not null) // our own leader has persisted its proposals itself
         {
             Emit(Effect.Persist(JournalRecordKind.PrePrepared, View, slot.Sequence, proposal.Digest, proposal));
@@ -263,22 +318,33 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>The prepare and commit phases: moves a slot on as far as its votes allow.</summary>
     private void Advance(Slot slot)
     {
-        if (!IsActive) return; // early votes are kept, and count once the view begins
+        if (!IsActive)
+            return; // early votes are kept, and count once the view begins
 
         // f + 1 COMMITs show that the batch is prepared at a correct replica, so it is valid. A replica that refused it
         // votes for it now, because f Byzantine replicas may send their COMMITs to only some of the others.
         if (MayAccept(slot) && !IsPrimary && slot.FindCommitted(Cluster.WeakQuorum) is { } valid)
         {
-            Accept(slot, slot.Buffered?.Digest == valid.Digest ? slot.Buffered : new(View, slot.Sequence, valid, Primary));
+            Accept(
+                slot,
+                slot.Buffered?.Digest == valid.Digest ? slot.Buffered : new(View, slot.Sequence, valid, Primary)
+            );
             return;
         }
 
         if (slot.Proposal is { Digest: var digest })
         {
-            if (!IsPrimary) Cast(slot, VotePhase.Prepare, digest);
+            if (!IsPrimary)
+                Cast(slot, VotePhase.Prepare, digest);
 
             // q COMMITs prove that the PREPAREs exist. Without this, a replica that missed one would never send COMMIT.
-            if (!slot.IsPrepared && (slot.Prepares.For(digest).Count >= Cluster.PreparesNeeded || slot.Commits.For(digest).Count >= Cluster.Quorum))
+            if (
+                !slot.IsPrepared
+                && (
+                    slot.Prepares.For(digest).Count >= Cluster.PreparesNeeded
+                    || slot.Commits.For(digest).Count >= Cluster.Quorum
+                )
+            )
             {
                 slot.MarkPrepared();
                 NotePrepared(slot.Sequence);
@@ -286,13 +352,15 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
                 Emit(Effect.Persist(JournalRecordKind.Prepared, View, slot.Sequence, digest));
             }
 
-            if (slot.IsPrepared || slot.Committed?.Digest == digest) Cast(slot, VotePhase.Commit, digest);
+            if (slot.IsPrepared || slot.Committed?.Digest == digest)
+                Cast(slot, VotePhase.Commit, digest);
         }
 
         if (slot.Committed is null && slot.FindCommitted(Cluster.Quorum) is { } batch)
         {
             slot.Committed = batch;
-            var contents = slot.HasAccepted(batch.Digest) ? null : new PrePrepare(View, slot.Sequence, batch, Primary); // no other record has it
+            // No other record has it.
+            var contents = slot.HasAccepted(batch.Digest) ? null : new PrePrepare(View, slot.Sequence, batch, Primary);
             Emit(Effect.Persist(JournalRecordKind.Committed, View, slot.Sequence, batch.Digest, contents));
             Report(ProtocolEventKind.Committed, slot.Sequence, batch.Digest);
         }
@@ -301,8 +369,12 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>Sends a PREPARE or a COMMIT, once in a view.</summary>
     private void Cast(Slot slot, VotePhase phase, Digest digest)
     {
-        if (slot.Votes(phase).Voters.Contains(Self) || IsSilent) return;
-        Invariant.Require(slot.Sequence <= Log.HighWatermark && slot.HasAccepted(digest), "what is voted for is in the next VIEW-CHANGE");
+        if (slot.Votes(phase).Voters.Contains(Self) || IsSilent)
+            return;
+        Invariant.Require(
+            slot.Sequence <= Log.HighWatermark && slot.HasAccepted(digest),
+            "what is voted for is in the next VIEW-CHANGE"
+        );
         var vote = new Vote(phase, View, slot.Sequence, digest, Self);
         Emit(Effect.Broadcast(vote));
         Count(slot, vote);
@@ -319,35 +391,66 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
                 return false;
             case VoteOutcome.Equivocation:
                 Ignore(IgnoreReason.Contradiction, vote.Sender);
-                Accuse(new(EvidenceKind.EquivocatingVote, vote.Sender, vote.View, vote.Sequence, tally.VoteOf(vote.Sender), vote.Digest));
+                Accuse(
+                    new(
+                        EvidenceKind.EquivocatingVote,
+                        vote.Sender,
+                        vote.View,
+                        vote.Sequence,
+                        tally.VoteOf(vote.Sender),
+                        vote.Digest
+                    )
+                );
                 return false;
         }
 
-        if (tally.Voters.Count >= Cluster.WeakQuorum) Log.MarkOpen(vote.Sequence);
+        if (tally.Voters.Count >= Cluster.WeakQuorum)
+            Log.MarkOpen(vote.Sequence);
         return true;
     }
 
-    /// <summary>Handles a second digest that the primary signed for one slot. The first one that was accepted stands.</summary>
+    /// <summary>
+    /// Handles a second digest that the primary signed for one slot. The first one that was accepted stands.
+    /// </summary>
     private void OnEquivocation(Slot slot, Digest first, ReadOnlyMemory<byte> firstEnvelope, PrePrepare second)
     {
         Ignore(IgnoreReason.Contradiction, second.Sender);
-        Accuse(new(EvidenceKind.EquivocatingProposal, second.Sender, View, slot.Sequence, first, second.Digest, firstEnvelope, second.Envelope));
+        Accuse(
+            new(
+                EvidenceKind.EquivocatingProposal,
+                second.Sender,
+                View,
+                slot.Sequence,
+                first,
+                second.Digest,
+                firstEnvelope,
+                second.Envelope
+            )
+        );
         Raise(new ReplicaEvent.PrimaryEquivocated());
 
         // The others may commit the second one, so keep whichever batch has more COMMITs.
-        if (slot.Buffered is not { } kept || slot.Commits.For(second.Digest).Count > slot.Commits.For(kept.Digest).Count) slot.Buffered = second;
+        if (
+            slot.Buffered is not { } kept
+            || slot.Commits.For(second.Digest).Count > slot.Commits.For(kept.Digest).Count
+        )
+            slot.Buffered = second;
         Advance(slot);
     }
 
     /// <summary>Adds a proposal to Q that our own leader made before it learned that its view was over.</summary>
     private void NoteLateProposal(PrePrepare proposal)
     {
-        if (Log.Admits(proposal.Sequence) != IgnoreReason.None) return;
+        if (Log.Admits(proposal.Sequence) != IgnoreReason.None)
+            return;
         Log.At(proposal.Sequence).AddToQ(proposal, _lastOwnNewView?.View == proposal.View ? _lastOwnNewView : null);
     }
 
-    private void NotePrepared(SequenceNumber sequence) => _highestPrepared = SequenceNumber.Max(_highestPrepared, sequence);
+    private void NotePrepared(SequenceNumber sequence) =>
+        _highestPrepared = SequenceNumber.Max(_highestPrepared, sequence);
 
     private void Accuse(EvidenceKind kind, PrePrepare proposal) =>
-        Accuse(new(kind, proposal.Sender, proposal.View, proposal.Sequence, proposal.Digest, default, proposal.Envelope));
+        Accuse(
+            new(kind, proposal.Sender, proposal.View, proposal.Sequence, proposal.Digest, default, proposal.Envelope)
+        );
 }

@@ -23,34 +23,43 @@ internal sealed class MessageLog
     /// <summary>h + 2L: the last sequence number anything is kept for.</summary>
     public SequenceNumber LastKept => LowWatermark.Plus(2L * _window);
 
-    /// <summary>The highest sequence number at which a primary proposed or f + 1 replicas voted, and at least h. A single backup
-    /// that lies cannot raise it.</summary>
+    /// <summary>
+    /// The highest sequence number at which a primary proposed or f + 1 replicas voted, and at least h. A single backup
+    /// that lies cannot raise it.
+    /// </summary>
     public SequenceNumber HighestOpen { get; private set; }
 
-    /// <summary>Returns <see cref="IgnoreReason.None"/> if something can be kept for <paramref name="sequence"/>, otherwise the reason why not.</summary>
+    /// <summary>
+    /// Returns <see cref="IgnoreReason.None"/> if something can be kept for <paramref name="sequence"/>, otherwise the
+    /// reason why not.
+    /// </summary>
     public IgnoreReason Admits(SequenceNumber sequence) =>
-        sequence <= LowWatermark ? IgnoreReason.BelowWindow :
-        sequence > LastKept ? IgnoreReason.AboveWindow : IgnoreReason.None;
+        sequence <= LowWatermark ? IgnoreReason.BelowWindow
+        : sequence > LastKept ? IgnoreReason.AboveWindow
+        : IgnoreReason.None;
 
     /// <summary>The slot of <paramref name="sequence"/>, which must be in (h, h + 2L].</summary>
     public Slot At(SequenceNumber sequence)
     {
         ref var slot = ref _ring[sequence.Value % _ring.Length];
         slot ??= new(_cluster);
-        if (slot.Sequence != sequence) slot.Reset(sequence);
+        if (slot.Sequence != sequence)
+            slot.Reset(sequence);
         return slot;
     }
 
     /// <summary>Notes that something was proposed or voted for at <paramref name="sequence"/>.</summary>
     public void MarkOpen(SequenceNumber sequence)
     {
-        if (sequence > HighestOpen) HighestOpen = sequence;
+        if (sequence > HighestOpen)
+            HighestOpen = sequence;
     }
 
     /// <summary>The slot of <paramref name="sequence"/>, or null if nothing is known of it.</summary>
     public Slot? Find(SequenceNumber sequence)
     {
-        if (Admits(sequence) != IgnoreReason.None) return null;
+        if (Admits(sequence) != IgnoreReason.None)
+            return null;
         var slot = _ring[sequence.Value % _ring.Length];
         return slot?.Sequence == sequence ? slot : null;
     }
@@ -60,29 +69,35 @@ internal sealed class MessageLog
     {
         for (var n = LowWatermark.Next; n <= last; n = n.Next)
         {
-            if (Find(n) is { } slot) yield return slot;
+            if (Find(n) is { } slot)
+                yield return slot;
         }
     }
 
     /// <summary>Forgets the votes and proposals of the view that ends. The next view chooses what stays open.</summary>
     public void LeaveView()
     {
-        foreach (var slot in _ring) slot?.LeaveView();
+        foreach (var slot in _ring)
+            slot?.LeaveView();
         HighestOpen = LowWatermark;
     }
 
     /// <summary>Drops everything up to <paramref name="checkpoint"/> and moves the window there.</summary>
     public void Truncate(SequenceNumber checkpoint)
     {
-        // Clear dropped slots at once, not when they are reused: a batch keeps the whole buffer alive in which it was received.
+        // Clear dropped slots at once, not when they are reused: a batch keeps the whole buffer alive in which it was
+        // received.
         for (var n = LowWatermark.Next; n <= checkpoint; n = n.Next)
         {
             var slot = _ring[n.Value % _ring.Length];
-            if (slot?.Sequence == n) slot.Reset(SequenceNumber.Zero);
-            if (n.Value - LowWatermark.Value >= _ring.Length) break;
+            if (slot?.Sequence == n)
+                slot.Reset(SequenceNumber.Zero);
+            if (n.Value - LowWatermark.Value >= _ring.Length)
+                break;
         }
 
         LowWatermark = checkpoint;
-        if (HighestOpen < checkpoint) HighestOpen = checkpoint;
+        if (HighestOpen < checkpoint)
+            HighestOpen = checkpoint;
     }
 }

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What is known of one sequence number: the proposal, the votes, and its entries in P and Q of a VIEW-CHANGE.</summary>
+/// <summary>
+/// What is known of one sequence number: the proposal, the votes, and its entries in P and Q of a VIEW-CHANGE.
+/// </summary>
 /// <remarks>Slots are reused as the window moves, so they cost no allocation in steady state.</remarks>
 internal sealed class Slot(ClusterSize cluster)
 {
@@ -13,7 +15,9 @@ internal sealed class Slot(ClusterSize cluster)
     /// <summary>The proposal that was accepted in the current view. This replica votes for it.</summary>
     public PrePrepare? Proposal { get; private set; }
 
-    /// <summary>A proposal of the current view that was not accepted: it is early, was refused, or contradicts another.</summary>
+    /// <summary>
+    /// A proposal of the current view that was not accepted: it is early, was refused, or contradicts another.
+    /// </summary>
     public PrePrepare? Buffered { get; set; }
 
     /// <summary>The digest that the NEW-VIEW of the current view re-proposes here, if any.</summary>
@@ -34,7 +38,9 @@ internal sealed class Slot(ClusterSize cluster)
     /// <summary>The entry of P: what prepared here last, and the latest view in which it did.</summary>
     public LogEntry? LastPrepared { get; private set; }
 
-    /// <summary>The entries of Q: the last few digests that were accepted here, each with the latest view in which it was.</summary>
+    /// <summary>
+    /// The entries of Q: the last few digests that were accepted here, each with the latest view in which it was.
+    /// </summary>
     public IReadOnlyList<LogEntry> PrePrepared => _prePrepared;
 
     /// <summary>The NEW-VIEW of the last view in which something was accepted here. It shows that no other batch had
@@ -63,27 +69,35 @@ internal sealed class Slot(ClusterSize cluster)
 
     public void Repropose(Digest digest) => Reproposed = digest;
 
-    /// <summary>Removes the entry of P, because a later NEW-VIEW shows that it never committed and never will.</summary>
+    /// <summary>
+    /// Removes the entry of P, because a later NEW-VIEW shows that it never committed and never will.
+    /// </summary>
     public void ForgetPrepared() => LastPrepared = null;
 
     /// <summary>Accepts a proposal for the view that <paramref name="newView"/> began, and adds it to Q.</summary>
     public void Accept(PrePrepare proposal, NewView? newView)
     {
         Proposal = proposal;
-        if (ReferenceEquals(Buffered, proposal)) Buffered = null;
+        if (ReferenceEquals(Buffered, proposal))
+            Buffered = null;
         AddToQ(proposal, newView);
     }
 
-    /// <summary>Adds a proposal to Q. <paramref name="newView"/> began its view, and is null if that is not known.</summary>
+    /// <summary>
+    /// Adds a proposal to Q. <paramref name="newView"/> began its view, and is null if that is not known.
+    /// </summary>
     public void AddToQ(PrePrepare proposal, NewView? newView)
     {
-        if (newView is not null && !(AcceptedAfter?.View > newView.View)) AcceptedAfter = newView;
-        if (_prePrepared.Exists(entry => entry.Digest == proposal.Digest && entry.View >= proposal.View)) return;
+        if (newView is not null && !(AcceptedAfter?.View > newView.View))
+            AcceptedAfter = newView;
+        if (_prePrepared.Exists(entry => entry.Digest == proposal.Digest && entry.View >= proposal.View))
+            return;
         _prePrepared.RemoveAll(entry => entry.Digest == proposal.Digest);
         var later = _prePrepared.FindIndex(entry => entry.View > proposal.View);
         _prePrepared.Insert(later < 0 ? _prePrepared.Count : later, new(Sequence, proposal.Digest, proposal.View));
         AddBatch(proposal.Batch);
-        if (_prePrepared.Count <= ViewChange.PrePreparedMax) return;
+        if (_prePrepared.Count <= ViewChange.MaxPrePrepared)
+            return;
 
         // Drop the oldest entry. AcceptedAfter disproves it, and is shown to a peer whose P still names it.
         var digest = _prePrepared[0].Digest;
@@ -96,7 +110,8 @@ internal sealed class Slot(ClusterSize cluster)
     {
         foreach (var entry in _prePrepared)
         {
-            if (entry.Digest == digest) return true;
+            if (entry.Digest == digest)
+                return true;
         }
 
         return false;
@@ -104,7 +119,8 @@ internal sealed class Slot(ClusterSize cluster)
 
     public void AddBatch(Batch batch)
     {
-        if (!_batches.Exists(known => known.Digest == batch.Digest)) _batches.Add(batch);
+        if (!_batches.Exists(known => known.Digest == batch.Digest))
+            _batches.Add(batch);
     }
 
     /// <summary>Marks the accepted proposal as prepared, and makes it the entry of P.</summary>
@@ -120,13 +136,18 @@ internal sealed class Slot(ClusterSize cluster)
     /// <summary>The batch with this digest, or null if it is not here.</summary>
     public Batch? FindBatch(Digest digest)
     {
-        if (Proposal?.Digest == digest) return Proposal.Batch;
-        if (Buffered?.Digest == digest) return Buffered.Batch;
-        if (Committed?.Digest == digest) return Committed;
-        if (digest == BatchEncoding.Null.Digest) return BatchEncoding.Null;
+        if (Proposal?.Digest == digest)
+            return Proposal.Batch;
+        if (Buffered?.Digest == digest)
+            return Buffered.Batch;
+        if (Committed?.Digest == digest)
+            return Committed;
+        if (digest == BatchEncoding.Null.Digest)
+            return BatchEncoding.Null;
         foreach (var batch in _batches)
         {
-            if (batch.Digest == digest) return batch;
+            if (batch.Digest == digest)
+                return batch;
         }
 
         return null;

@@ -8,12 +8,18 @@ namespace OrleansPbft.Core;
 /// <param name="Holders">The replicas whose VIEW-CHANGE names it. At least one of them is correct.</param>
 internal readonly record struct MissingBatch(SequenceNumber Sequence, Digest Digest, ReplicaSet Holders);
 
-/// <summary>Moves <see cref="Agreement"/> from one view to the next, with VIEW-CHANGE and NEW-VIEW (TOCS 2002, section 4.5).</summary>
-/// <remarks>The <see cref="Pacemaker"/> decides when. <see cref="ViewChangeDecision"/> decides what the new view re-proposes.</remarks>
+/// <summary>
+/// Moves <see cref="Agreement"/> from one view to the next, with VIEW-CHANGE and NEW-VIEW (TOCS 2002, section 4.5).
+/// </summary>
+/// <remarks>
+/// The <see cref="Pacemaker"/> decides when. <see cref="ViewChangeDecision"/> decides what the new view re-proposes.
+/// </remarks>
 internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) : ReplicaComponent(context)
 {
     private readonly MessageLog _log = agreement.Log;
-    private readonly ViewChange?[] _viewChanges = new ViewChange?[context.Options.Cluster.Replicas]; // the newest of each replica
+
+    // The newest of each replica.
+    private readonly ViewChange?[] _viewChanges = new ViewChange?[context.Options.Cluster.Replicas];
     private readonly SortedDictionary<SequenceNumber, MissingBatch> _missing = [];
     private NewView? _awaitingWindow; // verified, and entered once the window has moved to its starting checkpoint
 
@@ -26,10 +32,15 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
 
     private bool IsActive => agreement.IsActive;
 
-    /// <summary>Our VIEW-CHANGE for the view that has not begun yet. Null if a view is active, or we are recovering.</summary>
-    private ViewChange? OwnViewChange => !IsActive && _viewChanges[Self.Index] is { } own && own.View == View ? own : null;
+    /// <summary>
+    /// Our VIEW-CHANGE for the view that has not begun yet. Null if a view is active, or we are recovering.
+    /// </summary>
+    private ViewChange? OwnViewChange =>
+        !IsActive && _viewChanges[Self.Index] is { } own && own.View == View ? own : null;
 
-    /// <summary>Leaves all views before <paramref name="next"/> for good, and tells the others what this replica knows.</summary>
+    /// <summary>
+    /// Leaves all views before <paramref name="next"/> for good, and tells the others what this replica knows.
+    /// </summary>
     public void StartViewChange(View next)
     {
         agreement.LeaveView(next);
@@ -42,13 +53,17 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     /// <summary>Continues the view change with what this replica could not do before.</summary>
     public void Resume()
     {
-        if (IsActive) return;
-        if (OwnViewChange is null && !Replica.IsRecovering) SendViewChange();
+        if (IsActive)
+            return;
+        if (OwnViewChange is null && !Replica.IsRecovering)
+            SendViewChange();
 
         // VIEW-CHANGEs for later views count too. Their senders will never send one for this view.
-        if (_viewChanges.Count(one => one?.View >= View) < Cluster.Quorum) return;
+        if (_viewChanges.Count(one => one?.View >= View) < Cluster.Quorum)
+            return;
         Raise(new ReplicaEvent.ViewChangeQuorumReached());
-        if (IsPrimary && !IsSilent) TryBeginView();
+        if (IsPrimary && !IsSilent)
+            TryBeginView();
     }
 
     public void OnViewChange(ViewChange viewChange)
@@ -63,9 +78,14 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
             _viewChanges[viewChange.Sender.Index] = viewChange;
 
             // Join f + 1 replicas that are in later views, because one of them is correct.
-            var later = _viewChanges.Select(static one => one?.View ?? View.Initial).OrderDescending().ElementAt(Cluster.MaxFaulty);
-            if (later > View) StartViewChange(later);
-            else if (!(known?.View >= View)) Resume(); // otherwise it changes nothing for this view
+            var later = _viewChanges
+                .Select(static one => one?.View ?? View.Initial)
+                .OrderDescending()
+                .ElementAt(Cluster.MaxFaulty);
+            if (later > View)
+                StartViewChange(later);
+            else if (!(known?.View >= View))
+                Resume(); // otherwise it changes nothing for this view
         }
         else if (known.SaysTheSame(viewChange))
         {
@@ -74,11 +94,24 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         else
         {
             Ignore(IgnoreReason.Contradiction, viewChange.Sender);
-            Accuse(new(EvidenceKind.EquivocatingViewChange, viewChange.Sender, viewChange.View, default, default, default, known.Envelope, viewChange.Envelope));
+            Accuse(
+                new(
+                    EvidenceKind.EquivocatingViewChange,
+                    viewChange.Sender,
+                    viewChange.View,
+                    default,
+                    default,
+                    default,
+                    known.Envelope,
+                    viewChange.Envelope
+                )
+            );
         }
     }
 
-    /// <summary>Handles a NEW-VIEW, from its primary or relayed. Its VIEW-CHANGEs must decide exactly what it says.</summary>
+    /// <summary>
+    /// Handles a NEW-VIEW, from its primary or relayed. Its VIEW-CHANGEs must decide exactly what it says.
+    /// </summary>
     public void OnNewView(NewView newView)
     {
         if (newView.Sender != Cluster.PrimaryOf(newView.View))
@@ -92,8 +125,19 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         else if (!newView.Decision.Equals(ViewChangeDecision.Decide(Cluster, newView.ViewChanges)))
         {
             Ignore(IgnoreReason.WrongNewView, newView.Sender);
-            Accuse(new(EvidenceKind.WrongNewView, newView.Sender, newView.View, newView.Decision.Start.Sequence, default, default, newView.Envelope));
-            if (newView.View == View) Raise(new ReplicaEvent.PrimaryEquivocated());
+            Accuse(
+                new(
+                    EvidenceKind.WrongNewView,
+                    newView.Sender,
+                    newView.View,
+                    newView.Decision.Start.Sequence,
+                    default,
+                    default,
+                    newView.Envelope
+                )
+            );
+            if (newView.View == View)
+                Raise(new ReplicaEvent.PrimaryEquivocated());
         }
         else if (IsPast(newView))
         {
@@ -112,18 +156,22 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     /// <summary>Takes a fetched batch if a view re-proposes it. Returns false if none does.</summary>
     public bool TryTakeBatch(FetchedBatch fetched)
     {
-        if (!_missing.TryGetValue(fetched.Sequence, out var missing) || missing.Digest != fetched.Batch.Digest) return false;
+        if (!_missing.TryGetValue(fetched.Sequence, out var missing) || missing.Digest != fetched.Batch.Digest)
+            return false;
         _missing.Remove(fetched.Sequence);
         var slot = _log.At(fetched.Sequence);
         slot.AddBatch(fetched.Batch);
-        if (IsActive && slot.Proposal is null) agreement.OnReproposal(slot, fetched.Batch);
-        else if (_missing.Count == 0) Resume();
+        if (IsActive && slot.Proposal is null)
+            agreement.OnReproposal(slot, fetched.Batch);
+        else if (_missing.Count == 0)
+            Resume();
         return true;
     }
 
     public void OnCheckpointStable()
     {
-        foreach (var dropped in _missing.Keys.TakeWhile(n => n <= LowWatermark).ToArray()) _missing.Remove(dropped);
+        foreach (var dropped in _missing.Keys.TakeWhile(n => n <= LowWatermark).ToArray())
+            _missing.Remove(dropped);
         if (_awaitingWindow is not { } newView)
         {
             Resume();
@@ -131,22 +179,29 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         }
 
         _awaitingWindow = null;
-        if (!IsPast(newView)) Enter(newView);
+        if (!IsPast(newView))
+            Enter(newView);
     }
 
     public void OnStalled()
     {
-        if (OwnViewChange is { } own && !IsSilent) Emit(Effect.Broadcast(own));
+        if (OwnViewChange is { } own && !IsSilent)
+            Emit(Effect.Broadcast(own));
     }
 
     /// <summary>Sends a peer what brings it to our view.</summary>
     public void Retransmit(Status peer)
     {
-        if (IsSilent) return;
-        if (!IsActive) RelayDisproof(peer.Sender);
-        if (peer.View > View || (peer.View == View && (peer.IsActive || !IsActive))) return;
-        if (OwnViewChange is { } own) Emit(Effect.Send(peer.Sender, own));
-        else if (IsActive && agreement.LastNewView is { } newView) Relay(peer.Sender, newView);
+        if (IsSilent)
+            return;
+        if (!IsActive)
+            RelayDisproof(peer.Sender);
+        if (peer.View > View || (peer.View == View && (peer.IsActive || !IsActive)))
+            return;
+        if (OwnViewChange is { } own)
+            Emit(Effect.Send(peer.Sender, own));
+        else if (IsActive && agreement.LastNewView is { } newView)
+            Relay(peer.Sender, newView);
     }
 
     /// <summary>Restores from the journal that a view was left or entered.</summary>
@@ -175,39 +230,59 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         var prePrepared = slots.SelectMany(static slot => slot.PrePrepared.OrderBy(static entry => entry.Digest));
         var own = _viewChanges[Self.Index] = new(View, Replica.Stable, [.. prepared], [.. prePrepared], Self);
         Emit(Effect.Persist(JournalRecordKind.ViewLeft, View, LowWatermark, default, own));
-        if (!IsSilent) Emit(Effect.Broadcast(own));
+        if (!IsSilent)
+            Emit(Effect.Broadcast(own));
     }
 
-    /// <summary>As the new primary, begins the view if its VIEW-CHANGEs leave nothing open and every batch is here.</summary>
+    /// <summary>
+    /// As the new primary, begins the view if its VIEW-CHANGEs leave nothing open and every batch is here.
+    /// </summary>
     private void TryBeginView()
     {
         ImmutableArray<ViewChange> set = [.. _viewChanges.OfType<ViewChange>().Where(one => one.View == View)];
-        if (ViewChangeDecision.Decide(Cluster, set) is not { } decision || !HasWindowFor(set)) return;
+        if (ViewChangeDecision.Decide(Cluster, set) is not { } decision || !HasWindowFor(set))
+            return;
         _missing.Clear();
-        for (var n = LowWatermark.Next; n <= decision.Last; n = n.Next) FindOrRequest(_log.At(n), decision.ReproposalAt(n), set);
-        if (_missing.Count > 0) return;
+        for (var n = LowWatermark.Next; n <= decision.Last; n = n.Next)
+            FindOrRequest(_log.At(n), decision.ReproposalAt(n), set);
+        if (_missing.Count > 0)
+            return;
 
         // The NEW-VIEW is our vote for these batches, and a crash may keep only the first records of a flush.
         for (var n = LowWatermark.Next; n <= decision.Last; n = n.Next)
         {
             var batch = _log.At(n).FindBatch(decision.ReproposalAt(n))!;
-            if (_log.At(n).HasAccepted(batch.Digest) || batch == BatchEncoding.Null) continue;
-            Emit(Effect.Persist(JournalRecordKind.PrePrepared, View, n, batch.Digest, new PrePrepare(View, n, batch, Self)));
+            if (_log.At(n).HasAccepted(batch.Digest) || batch == BatchEncoding.Null)
+                continue;
+            Emit(
+                Effect.Persist(
+                    JournalRecordKind.PrePrepared,
+                    View,
+                    n,
+                    batch.Digest,
+                    new PrePrepare(View, n, batch, Self)
+                )
+            );
         }
 
         Enter(new(View, set, decision, Self));
     }
 
-    /// <summary>Returns true if the window has reached the checkpoint from which a view starts. Otherwise has it moved.</summary>
+    /// <summary>
+    /// Returns true if the window has reached the checkpoint from which a view starts. Otherwise has it moved.
+    /// </summary>
     private bool HasWindowFor(ImmutableArray<ViewChange> set)
     {
         var start = ViewChangeDecision.StartOf(set);
-        if (start.Sequence <= LowWatermark) return true;
+        if (start.Sequence <= LowWatermark)
+            return true;
         Raise(new ReplicaEvent.StartingCheckpointChosen(start));
         return false;
     }
 
-    /// <summary>Begins a view: first its re-proposals, then the messages that came early, so that no vote contradicts them.</summary>
+    /// <summary>
+    /// Begins a view: first its re-proposals, then the messages that came early, so that no vote contradicts them.
+    /// </summary>
     private void Enter(NewView newView)
     {
         var (start, reproposals) = newView.Decision;
@@ -215,7 +290,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         ForgetDisproved(newView);
         agreement.EnterView(newView);
         Emit(Effect.Persist(JournalRecordKind.ViewEntered, View, start.Sequence, start.Digest, newView));
-        if (newView.Sender == Self) Emit(Effect.Broadcast(newView));
+        if (newView.Sender == Self)
+            Emit(Effect.Broadcast(newView));
         Report(ProtocolEventKind.ViewEntered, start.Sequence, start.Digest, newView.Sender, reproposals.Length);
         Raise(new ReplicaEvent.ViewEntered());
         AcceptReproposals();
@@ -226,16 +302,20 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     {
         foreach (var slot in _log.SlotsUpTo(_log.HighestOpen))
         {
-            if (slot is not { Proposal: null, Reproposed: { } digest }) continue;
-            if (FindOrRequest(slot, digest, agreement.LastNewView!.ViewChanges) is { } batch) agreement.OnReproposal(slot, batch);
+            if (slot is not { Proposal: null, Reproposed: { } digest })
+                continue;
+            if (FindOrRequest(slot, digest, agreement.LastNewView!.ViewChanges) is { } batch)
+                agreement.OnReproposal(slot, batch);
         }
     }
 
     /// <summary>Returns a re-proposed batch. If it is not here, lists it as missing, so that it is fetched.</summary>
     private Batch? FindOrRequest(Slot slot, Digest digest, ImmutableArray<ViewChange> set)
     {
-        if (slot.FindBatch(digest) is { } batch) return batch;
-        var holders = set.Where(one => one.Names(slot.Sequence, digest)).Aggregate(ReplicaSet.Empty, static (all, one) => all.With(one.Sender));
+        if (slot.FindBatch(digest) is { } batch)
+            return batch;
+        var holders = set.Where(one => one.Names(slot.Sequence, digest))
+            .Aggregate(ReplicaSet.Empty, static (all, one) => all.With(one.Sender));
         _missing[slot.Sequence] = new(slot.Sequence, digest, holders);
         return null;
     }
@@ -244,11 +324,13 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
 
     /// <summary>The slots whose entry in P never committed, as a later NEW-VIEW shows.</summary>
     private IEnumerable<Slot> Disproved(NewView newView) =>
-        _log.SlotsUpTo(_log.HighWatermark).Where(slot => slot.LastPrepared is { } prepared && newView.Disproves(prepared));
+        _log.SlotsUpTo(_log.HighWatermark)
+            .Where(slot => slot.LastPrepared is { } prepared && newView.Disproves(prepared));
 
     private void ForgetDisproved(NewView newView)
     {
-        foreach (var slot in Disproved(newView)) slot.ForgetPrepared();
+        foreach (var slot in Disproved(newView))
+            slot.ForgetPrepared();
     }
 
     /// <summary>Sends a peer the NEW-VIEW that disproves an entry of its P.</summary>
@@ -256,11 +338,16 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     /// confirm that entry, and it would keep every later view from beginning.</remarks>
     private void RelayDisproof(ReplicaId peer)
     {
-        if (_viewChanges[peer.Index] is not { } theirs || theirs.View != View) return;
+        if (_viewChanges[peer.Index] is not { } theirs || theirs.View != View)
+            return;
         foreach (var entry in theirs.Prepared)
         {
-            var proof = _log.Find(entry.Sequence)?.AcceptedAfter is { } older && older.Disproves(entry) ? older : agreement.LastNewView;
-            if (proof?.Disproves(entry) != true) continue;
+            var proof =
+                _log.Find(entry.Sequence)?.AcceptedAfter is { } older && older.Disproves(entry)
+                    ? older
+                    : agreement.LastNewView;
+            if (proof?.Disproves(entry) != true)
+                continue;
             Relay(peer, proof);
             return;
         }
@@ -268,7 +355,9 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
 
     private void Relay(ReplicaId peer, NewView newView)
     {
-        if (newView.Envelope.IsEmpty) Emit(Effect.Send(peer, newView)); // our own, which the host signs
-        else if (newView.Sender != peer) Emit(Effect.Relay(peer, newView));
+        if (newView.Envelope.IsEmpty)
+            Emit(Effect.Send(peer, newView)); // our own, which the host signs
+        else if (newView.Sender != peer)
+            Emit(Effect.Relay(peer, newView));
     }
 }

@@ -7,7 +7,9 @@ namespace OrleansPbft.Core;
 /// <param name="Digest">The digest of the state after n; zero at n = 0, where every replica starts.</param>
 internal readonly record struct CheckpointId(SequenceNumber Sequence, Digest Digest);
 
-/// <summary>Proves to anybody that a checkpoint is stable: the signed CHECKPOINTs of q replicas for one state.</summary>
+/// <summary>
+/// Proves to anybody that a checkpoint is stable: the signed CHECKPOINTs of q replicas for one state.
+/// </summary>
 /// <remarks>So f + 1 correct replicas have that state, or know of a later certificate.</remarks>
 /// <param name="id">The checkpoint.</param>
 /// <param name="checkpoints">The CHECKPOINTs, in ascending order of their senders.</param>
@@ -28,5 +30,6 @@ internal sealed class CheckpointCertificate(CheckpointId id, ImmutableArray<Chec
     public CheckpointCertificate SignNested(EnvelopeWriter sign) =>
         new(id, [.. checkpoints.Select(one => one.Envelope.IsEmpty ? one with { Envelope = sign(one) } : one)]);
 
-    public override string ToString() => $"{Sequence} d:{Digest} signed by {string.Join(",", checkpoints.Select(static one => one.Sender.Index))}";
+    public override string ToString() =>
+        $"{Sequence} d:{Digest} signed by {string.Join(",", checkpoints.Select(static one => one.Sender.Index))}";
 }

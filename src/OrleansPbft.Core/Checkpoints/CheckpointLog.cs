@@ -1,37 +1,50 @@
 namespace OrleansPbft.Core;
 
 /// <summary>The latest CHECKPOINTs of each replica, for as many checkpoints as two log windows hold.</summary>
-/// <remarks>A replica's newer CHECKPOINTs replace its older ones. So memory is bounded, and a certificate is found however
-/// far ahead the others are.</remarks>
+/// <remarks>
+/// A replica's newer CHECKPOINTs replace its older ones. So memory is bounded, and a certificate is found however far
+/// ahead the others are.
+/// </remarks>
 internal sealed class CheckpointLog(ProtocolOptions options)
 {
     private readonly Checkpoint?[][] _ring =
     [
-        .. Enumerable.Range(0, (2 * options.LogWindow / options.CheckpointInterval) + 1).Select(_ => new Checkpoint?[options.Cluster.Replicas]),
+        .. Enumerable
+            .Range(0, (2 * options.LogWindow / options.CheckpointInterval) + 1)
+            .Select(_ => new Checkpoint?[options.Cluster.Replicas]),
     ];
 
     /// <summary>What a replica last said about the state at <paramref name="sequence"/>, or null.</summary>
-    public Checkpoint? Find(SequenceNumber sequence, ReplicaId sender) => Row(sequence)[sender.Index] is { } one && one.Sequence == sequence ? one : null;
+    public Checkpoint? Find(SequenceNumber sequence, ReplicaId sender) =>
+        Row(sequence)[sender.Index] is { } one && one.Sequence == sequence ? one : null;
 
-    /// <summary>Adds a CHECKPOINT. For one sequence number the last one counts, because a repaired replica corrects itself.</summary>
+    /// <summary>
+    /// Adds a CHECKPOINT. For one sequence number the last one counts, because a repaired replica corrects itself.
+    /// </summary>
     public void Add(Checkpoint checkpoint)
     {
         ref var known = ref Row(checkpoint.Sequence)[checkpoint.Sender.Index];
-        if (!(known?.Sequence > checkpoint.Sequence)) known = checkpoint;
+        if (!(known?.Sequence > checkpoint.Sequence))
+            known = checkpoint;
     }
 
     public void Remove(ReplicaId sender)
     {
-        foreach (var row in _ring) row[sender.Index] = null;
+        foreach (var row in _ring)
+            row[sender.Index] = null;
     }
 
-    /// <summary>Returns the certificate at <paramref name="sequence"/>, or null if no q replicas agree there yet.</summary>
+    /// <summary>
+    /// Returns the certificate at <paramref name="sequence"/>, or null if no q replicas agree there yet.
+    /// </summary>
     public CheckpointCertificate? FindCertificate(SequenceNumber sequence) =>
         ByDigest(sequence).FirstOrDefault(equal => equal.Count() >= options.Cluster.Quorum) is { } quorum
             ? new(new(sequence, quorum.Key), [.. quorum.Take(options.Cluster.Quorum)])
             : null;
 
-    /// <summary>Returns true when so many replicas disagree at <paramref name="sequence"/> that there can be no certificate.</summary>
+    /// <summary>
+    /// Returns true when so many replicas disagree at <paramref name="sequence"/> that there can be no certificate.
+    /// </summary>
     public bool IsSplit(SequenceNumber sequence)
     {
         var dissenting = ByDigest(sequence).Select(static equal => equal.Count()).OrderDescending().Skip(1).Sum();
@@ -41,5 +54,6 @@ internal sealed class CheckpointLog(ProtocolOptions options)
     private IEnumerable<IGrouping<Digest, Checkpoint>> ByDigest(SequenceNumber sequence) =>
         Row(sequence).OfType<Checkpoint>().Where(one => one.Sequence == sequence).GroupBy(static one => one.Digest);
 
-    private Checkpoint?[] Row(SequenceNumber sequence) => _ring[sequence.Value / options.CheckpointInterval % _ring.Length];
+    private Checkpoint?[] Row(SequenceNumber sequence) =>
+        _ring[sequence.Value / options.CheckpointInterval % _ring.Length];
 }

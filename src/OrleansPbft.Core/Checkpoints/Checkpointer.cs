@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Signs checkpoints, collects their certificates, and owns the low watermark (OSDI 1999, section 4.3; ADR 0041).</summary>
+/// <summary>
+/// Signs checkpoints, collects their certificates, and owns the low watermark (OSDI 1999, section 4.3; ADR 0041).
+/// </summary>
 /// <remarks>Only a certificate moves the window. If this replica's own state is then older than the window, or differs
 /// from the certified one, <see cref="StateTransfer"/> fetches it.</remarks>
 internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(context)
@@ -25,7 +27,9 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     public bool IsStateDurable { get; private set; } = true;
 
     public override bool HasOpenWork =>
-        NeedsState || _latest.Sequence > Stable.Sequence || Replica.LastExecuted >= Stable.Sequence.Plus(Options.CheckpointInterval);
+        NeedsState
+        || _latest.Sequence > Stable.Sequence
+        || Replica.LastExecuted >= Stable.Sequence.Plus(Options.CheckpointInterval);
 
     /// <summary>How many stable states are kept for peers. A download may outlast several checkpoints.</summary>
     private int SnapshotsKept => Math.Clamp(Options.LogWindow / Options.CheckpointInterval, 4, 256);
@@ -42,17 +46,23 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     public void OnCheckpointReached(StateSnapshot snapshot)
     {
         _snapshots.Add(snapshot);
-        if (IsStateDurable) Sign(snapshot);
-        if ((_latest.Sequence == snapshot.Sequence ? _latest : _log.FindCertificate(snapshot.Sequence)) is { } certificate) OnCertificate(certificate);
+        if (IsStateDurable)
+            Sign(snapshot);
+        if (
+            (_latest.Sequence == snapshot.Sequence ? _latest : _log.FindCertificate(snapshot.Sequence)) is
+            { } certificate
+        )
+            OnCertificate(certificate);
     }
 
     public void OnCheckpoint(Checkpoint checkpoint)
     {
         var known = _log.Find(checkpoint.Sequence, checkpoint.Sender);
         var reason =
-            checkpoint.Sequence.Value % Options.CheckpointInterval != 0 ? IgnoreReason.NotACheckpoint :
-            checkpoint.Sequence <= Stable.Sequence ? IgnoreReason.BelowWindow :
-            known?.Digest == checkpoint.Digest ? IgnoreReason.Duplicate : IgnoreReason.None;
+            checkpoint.Sequence.Value % Options.CheckpointInterval != 0 ? IgnoreReason.NotACheckpoint
+            : checkpoint.Sequence <= Stable.Sequence ? IgnoreReason.BelowWindow
+            : known?.Digest == checkpoint.Digest ? IgnoreReason.Duplicate
+            : IgnoreReason.None;
         if (reason != IgnoreReason.None)
         {
             Ignore(reason, checkpoint.Sender);
@@ -61,8 +71,18 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
 
         if (known is not null)
         {
-            Accuse(new(
-                EvidenceKind.EquivocatingCheckpoint, known.Sender, Replica.View, known.Sequence, known.Digest, checkpoint.Digest, known.Envelope, checkpoint.Envelope));
+            Accuse(
+                new(
+                    EvidenceKind.EquivocatingCheckpoint,
+                    known.Sender,
+                    Replica.View,
+                    known.Sequence,
+                    known.Digest,
+                    checkpoint.Digest,
+                    known.Envelope,
+                    checkpoint.Envelope
+                )
+            );
         }
 
         Count(checkpoint);
@@ -71,16 +91,19 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     /// <summary>Handles a certificate. The window stays as long as the log may still lead to that checkpoint.</summary>
     public void OnCertificate(CheckpointCertificate certificate)
     {
-        if (certificate.Sequence > _latest.Sequence) _latest = certificate;
+        if (certificate.Sequence > _latest.Sequence)
+            _latest = certificate;
         var isBeyondLog = certificate.Sequence > Stable.Sequence.Plus(2L * Options.LogWindow);
-        if (!NeedsState && (certificate.Sequence <= Replica.LastExecuted || isBeyondLog)) MakeStable(certificate);
+        if (!NeedsState && (certificate.Sequence <= Replica.LastExecuted || isBeyondLog))
+            MakeStable(certificate);
     }
 
     /// <summary>Moves the window to a certified checkpoint, unless it is there already.</summary>
     public void MakeStable(CheckpointCertificate certificate)
     {
         var (sequence, digest) = certificate.Id;
-        if (sequence <= Stable.Sequence) return;
+        if (sequence <= Stable.Sequence)
+            return;
         var own = IsDiverged ? null : FindSnapshot(sequence);
         if (own is not null && own.Digest != digest)
         {
@@ -91,27 +114,46 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         }
 
         Stable = certificate;
-        if (sequence > _latest.Sequence) _latest = certificate;
-        Emit(Effect.Persist(JournalRecordKind.Certificate, Replica.View, sequence, digest, new StableCheckpoint(certificate, Self)));
+        if (sequence > _latest.Sequence)
+            _latest = certificate;
+        Emit(
+            Effect.Persist(
+                JournalRecordKind.Certificate,
+                Replica.View,
+                sequence,
+                digest,
+                new StableCheckpoint(certificate, Self)
+            )
+        );
         if (own?.Digest == digest)
         {
             Emit(Effect.Persist(JournalRecordKind.StableState, Replica.View, sequence, digest, own));
             Report(ProtocolEventKind.CheckpointStable, sequence, digest);
         }
 
-        while (_snapshots.Count > SnapshotsKept && _snapshots[SnapshotsKept].Sequence <= sequence) _snapshots.RemoveAt(0);
+        while (_snapshots.Count > SnapshotsKept && _snapshots[SnapshotsKept].Sequence <= sequence)
+            _snapshots.RemoveAt(0);
         Raise(new ReplicaEvent.CheckpointStable());
     }
 
     /// <summary>Moves the window to the latest certificate, because the way there through the log is closed.</summary>
     public void SkipToLatest() => MakeStable(_latest);
 
-    /// <summary>Takes over a fetched state. The journal does not lead there, so nothing relies on it until it is saved.</summary>
+    /// <summary>
+    /// Takes over a fetched state. The journal does not lead there, so nothing relies on it until it is saved.
+    /// </summary>
     public void OnStateRestored(StateSnapshot snapshot)
     {
         if (_wrongState is { } wrong)
         {
-            Emit(Effect.Report(ProtocolEventKind.DifferenceFound, Replica.View, wrong.Sequence, wrong.NameDifferences(snapshot.Trees)));
+            Emit(
+                Effect.Report(
+                    ProtocolEventKind.DifferenceFound,
+                    Replica.View,
+                    wrong.Sequence,
+                    wrong.NameDifferences(snapshot.Trees)
+                )
+            );
             _wrongState = null;
             _log.Remove(Self);
             _snapshots.Clear();
@@ -119,49 +161,69 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
 
         _snapshots.Add(snapshot);
         (_lastFetched, IsStateDurable) = (snapshot.Sequence, false);
-        Emit(Effect.Persist(JournalRecordKind.StateFetched, Replica.View, snapshot.Sequence, snapshot.Digest, snapshot));
+        Emit(
+            Effect.Persist(JournalRecordKind.StateFetched, Replica.View, snapshot.Sequence, snapshot.Digest, snapshot)
+        );
     }
 
-    /// <summary>Handles that the journal has saved a state: signs the checkpoints that were reached meanwhile.</summary>
+    /// <summary>
+    /// Handles that the journal has saved a state: signs the checkpoints that were reached meanwhile.
+    /// </summary>
     public void OnStateSaved(SequenceNumber saved)
     {
-        if (IsStateDurable || saved < _lastFetched) return;
+        if (IsStateDurable || saved < _lastFetched)
+            return;
         IsStateDurable = true;
-        foreach (var snapshot in _snapshots.ToArray()) Sign(snapshot);
+        foreach (var snapshot in _snapshots.ToArray())
+            Sign(snapshot);
         Raise(new ReplicaEvent.StateSaved());
     }
 
     /// <summary>Skips ahead if a fetched state leads nowhere: what followed it came too early to be kept.</summary>
     public override void Poll()
     {
-        if (_lastFetched == Replica.LastExecuted && !NeedsState) SkipToLatest();
+        if (_lastFetched == Replica.LastExecuted && !NeedsState)
+            SkipToLatest();
     }
 
-    /// <summary>Skips ahead if the others have dropped the log that this replica waits for, and repeats our CHECKPOINTs.</summary>
+    /// <summary>
+    /// Skips ahead if the others have dropped the log that this replica waits for, and repeats our CHECKPOINTs.
+    /// </summary>
     public void OnStalled()
     {
-        if (!NeedsState) SkipToLatest();
-        foreach (var own in OwnCheckpoints()) Emit(Effect.Broadcast(own));
+        if (!NeedsState)
+            SkipToLatest();
+        foreach (var own in OwnCheckpoints())
+            Emit(Effect.Broadcast(own));
     }
 
     /// <summary>Sends a peer the certificate and the CHECKPOINTs that it may lack.</summary>
     public void Retransmit(Status peer)
     {
-        if (peer.StableCheckpoint < Stable.Sequence && !IsSilent) Emit(Effect.Send(peer.Sender, new StableCheckpoint(Stable, Self)));
+        if (peer.StableCheckpoint < Stable.Sequence && !IsSilent)
+            Emit(Effect.Send(peer.Sender, new StableCheckpoint(Stable, Self)));
         foreach (var own in OwnCheckpoints())
         {
-            if (own.Sequence > peer.StableCheckpoint) Emit(Effect.Send(peer.Sender, own));
+            if (own.Sequence > peer.StableCheckpoint)
+                Emit(Effect.Send(peer.Sender, own));
         }
     }
 
     private IEnumerable<Checkpoint> OwnCheckpoints() =>
-        IsSilent ? [] : _snapshots.Where(one => one.Sequence > Stable.Sequence).Select(one => _log.Find(one.Sequence, Self)).OfType<Checkpoint>();
+        IsSilent
+            ? []
+            : _snapshots
+                .Where(one => one.Sequence > Stable.Sequence)
+                .Select(one => _log.Find(one.Sequence, Self))
+                .OfType<Checkpoint>();
 
     private void Sign(StateSnapshot snapshot)
     {
-        if (IsDiverged || snapshot.Sequence <= Stable.Sequence) return;
+        if (IsDiverged || snapshot.Sequence <= Stable.Sequence)
+            return;
         var own = new Checkpoint(snapshot.Sequence, snapshot.Digest, Self);
-        if (!IsSilent) Emit(Effect.Broadcast(own));
+        if (!IsSilent)
+            Emit(Effect.Broadcast(own));
         Count(own);
     }
 

@@ -6,13 +6,21 @@ internal enum ClientEffectKind : byte
     /// <summary>Nothing.</summary>
     None = 0,
 
-    /// <summary>Send the signed request with <see cref="ClientEffect.Number"/> to <see cref="ClientEffect.To"/>.</summary>
+    /// <summary>
+    /// Send the signed request with <see cref="ClientEffect.Number"/> to <see cref="ClientEffect.To"/>.
+    /// </summary>
     Send,
 
-    /// <summary>Take <see cref="ClientEffect.Accepted"/> as the final answer to the request with <see cref="ClientEffect.Number"/>.</summary>
+    /// <summary>
+    /// Take <see cref="ClientEffect.Accepted"/> as the final answer to the request with
+    /// <see cref="ClientEffect.Number"/>.
+    /// </summary>
     Complete,
 
-    /// <summary>Call <see cref="ClientSession.Tick"/> at <see cref="ClientEffect.At"/> or soon after. A newer one replaces the older ones.</summary>
+    /// <summary>
+    /// Call <see cref="ClientSession.Tick"/> at <see cref="ClientEffect.At"/> or soon after. A newer one replaces the
+    /// older ones.
+    /// </summary>
     WakeAt,
 }
 
@@ -27,4 +35,10 @@ internal sealed record AcceptedReply(Reply Reply, ReplicaSet Agreed);
 /// <param name="To">The destinations, of a <see cref="ClientEffectKind.Send"/>.</param>
 /// <param name="Accepted">The answer, of a <see cref="ClientEffectKind.Complete"/>.</param>
 /// <param name="At">When, of a <see cref="ClientEffectKind.WakeAt"/>.</param>
-internal readonly record struct ClientEffect(ClientEffectKind Kind, long Number, ReplicaSet To, AcceptedReply? Accepted, Instant At);
+internal readonly record struct ClientEffect(
+    ClientEffectKind Kind,
+    long Number,
+    ReplicaSet To,
+    AcceptedReply? Accepted,
+    Instant At
+);

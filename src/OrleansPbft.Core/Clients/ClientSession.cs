@@ -1,9 +1,14 @@
 namespace OrleansPbft.Core;
 
-/// <summary>One session of a client as a state machine. It numbers requests, sends them again, and accepts an answer that f + 1 replicas
-/// give.</summary>
-/// <remarks>This is the third state machine of the core. The client library, the client grain and the simulation share it. It neither signs nor
-/// sends: its host keeps the signed bytes of each request in flight. Deterministic, synchronous, not thread-safe.</remarks>
+/// <summary>
+/// One session of a client as a state machine. It numbers requests, sends them again, and accepts an answer that f + 1
+/// replicas give.
+/// </summary>
+/// <remarks>
+/// This is the third state machine of the core. The client library, the client grain and the simulation share it. It
+/// neither signs nor sends: its host keeps the signed bytes of each request in flight. Deterministic, synchronous, not
+/// thread-safe.
+/// </remarks>
 internal sealed class ClientSession
 {
     private readonly ClientSessionOptions _options;
@@ -26,7 +31,8 @@ internal sealed class ClientSession
     {
         (_client, _options, Id) = (client, options, id);
         _viewsSeen = previous?._viewsSeen.ToArray() ?? new long[options.Cluster.Replicas];
-        _typical = previous?._typical ?? (options.RetransmitAfter - ShortestWait) / 2; // so the very first request waits for RetransmitAfter
+        // So the very first request waits for RetransmitAfter.
+        _typical = previous?._typical ?? (options.RetransmitAfter - ShortestWait) / 2;
         BelieveViews();
     }
 
@@ -41,12 +47,19 @@ internal sealed class ClientSession
     /// <summary>Requests without an answer.</summary>
     public int InFlight => _inFlight.Count;
 
-    /// <summary>True when one more request fits into the window. This is the replicas' window, which moves only with what they execute.</summary>
-    /// <remarks>A request that was given up may never be executed. If its place were free at once, the requests of a long outage would end beyond the
-    /// window, and the session with them.</remarks>
+    /// <summary>
+    /// True when one more request fits into the window. This is the replicas' window, which moves only with what they
+    /// execute.
+    /// </summary>
+    /// <remarks>
+    /// A request that was given up may never be executed. If its place were free at once, the requests of a long outage
+    /// would end beyond the window, and the session with them.
+    /// </remarks>
     public bool CanBegin => !IsLost && _last + 1 - _oldest < _options.Window && HasNumbers;
 
-    /// <summary>True when every number of the window was given up, so that nothing moves it any more: open a new session.</summary>
+    /// <summary>
+    /// True when every number of the window was given up, so that nothing moves it any more: open a new session.
+    /// </summary>
     public bool IsUsedUp => _inFlight.Count == 0 && !HasNumbers;
 
     private bool HasNumbers => _last + 1 - _highest <= _options.Window;
@@ -58,7 +71,8 @@ internal sealed class ClientSession
     /// <exception cref="InvalidOperationException"><see cref="CanBegin"/> is false.</exception>
     public long Begin(Instant now, ICollection<ClientEffect> effects)
     {
-        if (!CanBegin) throw new InvalidOperationException("The session is lost, or its window is full.");
+        if (!CanBegin)
+            throw new InvalidOperationException("The session is lost, or its window is full.");
         Start(++_last, now, effects);
         return _last;
     }
@@ -66,32 +80,46 @@ internal sealed class ClientSession
     /// <summary>Stops waiting for a request. It may still be executed, and its number is never used again.</summary>
     public void Abandon(long number)
     {
-        if (_inFlight.Remove(number)) Slide();
+        if (_inFlight.Remove(number))
+            Slide();
     }
 
-    /// <summary>Gives the session up, because another program uses its number. New requests need another session.</summary>
+    /// <summary>
+    /// Gives the session up, because another program uses its number. New requests need another session.
+    /// </summary>
     public void Lose() => IsLost = true;
 
-    /// <summary>Returns true when the primary, or f + 1 replicas, last answered that they are too busy to admit the request.</summary>
+    /// <summary>
+    /// Returns true when the primary, or f + 1 replicas, last answered that they are too busy to admit the request.
+    /// </summary>
     public bool IsRefusedBusy(long number) =>
         _inFlight.TryGetValue(number, out var request)
         && (request.Busy.Contains(PrimaryOf(request)) || request.Busy.Count >= _options.Cluster.WeakQuorum);
 
-    /// <summary>Finds the first operation whose results prove that the service is not deterministic: more replicas differ from the rest than may be faulty.</summary>
+    /// <summary>
+    /// Finds the first operation whose results prove that the service is not deterministic: more replicas differ from
+    /// the rest than may be faulty.
+    /// </summary>
     /// <param name="number">The request.</param>
     /// <param name="isFinal">True if f + 1 equal replies cannot come any more.</param>
     /// <returns>The operation's place in the request, from 0; null if there is none.</returns>
     public int? FindDisagreement(long number, out bool isFinal)
     {
         isFinal = false;
-        if (!_inFlight.TryGetValue(number, out var request)) return null;
+        if (!_inFlight.TryGetValue(number, out var request))
+            return null;
         var replies = request.Replies.Where(static reply => reply?.Status == ReplyStatus.Executed).ToArray();
-        if (replies.Length <= _options.Cluster.MaxFaulty + 1) return null;
+        if (replies.Length <= _options.Cluster.MaxFaulty + 1)
+            return null;
         var most = replies.Max(reply => replies.Count(other => AreEqual(reply!, other!)));
-        if (replies.Length - most <= _options.Cluster.MaxFaulty) return null;
+        if (replies.Length - most <= _options.Cluster.MaxFaulty)
+            return null;
 
         isFinal = most + request.Replies.Count(static reply => reply is null) < _options.Cluster.WeakQuorum;
-        return OperationResults.FindDispute([.. replies.Select(static reply => reply!.Results)], _options.Cluster.MaxFaulty);
+        return OperationResults.FindDispute(
+            [.. replies.Select(static reply => reply!.Results)],
+            _options.Cluster.MaxFaulty
+        );
     }
 
     /// <summary>Takes an authenticated reply. Equal ones of f + 1 distinct replicas complete the request.</summary>
@@ -100,7 +128,8 @@ internal sealed class ClientSession
         ArgumentNullException.ThrowIfNull(reply);
         ArgumentNullException.ThrowIfNull(effects);
         var cluster = _options.Cluster;
-        if (reply.Request.Client != _client || !cluster.Contains(reply.Sender)) return;
+        if (reply.Request.Client != _client || !cluster.Contains(reply.Sender))
+            return;
 
         // Believe a view when f + 1 replicas are in it or beyond: one of them is correct.
         if (reply.View.Number > _viewsSeen[reply.Sender.Index])
@@ -109,7 +138,9 @@ internal sealed class ClientSession
             BelieveViews();
         }
 
-        if (reply.Request.Session != Id || !_inFlight.TryGetValue(reply.Request.Number, out var request)) return; // late or not ours
+        // Late or not ours.
+        if (reply.Request.Session != Id || !_inFlight.TryGetValue(reply.Request.Number, out var request))
+            return;
 
         if (reply.Status == ReplyStatus.Busy)
         {
@@ -127,32 +158,45 @@ internal sealed class ClientSession
         var agreed = ReplicaSet.Empty;
         for (var i = 0; i < request.Replies.Length; i++)
         {
-            if (request.Replies[i] is { } other && AreEqual(reply, other)) agreed = agreed.With(new(i));
+            if (request.Replies[i] is { } other && AreEqual(reply, other))
+                agreed = agreed.With(new(i));
         }
 
-        if (agreed.Count < cluster.WeakQuorum) return;
+        if (agreed.Count < cluster.WeakQuorum)
+            return;
         _typical += (now.Since(request.Began) - _typical) / 8;
         Complete(now, reply.Request.Number, new(reply, agreed), effects);
     }
 
-    /// <summary>Sends again what has waited long enough: requests go to all replicas, or only to the primary if that was busy.</summary>
+    /// <summary>
+    /// Sends again what has waited long enough: requests go to all replicas, or only to the primary if that was busy.
+    /// </summary>
     public void Tick(Instant now, ICollection<ClientEffect> effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
         _wakeAt = Instant.Never;
         foreach (var (number, request) in _inFlight.OrderBy(static entry => entry.Key))
         {
-            if (request.Due <= now) Retransmit(number, request, now, effects);
-            else if (request.AskAgainAt <= now) AskPrimaryAgain(number, request, effects);
+            if (request.Due <= now)
+                Retransmit(number, request, now, effects);
+            else if (request.AskAgainAt <= now)
+                AskPrimaryAgain(number, request, effects);
             WakeBy(request.NextDue, effects);
         }
     }
 
-    /// <summary>Notes which replicas the host cannot reach. While the primary is one of them, requests go to all replicas at once.</summary>
+    /// <summary>
+    /// Notes which replicas the host cannot reach. While the primary is one of them, requests go to all replicas at
+    /// once.
+    /// </summary>
     public void OnLost(Instant now, ReplicaSet lost, ICollection<ClientEffect> effects)
     {
         _lost = lost;
-        foreach (var (number, request) in _inFlight.Where(entry => !entry.Value.WentToAll && lost.Contains(PrimaryOf(entry.Value))).OrderBy(static entry => entry.Key))
+        foreach (
+            var (number, request) in _inFlight
+                .Where(entry => !entry.Value.WentToAll && lost.Contains(PrimaryOf(entry.Value)))
+                .OrderBy(static entry => entry.Key)
+        )
         {
             Retransmit(number, request, now, effects);
             WakeBy(request.Due, effects);
@@ -161,19 +205,35 @@ internal sealed class ClientSession
 
     private ReplicaId Primary => _options.Cluster.PrimaryOf(View);
 
-    private ReplicaId PrimaryOf(RequestInFlight request) => _options.Cluster.PrimaryOf(request.View > View ? request.View : View);
+    private ReplicaId PrimaryOf(RequestInFlight request) =>
+        _options.Cluster.PrimaryOf(request.View > View ? request.View : View);
 
     private void Start(long number, Instant now, ICollection<ClientEffect> effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
-        var request = new RequestInFlight(_options.Cluster.Replicas, _options.RetransmitAfter, now) { View = View, Due = now.Plus(FirstWait), WentToAll = _lost.Contains(Primary) };
+        var request = new RequestInFlight(_options.Cluster.Replicas, _options.RetransmitAfter, now)
+        {
+            View = View,
+            Due = now.Plus(FirstWait),
+            WentToAll = _lost.Contains(Primary),
+        };
         _inFlight.Add(number, request);
-        effects.Add(new(ClientEffectKind.Send, number, request.WentToAll ? _options.Cluster.All : ReplicaSet.Empty.With(Primary), null, default));
+        effects.Add(
+            new(
+                ClientEffectKind.Send,
+                number,
+                request.WentToAll ? _options.Cluster.All : ReplicaSet.Empty.With(Primary),
+                null,
+                default
+            )
+        );
         WakeBy(request.Due, effects);
     }
 
-    /// <summary>Twice the usual time of an answer, and <see cref="ShortestWait"/> more. So a quick cluster soon hears that
-    /// its primary does not answer, and a busy one is not given more to do.</summary>
+    /// <summary>
+    /// Twice the usual time of an answer, and <see cref="ShortestWait"/> more. So a quick cluster soon hears that its
+    /// primary does not answer, and a busy one is not given more to do.
+    /// </summary>
     private TimeSpan FirstWait
     {
         get
@@ -185,17 +245,20 @@ internal sealed class ClientSession
 
     private TimeSpan ShortestWait => _options.RetransmitAfter * 0.4;
 
-    /// <summary>How long only the primary is asked, at most. It may be busy, or may say so to keep this client out.</summary>
+    /// <summary>
+    /// How long only the primary is asked, at most. It may be busy, or may say so to keep this client out.
+    /// </summary>
     private TimeSpan BusyPatience
     {
         get
         {
             var patience = 4 * _options.RetransmitAfter;
-            return patience < _options.RetransmitAfterMax ? patience : _options.RetransmitAfterMax;
+            return patience < _options.MaxRetransmitAfter ? patience : _options.MaxRetransmitAfter;
         }
     }
 
-    private TimeSpan Doubled(TimeSpan wait) => wait * 2 < _options.RetransmitAfterMax ? wait * 2 : _options.RetransmitAfterMax;
+    private TimeSpan Doubled(TimeSpan wait) =>
+        wait * 2 < _options.MaxRetransmitAfter ? wait * 2 : _options.MaxRetransmitAfter;
 
     private void Retransmit(long number, RequestInFlight request, Instant now, ICollection<ClientEffect> effects)
     {
@@ -213,30 +276,44 @@ internal sealed class ClientSession
         request.AskAgainAt = Instant.Never;
     }
 
-    /// <summary>Sends a request to the new primary, when the replica that was asked says that it no longer leads.</summary>
-    /// <remarks>One replica's word is enough. A Byzantine one gains nothing, because the request goes to all replicas on time.</remarks>
+    /// <summary>
+    /// Sends a request to the new primary, when the replica that was asked says that it no longer leads.
+    /// </summary>
+    /// <remarks>
+    /// One replica's word is enough. A Byzantine one gains nothing, because the request goes to all replicas on time.
+    /// </remarks>
     private void OnNotPrimary(Instant now, Reply reply, RequestInFlight request, ICollection<ClientEffect> effects)
     {
-        if (request.WentToAll || reply.View <= request.View || reply.Sender != _options.Cluster.PrimaryOf(request.View)) return;
+        if (request.WentToAll || reply.View <= request.View || reply.Sender != _options.Cluster.PrimaryOf(request.View))
+            return;
         request.View = reply.View > View ? reply.View : View;
-        if (_lost.Contains(PrimaryOf(request))) request.Due = now;
-        else request.AskAgainAt = now;
+        if (_lost.Contains(PrimaryOf(request)))
+            request.Due = now;
+        else
+            request.AskAgainAt = now;
         WakeBy(now, effects);
     }
 
-    /// <summary>The primary has no room. It alone is asked again, when it said, and all replicas a little later than otherwise.</summary>
-    /// <remarks>Replicas that never hear of a refused request have less to do, and no reason to blame a busy primary. A primary that only pretends to
-    /// be busy gains no more than <see cref="BusyPatience"/>.</remarks>
+    /// <summary>
+    /// The primary has no room. It alone is asked again, when it said, and all replicas a little later than otherwise.
+    /// </summary>
+    /// <remarks>
+    /// Replicas that never hear of a refused request have less to do, and no reason to blame a busy primary. A primary
+    /// that only pretends to be busy gains no more than <see cref="BusyPatience"/>.
+    /// </remarks>
     private void OnBusy(Instant now, Reply reply, RequestInFlight request, ICollection<ClientEffect> effects)
     {
         request.Busy = request.Busy.With(reply.Sender);
-        if (reply.Sender != PrimaryOf(request) || request.AskAgainAt != Instant.Never) return;
+        if (reply.Sender != PrimaryOf(request) || request.AskAgainAt != Instant.Never)
+            return;
 
         var hint = RetryHint.Decode(reply.Results.Span, otherwise: _options.RetransmitAfter);
-        request.AskAgainAt = now.Plus(hint > request.BusyWait ? hint : request.BusyWait); // otherwise the primary could make this client flood it
+        // Otherwise the primary could make this client flood it.
+        request.AskAgainAt = now.Plus(hint > request.BusyWait ? hint : request.BusyWait);
         request.BusyWait = Doubled(request.BusyWait);
         var patience = request.Began.Plus(BusyPatience);
-        if (!request.WentToAll && request.Due < patience) request.Due = patience;
+        if (!request.WentToAll && request.Due < patience)
+            request.Due = patience;
         WakeBy(request.NextDue, effects);
     }
 
@@ -257,12 +334,20 @@ internal sealed class ClientSession
         effects.Add(new(ClientEffectKind.Complete, number, accepted.Agreed, accepted, default));
     }
 
-    /// <summary>The cluster works again, so earlier requests need not sit out a wait that doubled. Later calls may be waiting for them.</summary>
+    /// <summary>
+    /// The cluster works again, so earlier requests need not sit out a wait that doubled. Later calls may be waiting
+    /// for them.
+    /// </summary>
     private void CatchUp(long answered, Instant now, ICollection<ClientEffect> effects)
     {
         for (var number = _oldest; number < answered; number++)
         {
-            if (!_inFlight.TryGetValue(number, out var earlier) || !earlier.WentToAll || earlier.Due <= now.Plus(FirstWait)) continue;
+            if (
+                !_inFlight.TryGetValue(number, out var earlier)
+                || !earlier.WentToAll
+                || earlier.Due <= now.Plus(FirstWait)
+            )
+                continue;
             earlier.Due = now.Plus(FirstWait);
             WakeBy(earlier.Due, effects);
         }
@@ -270,29 +355,34 @@ internal sealed class ClientSession
 
     private void Slide()
     {
-        while (_oldest <= _last && !_inFlight.ContainsKey(_oldest)) _oldest++;
+        while (_oldest <= _last && !_inFlight.ContainsKey(_oldest))
+            _oldest++;
     }
 
     private void BelieveViews()
     {
-        Span<long> views = stackalloc long[ClusterSize.ReplicasMax];
+        Span<long> views = stackalloc long[ClusterSize.MaxReplicas];
         views = views[.._viewsSeen.Length];
         _viewsSeen.CopyTo(views);
         views.Sort();
         var believed = new View(views[^_options.Cluster.WeakQuorum]);
-        if (believed > View) View = believed;
+        if (believed > View)
+            View = believed;
     }
 
     private void WakeBy(Instant due, ICollection<ClientEffect> effects)
     {
-        if (due >= _wakeAt) return;
+        if (due >= _wakeAt)
+            return;
         _wakeAt = due;
         effects.Add(new(ClientEffectKind.WakeAt, 0, default, null, due));
     }
 
     private static bool AreEqual(Reply left, Reply right) =>
-        left.Sequence == right.Sequence && left.Status == right.Status && left.RequestDigest == right.RequestDigest &&
-        left.Results.Span.SequenceEqual(right.Results.Span);
+        left.Sequence == right.Sequence
+        && left.Status == right.Status
+        && left.RequestDigest == right.RequestDigest
+        && left.Results.Span.SequenceEqual(right.Results.Span);
 
     private sealed class RequestInFlight(int replicas, TimeSpan wait, Instant began)
     {
@@ -327,15 +417,23 @@ internal sealed record ClientSessionOptions
     /// <summary>n and its thresholds.</summary>
     public required ClusterSize Cluster { get; init; }
 
-    /// <summary>W: how many requests may be in flight; the cluster's <see cref="ProtocolOptions.SessionWindow"/>.</summary>
+    /// <summary>
+    /// W: how many requests may be in flight; the cluster's <see cref="ProtocolOptions.SessionWindow"/>.
+    /// </summary>
     public int Window { get; init; } = 64;
 
-    /// <summary>How long a request waits for f + 1 equal replies before it goes to all replicas for the first time. Later requests of the session
-    /// wait between 40 % of this and four times as long, depending on how quick the answers are.</summary>
-    /// <value>1 s by default. Keep it below the replicas' request time-out, so that a lost message does not make them suspect the primary.</value>
+    /// <summary>
+    /// How long a request waits for f + 1 equal replies before it goes to all replicas for the first time. Later
+    /// requests of the session wait between 40 % of this and four times as long, depending on how quick the answers
+    /// are.
+    /// </summary>
+    /// <value>
+    /// 1 s by default. Keep it below the replicas' request time-out, so that a lost message does not make them suspect
+    /// the primary.
+    /// </value>
     public TimeSpan RetransmitAfter { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>Every further wait is twice as long, up to this.</summary>
     /// <value>8 s by default.</value>
-    public TimeSpan RetransmitAfterMax { get; init; } = TimeSpan.FromSeconds(8);
+    public TimeSpan MaxRetransmitAfter { get; init; } = TimeSpan.FromSeconds(8);
 }

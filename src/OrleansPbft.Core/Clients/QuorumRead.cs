@@ -16,33 +16,45 @@ internal enum ReadStep
     Order,
 }
 
-/// <summary>The answer to a read: f + 1 distinct replicas gave it, none of them from a state that was too old.</summary>
+/// <summary>
+/// The answer to a read: f + 1 distinct replicas gave it, none of them from a state that was too old.
+/// </summary>
 /// <param name="Results">The results in their canonical encoding.</param>
 /// <param name="View">The newest view that f + 1 of the answering replicas named or passed; a hint.</param>
 /// <param name="Sequence">The results include everything that was executed up to here.</param>
 /// <param name="Agreed">Who gave them.</param>
-internal sealed record AcceptedRead(ReadOnlyMemory<byte> Results, View View, SequenceNumber Sequence, ReplicaSet Agreed);
+internal sealed record AcceptedRead(
+    ReadOnlyMemory<byte> Results,
+    View View,
+    SequenceNumber Sequence,
+    ReplicaSet Agreed
+);
 
-/// <summary>One read of a client as a state machine. It decides when the answers of q replicas are enough, and what to do if they are not.</summary>
+/// <summary>
+/// One read of a client as a state machine. It decides when the answers of q replicas are enough, and what to do if
+/// they are not.
+/// </summary>
 /// <remarks>
-/// <para>This is the fourth state machine of the core. Like the others, it neither sends nor signs, and is told the time. One object is one read.</para>
-/// <para><b>The rule.</b> Each answer says two things: the results come from the state after e, and p was the highest sequence number that the
-/// replica had ever prepared when the read arrived. Once q replicas have answered, let P be the q-th smallest p: q replicas named P or less. A result
-/// is accepted when f + 1 replicas give it, each with e at or above P.</para>
-/// <para><b>What a read must see.</b> Let s be a sequence number that a correct replica executed before the read began. Every write that a client
-/// knows to be done is at such an s, because one of its f + 1 equal replies came from a correct replica. So is every state that an earlier read was
-/// answered from, because one of its f + 1 equal answers came from a correct replica that had executed everything up to its e.</para>
-/// <para><b>Why P is at least s.</b> A correct replica executed s after q COMMITs, or took over a checkpoint from one that did. So by then the
-/// correct ones among q replicas had prepared s. Any two quorums share f + 1 replicas, so a correct one of these is also among the q that named P or
-/// less. Its p is at least s, because p never goes down. Hence P is at least s.</para>
-/// <para><b>Why the results are right.</b> One of the f + 1 replicas that gave the accepted result is correct. It had executed P or more, and so s
-/// and everything before it. Its results are what ordering the operations there would have given. So a read sees every write and every read that
-/// ended before it began. It sees none that began after it ended, because nothing is executed before it is asked for. If each read is placed right
-/// behind the e of that correct replica, the order of execution is a linearization.</para>
-/// <para><b>Any q answers will do.</b> The argument works for any q answers and any f + 1 equal results. So if more than q replicas answered, the q
-/// smallest p count. f liars that name absurd numbers are then ignored; until q others answer, they only cost the short cut. Answers to the first
-/// asking still count after the second, because they came after the read began. So the replicas must only catch up with what they named then, not
-/// with everything prepared since.</para>
+/// <para>This is the fourth state machine of the core. Like the others, it neither sends nor signs, and is told the
+/// time. One object is one read.</para> <para><b>The rule.</b> Each answer says two things: the results come from the
+/// state after e, and p was the highest sequence number that the replica had ever prepared when the read arrived. Once
+/// q replicas have answered, let P be the q-th smallest p: q replicas named P or less. A result is accepted when f + 1
+/// replicas give it, each with e at or above P.</para> <para><b>What a read must see.</b> Let s be a sequence number
+/// that a correct replica executed before the read began. Every write that a client knows to be done is at such an s,
+/// because one of its f + 1 equal replies came from a correct replica. So is every state that an earlier read was
+/// answered from, because one of its f + 1 equal answers came from a correct replica that had executed everything up to
+/// its e.</para> <para><b>Why P is at least s.</b> A correct replica executed s after q COMMITs, or took over a
+/// checkpoint from one that did. So by then the correct ones among q replicas had prepared s. Any two quorums share f +
+/// 1 replicas, so a correct one of these is also among the q that named P or less. Its p is at least s, because p never
+/// goes down. Hence P is at least s.</para> <para><b>Why the results are right.</b> One of the f + 1 replicas that gave
+/// the accepted result is correct. It had executed P or more, and so s and everything before it. Its results are what
+/// ordering the operations there would have given. So a read sees every write and every read that ended before it
+/// began. It sees none that began after it ended, because nothing is executed before it is asked for. If each read is
+/// placed right behind the e of that correct replica, the order of execution is a linearization.</para> <para><b>Any q
+/// answers will do.</b> The argument works for any q answers and any f + 1 equal results. So if more than q replicas
+/// answered, the q smallest p count. f liars that name absurd numbers are then ignored; until q others answer, they
+/// only cost the short cut. Answers to the first asking still count after the second, because they came after the read
+/// began. So the replicas must only catch up with what they named then, not with everything prepared since.</para>
 /// </remarks>
 internal sealed class QuorumRead
 {
@@ -89,18 +101,22 @@ internal sealed class QuorumRead
     public ReadStep OnReply(Instant now, ReadReply reply)
     {
         ArgumentNullException.ThrowIfNull(reply);
-        if (_isOver || reply.Client != _client || reply.Number != _number || !_cluster.Contains(reply.Sender)) return ReadStep.Wait;
+        if (_isOver || reply.Client != _client || reply.Number != _number || !_cluster.Contains(reply.Sender))
+            return ReadStep.Wait;
 
         if (reply.Status == ReadStatus.Busy)
         {
             _refusedNow = _refusedNow.With(reply.Sender);
             var after = RetryHint.Decode(reply.Results.Span, otherwise: _pause);
-            if (after < _retryAfter) _retryAfter = after; // a liar may say "never" or "at once"; that only costs this read its second chance
+            // A liar may say "never" or "at once"; that only costs this read its second chance.
+            if (after < _retryAfter)
+                _retryAfter = after;
         }
         else
         {
             Take(reply);
-            if (FindAcceptable() is { } acceptable) return Accept(acceptable);
+            if (FindAcceptable() is { } acceptable)
+                return Accept(acceptable);
         }
 
         return NextAsking(now);
@@ -109,9 +125,12 @@ internal sealed class QuorumRead
     /// <summary>Lets time pass.</summary>
     public ReadStep Tick(Instant now)
     {
-        if (_isOver) return ReadStep.Wait;
-        if (now >= _giveUpAt) return End(ReadStep.Order);
-        if (now < _askAgainAt) return ReadStep.Wait;
+        if (_isOver)
+            return ReadStep.Wait;
+        if (now >= _giveUpAt)
+            return End(ReadStep.Order);
+        if (now < _askAgainAt)
+            return ReadStep.Wait;
         return AskAgain();
     }
 
@@ -119,15 +138,21 @@ internal sealed class QuorumRead
     {
         var i = reply.Sender.Index;
         _answeredNow = _answeredNow.With(reply.Sender);
-        if (!_answered.Contains(reply.Sender) || reply.Prepared.Value < _prepared[i]) _prepared[i] = reply.Prepared.Value;
-        if (_newest[i] is not { } known || reply.Executed >= known.Executed) _newest[i] = reply;
+        if (!_answered.Contains(reply.Sender) || reply.Prepared.Value < _prepared[i])
+            _prepared[i] = reply.Prepared.Value;
+        if (_newest[i] is not { } known || reply.Executed >= known.Executed)
+            _newest[i] = reply;
         _answered = _answered.With(reply.Sender);
     }
 
-    /// <summary>Finds f + 1 equal answers, none of them too old. Returns them with the lowest e among them, or null if there are none.</summary>
+    /// <summary>
+    /// Finds f + 1 equal answers, none of them too old. Returns them with the lowest e among them, or null if there are
+    /// none.
+    /// </summary>
     private AcceptedRead? FindAcceptable()
     {
-        if (_answered.Count < _cluster.Quorum) return null;
+        if (_answered.Count < _cluster.Quorum)
+            return null;
         var bound = BoundOfQuorum();
         foreach (var candidate in _answered)
         {
@@ -137,12 +162,15 @@ internal sealed class QuorumRead
             foreach (var other in _answered)
             {
                 var reply = _newest[other.Index]!;
-                if (reply.Executed.Value < bound || !reply.Results.Span.SequenceEqual(results.Span)) continue;
+                if (reply.Executed.Value < bound || !reply.Results.Span.SequenceEqual(results.Span))
+                    continue;
                 agreed = agreed.With(other);
-                if (reply.Executed < sequence) sequence = reply.Executed;
+                if (reply.Executed < sequence)
+                    sequence = reply.Executed;
             }
 
-            if (agreed.Count >= _cluster.WeakQuorum) return new(results, ViewOf(), sequence, agreed);
+            if (agreed.Count >= _cluster.WeakQuorum)
+                return new(results, ViewOf(), sequence, agreed);
         }
 
         return null;
@@ -151,9 +179,10 @@ internal sealed class QuorumRead
     /// <summary>P: the q-th smallest p.</summary>
     private long BoundOfQuorum()
     {
-        Span<long> named = stackalloc long[ClusterSize.ReplicasMax];
+        Span<long> named = stackalloc long[ClusterSize.MaxReplicas];
         var count = 0;
-        foreach (var replica in _answered) named[count++] = _prepared[replica.Index];
+        foreach (var replica in _answered)
+            named[count++] = _prepared[replica.Index];
         named = named[..count];
         named.Sort();
         return named[_cluster.Quorum - 1];
@@ -161,22 +190,27 @@ internal sealed class QuorumRead
 
     private View ViewOf()
     {
-        Span<long> views = stackalloc long[ClusterSize.ReplicasMax];
+        Span<long> views = stackalloc long[ClusterSize.MaxReplicas];
         var count = 0;
-        foreach (var replica in _answered) views[count++] = _newest[replica.Index]!.View.Number;
+        foreach (var replica in _answered)
+            views[count++] = _newest[replica.Index]!.View.Number;
         views = views[..count];
         views.Sort();
         return new(views[^_cluster.WeakQuorum]);
     }
 
-    /// <summary>Accepts an answer. If the service rejected an operation as no query, the operations are ordered instead: only the service can tell.</summary>
+    /// <summary>
+    /// Accepts an answer. If the service rejected an operation as no query, the operations are ordered instead: only
+    /// the service can tell.
+    /// </summary>
     private ReadStep Accept(AcceptedRead acceptable)
     {
         if (OperationResults.TryRead(acceptable.Results, out var results))
         {
             foreach (var result in results)
             {
-                if (result.Status == OperationStatus.Rejected) return End(ReadStep.Order);
+                if (result.Status == OperationStatus.Rejected)
+                    return End(ReadStep.Order);
             }
         }
 
@@ -184,16 +218,25 @@ internal sealed class QuorumRead
         return End(ReadStep.Accept);
     }
 
-    /// <summary>Decides when to ask again: at once if all replicas have answered, a little later if some still may. The read is repeated only once.</summary>
+    /// <summary>
+    /// Decides when to ask again: at once if all replicas have answered, a little later if some still may. The read is
+    /// repeated only once.
+    /// </summary>
     private ReadStep NextAsking(Instant now)
     {
         var isHeard = new ReplicaSet(_answeredNow.Bits | _refusedNow.Bits) == _cluster.All;
-        if (_answeredNow.Count < _cluster.Quorum && !isHeard && !CanNotBeAnswered) return ReadStep.Wait;
-        if (_askedAgain) return End(ReadStep.Order);
+        if (_answeredNow.Count < _cluster.Quorum && !isHeard && !CanNotBeAnswered)
+            return ReadStep.Wait;
+        if (_askedAgain)
+            return End(ReadStep.Order);
 
-        var pause = CanNotBeAnswered ? _retryAfter : isHeard ? TimeSpan.Zero : _pause;
+        var pause =
+            CanNotBeAnswered ? _retryAfter
+            : isHeard ? TimeSpan.Zero
+            : _pause;
         var at = now.Plus(pause);
-        if (at < _askAgainAt) _askAgainAt = at;
+        if (at < _askAgainAt)
+            _askAgainAt = at;
         return now >= _askAgainAt ? AskAgain() : ReadStep.Wait;
     }
 

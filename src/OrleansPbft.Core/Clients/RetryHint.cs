@@ -2,7 +2,9 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>How long a client should wait, as a busy replica says in its refusal: microseconds in 8 bytes, little-endian.</summary>
+/// <summary>
+/// How long a client should wait, as a busy replica says in its refusal: microseconds in 8 bytes, little-endian.
+/// </summary>
 internal static class RetryHint
 {
     /// <summary>Encodes a hint.</summary>
@@ -13,10 +15,13 @@ internal static class RetryHint
         return bytes;
     }
 
-    /// <summary>Reads a hint. If it is missing or absurd (not above 0, or above a minute), returns <paramref name="otherwise"/>.</summary>
+    /// <summary>
+    /// Reads a hint. If it is missing or absurd (not above 0, or above a minute), returns <paramref name="otherwise"/>.
+    /// </summary>
     public static TimeSpan Decode(ReadOnlySpan<byte> bytes, TimeSpan otherwise)
     {
-        if (bytes.Length != sizeof(long)) return otherwise;
+        if (bytes.Length != sizeof(long))
+            return otherwise;
         var micros = BinaryPrimitives.ReadInt64LittleEndian(bytes);
         return micros is > 0 and <= 60_000_000 ? TimeSpan.FromMicroseconds(micros) : otherwise;
     }

@@ -5,7 +5,9 @@ using System.Runtime.InteropServices;
 namespace OrleansPbft.Core;
 
 /// <summary>The canonical encoding of a batch, which its digest covers (docs/reference/wire-format.md).</summary>
-/// <remarks>timestamp (i64, 0 or more) ‖ count (u32) ‖ count × (length (u32) ‖ the request's signed envelope), little-endian.</remarks>
+/// <remarks>
+/// timestamp (i64, 0 or more) ‖ count (u32) ‖ count × (length (u32) ‖ the request's signed envelope), little-endian.
+/// </remarks>
 internal static class BatchEncoding
 {
     /// <summary>Bytes before the first request.</summary>
@@ -23,7 +25,8 @@ internal static class BatchEncoding
     public static Batch Encode(Instant timestamp, ImmutableArray<Request> requests)
     {
         var length = HeaderBytes;
-        foreach (var request in requests) length += RequestHeaderBytes + request.Envelope.Length;
+        foreach (var request in requests)
+            length += RequestHeaderBytes + request.Envelope.Length;
 
         var encoding = new byte[length];
         var rest = encoding.AsSpan();
@@ -40,28 +43,43 @@ internal static class BatchEncoding
         return new(timestamp, requests, encoding, DigestOf(encoding));
     }
 
-    /// <summary>Splits the encoding of a batch into its timestamp and its requests' envelopes. These are slices, and are not looked into.</summary>
+    /// <summary>
+    /// Splits the encoding of a batch into its timestamp and its requests' envelopes. These are slices, and are not
+    /// looked into.
+    /// </summary>
     public static RejectReason TryRead(
-        ReadOnlyMemory<byte> encoding, WireLimits limits, out Instant timestamp, out ImmutableArray<ReadOnlyMemory<byte>> envelopes)
+        ReadOnlyMemory<byte> encoding,
+        WireLimits limits,
+        out Instant timestamp,
+        out ImmutableArray<ReadOnlyMemory<byte>> envelopes
+    )
     {
         timestamp = default;
         envelopes = [];
         var reader = new WireReader(encoding);
-        if (!reader.TryReadInt64(out var microseconds) || !reader.TryReadLength(out var count)) return RejectReason.Malformed;
-        if (microseconds is < 0 or > WireLimits.TimestampMax) return RejectReason.Malformed;
-        if (count > (uint)limits.BatchRequestsMax) return RejectReason.TooLarge;
-        if (count > (uint)(reader.Remaining / RequestHeaderBytes)) return RejectReason.Malformed; // checked before allocating
+        if (!reader.TryReadInt64(out var microseconds) || !reader.TryReadLength(out var count))
+            return RejectReason.Malformed;
+        if (microseconds is < 0 or > WireLimits.MaxTimestamp)
+            return RejectReason.Malformed;
+        if (count > (uint)limits.MaxBatchRequests)
+            return RejectReason.TooLarge;
+        // Checked before allocating.
+        if (count > (uint)(reader.Remaining / RequestHeaderBytes))
+            return RejectReason.Malformed;
 
         var requestBytes = reader.Remaining - ((int)count * RequestHeaderBytes);
-        if (requestBytes > limits.BatchRequestBytesMax) return RejectReason.TooLarge;
+        if (requestBytes > limits.MaxBatchRequestBytes)
+            return RejectReason.TooLarge;
 
         var read = new ReadOnlyMemory<byte>[count];
         for (var i = 0; i < read.Length; i++)
         {
-            if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out read[i])) return RejectReason.Malformed;
+            if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out read[i]))
+                return RejectReason.Malformed;
         }
 
-        if (reader.Remaining > 0) return RejectReason.Malformed;
+        if (reader.Remaining > 0)
+            return RejectReason.Malformed;
         timestamp = new(microseconds);
         envelopes = ImmutableCollectionsMarshal.AsImmutableArray(read);
         return RejectReason.None;
@@ -70,7 +88,9 @@ internal static class BatchEncoding
     /// <summary>Computes d from the canonical bytes of a batch.</summary>
     public static Digest DigestOf(ReadOnlySpan<byte> encoding)
     {
-        using var hash = System.Security.Cryptography.IncrementalHash.CreateHash(System.Security.Cryptography.HashAlgorithmName.SHA256);
+        using var hash = System.Security.Cryptography.IncrementalHash.CreateHash(
+            System.Security.Cryptography.HashAlgorithmName.SHA256
+        );
         hash.AppendData(Domain);
         hash.AppendData(encoding);
         Span<byte> bytes = stackalloc byte[Digest.Bytes];

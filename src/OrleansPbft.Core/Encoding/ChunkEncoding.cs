@@ -6,25 +6,30 @@ namespace OrleansPbft.Core;
 internal static class ChunkEncoding
 {
     private const int HeaderBytes = sizeof(long) + sizeof(uint);
-    private const int ItemBytesMin = ChunkId.EncodedBytes + sizeof(uint);
+    private const int MinItemBytes = ChunkId.EncodedBytes + sizeof(uint);
 
     public static int FetchBytes(int ids) => HeaderBytes + (ids * ChunkId.EncodedBytes);
 
     public static int ChunksBytes(Chunks chunks)
     {
         var bytes = HeaderBytes;
-        foreach (var chunk in chunks.Items) bytes += ItemBytesMin + chunk.Bytes.Length;
+        foreach (var chunk in chunks.Items)
+            bytes += MinItemBytes + chunk.Bytes.Length;
         return bytes;
     }
 
-    /// <summary>The most bytes of a CHUNKS body: one byte less than the aim, and then one more chunk of the largest size.</summary>
-    public static int ChunksBytesMax(int chunkBytesMax) => HeaderBytes + (FetchChunks.IdsMax * ItemBytesMin) + Chunks.BytesAim + chunkBytesMax;
+    /// <summary>
+    /// The most bytes of a CHUNKS body: one byte less than the aim, and then one more chunk of the largest size.
+    /// </summary>
+    public static int MaxChunksBytes(int maxChunkBytes) =>
+        HeaderBytes + (FetchChunks.MaxIds * MinItemBytes) + Chunks.BytesAim + maxChunkBytes;
 
     public static void Write(ref WireWriter writer, FetchChunks fetch)
     {
         writer.WriteInt64(fetch.Sequence.Value);
         writer.WriteLength(fetch.Ids.Length);
-        foreach (var id in fetch.Ids) id.Write(ref writer);
+        foreach (var id in fetch.Ids)
+            id.Write(ref writer);
     }
 
     public static void Write(ref WireWriter writer, Chunks chunks)
@@ -45,16 +50,20 @@ internal static class ChunkEncoding
         fetch = null;
         var reader = new WireReader(frame.Body);
         var reason = TryReadHeader(ref reader, limits, out var sequence, out var count);
-        if (reason != RejectReason.None) return reason;
-        if (count == 0) return RejectReason.Malformed;
+        if (reason != RejectReason.None)
+            return reason;
+        if (count == 0)
+            return RejectReason.Malformed;
         var ids = ImmutableArray.CreateBuilder<ChunkId>((int)count);
         for (var i = 0; i < count; i++)
         {
-            if (!ChunkId.TryRead(ref reader, out var id) || ids.Contains(id)) return RejectReason.Malformed;
+            if (!ChunkId.TryRead(ref reader, out var id) || ids.Contains(id))
+                return RejectReason.Malformed;
             ids.Add(id);
         }
 
-        if (reader.Remaining > 0) return RejectReason.Malformed;
+        if (reader.Remaining > 0)
+            return RejectReason.Malformed;
         fetch = new(sequence, ids.MoveToImmutable(), frame.Replica);
         return RejectReason.None;
     }
@@ -65,17 +74,22 @@ internal static class ChunkEncoding
         chunks = null;
         var reader = new WireReader(frame.Body);
         var reason = TryReadHeader(ref reader, limits, out var sequence, out var count);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
         var items = ImmutableArray.CreateBuilder<Chunk>((int)count);
         for (var i = 0; i < count; i++)
         {
-            if (!ChunkId.TryRead(ref reader, out var id) || Holds(items, id) || !reader.TryReadLength(out var length)) return RejectReason.Malformed;
-            if (length > (uint)limits.ChunkBytesMax) return RejectReason.TooLarge;
-            if (!reader.TryReadBytes(length, out var bytes)) return RejectReason.Malformed;
+            if (!ChunkId.TryRead(ref reader, out var id) || Holds(items, id) || !reader.TryReadLength(out var length))
+                return RejectReason.Malformed;
+            if (length > (uint)limits.MaxChunkBytes)
+                return RejectReason.TooLarge;
+            if (!reader.TryReadBytes(length, out var bytes))
+                return RejectReason.Malformed;
             items.Add(new(id, bytes));
         }
 
-        if (reader.Remaining > 0) return RejectReason.Malformed;
+        if (reader.Remaining > 0)
+            return RejectReason.Malformed;
         chunks = new(sequence, items.MoveToImmutable(), frame.Replica);
         return RejectReason.None;
     }
@@ -84,22 +98,31 @@ internal static class ChunkEncoding
     {
         foreach (var item in items)
         {
-            if (item.Id == id) return true;
+            if (item.Id == id)
+                return true;
         }
 
         return false;
     }
 
-    private static RejectReason TryReadHeader(ref WireReader reader, WireLimits limits, out SequenceNumber sequence, out uint count)
+    private static RejectReason TryReadHeader(
+        ref WireReader reader,
+        WireLimits limits,
+        out SequenceNumber sequence,
+        out uint count
+    )
     {
         sequence = default;
         count = 0;
-        if (!reader.TryReadInt64(out var number)
+        if (
+            !reader.TryReadInt64(out var number)
             || number < 1
-            || number > WireLimits.NumberMax
+            || number > WireLimits.MaxNumber
             || number % limits.CheckpointInterval != 0
-            || !reader.TryReadLength(out count)) return RejectReason.Malformed;
+            || !reader.TryReadLength(out count)
+        )
+            return RejectReason.Malformed;
         sequence = new(number);
-        return count <= FetchChunks.IdsMax ? RejectReason.None : RejectReason.TooLarge;
+        return count <= FetchChunks.MaxIds ? RejectReason.None : RejectReason.TooLarge;
     }
 }

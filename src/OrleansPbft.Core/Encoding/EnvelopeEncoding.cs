@@ -13,13 +13,13 @@ internal static class EnvelopeEncoding
     public const int SignatureBytes = 64;
 
     /// <summary>The most envelopes that one batch signature covers.</summary>
-    public const int BatchSealLeavesMax = ushort.MaxValue;
+    public const int MaxBatchSealLeaves = ushort.MaxValue;
 
     /// <summary>Bytes of a plain signature with its type.</summary>
     public const int SignatureSealBytes = sizeof(byte) + SignatureBytes;
 
     /// <summary>The most bytes a batch signature takes, with its type.</summary>
-    public const int BatchSealBytesMax = SignatureSealBytes + BatchSealHeaderBytes + (16 * Digest.Bytes);
+    public const int MaxBatchSealBytes = SignatureSealBytes + BatchSealHeaderBytes + (16 * Digest.Bytes);
 
     /// <summary>Bytes of a batch signature before its path: leaf index and leaf count.</summary>
     public const int BatchSealHeaderBytes = sizeof(ushort) + sizeof(ushort);
@@ -30,7 +30,10 @@ internal static class EnvelopeEncoding
     /// <summary>Bytes of a MAC's seal with its type: the sender's epoch ‖ the receiver's epoch ‖ MAC.</summary>
     public const int MacSealBytes = sizeof(byte) + (2 * sizeof(long)) + MacBytes;
 
-    /// <summary>Bytes of a SESSION-KEY body: epoch ‖ key ‖ the client it is for, or zero ‖ whether the sender asks for the receiver's key.</summary>
+    /// <summary>
+    /// Bytes of a SESSION-KEY body: epoch ‖ key ‖ the client it is for, or zero ‖ whether the sender asks for the
+    /// receiver's key.
+    /// </summary>
     public const int SessionKeyBodyBytes = sizeof(long) + KeyBytes + ClientId.Bytes + sizeof(byte);
 
     /// <summary>Bytes of a PACK body before its first message: the number of messages.</summary>
@@ -40,10 +43,10 @@ internal static class EnvelopeEncoding
     public const int PackEntryHeaderBytes = sizeof(byte) + sizeof(uint);
 
     /// <summary>The most messages in a PACK.</summary>
-    public const int PackMessagesMax = 1024;
+    public const int MaxPackMessages = 1024;
 
     /// <summary>The most bytes of a PACK body. A longer message is sent by itself.</summary>
-    public const int PackBodyBytesMax = 64 << 10;
+    public const int MaxPackBodyBytes = 64 << 10;
 
     internal const byte ReplicaRole = 0;
     internal const byte ClientRole = 1;
@@ -57,43 +60,80 @@ internal static class EnvelopeEncoding
     /// <summary>Returns true for the kinds that clients send. Replicas never seal these.</summary>
     public static bool IsOfClients(MessageKind kind) => kind is MessageKind.Request or MessageKind.Read;
 
-    /// <summary>Returns true for the kinds that can share one signature of their replica: its answers to clients.</summary>
+    /// <summary>
+    /// Returns true for the kinds that can share one signature of their replica: its answers to clients.
+    /// </summary>
     public static bool IsSealedTogether(MessageKind kind) => kind is MessageKind.Reply or MessageKind.ReadReply;
 
-    /// <summary>Returns true for the kinds that need only a MAC: they are no evidence, and nobody passes them on.</summary>
+    /// <summary>
+    /// Returns true for the kinds that need only a MAC: they are no evidence, and nobody passes them on.
+    /// </summary>
     public static bool IsMaced(MessageKind kind) => kind is MessageKind.Pack or MessageKind.Batch || IsPacked(kind);
 
-    /// <summary>Returns true for a client's request. Nothing in <paramref name="envelope"/> need be authenticated yet.</summary>
-    public static bool IsRequest(ReadOnlySpan<byte> envelope) => envelope.Length > 1 && (MessageKind)envelope[1] == MessageKind.Request;
+    /// <summary>
+    /// Returns true for a client's request. Nothing in <paramref name="envelope"/> need be authenticated yet.
+    /// </summary>
+    public static bool IsRequest(ReadOnlySpan<byte> envelope) =>
+        envelope.Length > 1 && (MessageKind)envelope[1] == MessageKind.Request;
 
-    /// <summary>Returns true when a replica passes on what only its sender may bring: a READ, a session key, a lone CHECKPOINT, or a message that needs only a MAC.</summary>
-    /// <remarks>No correct replica passes these on. A liar that repeats them would use up what their sender may ask of the receiver.</remarks>
+    /// <summary>
+    /// Returns true when a replica passes on what only its sender may bring: a READ, a session key, a lone CHECKPOINT,
+    /// or a message that needs only a MAC.
+    /// </summary>
+    /// <remarks>
+    /// No correct replica passes these on. A liar that repeats them would use up what their sender may ask of the
+    /// receiver.
+    /// </remarks>
     /// <param name="envelope">As received; nothing in it is authenticated yet.</param>
     /// <param name="bringer">Who handed it on, as the transport knows it.</param>
-    /// <param name="receiver">The replica that receives it; null for a client. It may be shown its own session key.</param>
+    /// <param name="receiver">
+    /// The replica that receives it; null for a client. It may be shown its own session key.
+    /// </param>
     public static bool IsRepeated(ReadOnlySpan<byte> envelope, int bringer, ReplicaId? receiver = null)
     {
         const int role = 2 + ClusterId.Bytes; // behind version, kind and cluster
-        if (envelope.Length < role + 2) return false;
+        if (envelope.Length < role + 2)
+            return false;
         var kind = (MessageKind)envelope[1];
-        if (kind == MessageKind.Read) return bringer >= 0;
-        if (envelope[role] != ReplicaRole || envelope[role + 1] == bringer) return false;
-        return kind == MessageKind.SessionKey ? envelope[role + 1] != receiver?.Index : kind == MessageKind.Checkpoint || IsMaced(kind);
+        if (kind == MessageKind.Read)
+            return bringer >= 0;
+        if (envelope[role] != ReplicaRole || envelope[role + 1] == bringer)
+            return false;
+        return kind == MessageKind.SessionKey
+            ? envelope[role + 1] != receiver?.Index
+            : kind == MessageKind.Checkpoint || IsMaced(kind);
     }
 
-    /// <summary>Returns true for the kinds that may travel in a PACK: a MAC is enough for them, and they have no payload.</summary>
-    public static bool IsPacked(MessageKind kind) => kind
-        is MessageKind.Prepare or MessageKind.Commit or MessageKind.Status
-        or MessageKind.Reply or MessageKind.ReadReply or MessageKind.FetchBatch or MessageKind.FetchChunks or MessageKind.Chunks;
+    /// <summary>
+    /// Returns true for the kinds that may travel in a PACK: a MAC is enough for them, and they have no payload.
+    /// </summary>
+    public static bool IsPacked(MessageKind kind) =>
+        kind
+            is MessageKind.Prepare
+                or MessageKind.Commit
+                or MessageKind.Status
+                or MessageKind.Reply
+                or MessageKind.ReadReply
+                or MessageKind.FetchBatch
+                or MessageKind.FetchChunks
+                or MessageKind.Chunks;
 
-    /// <summary>How many bytes a client's seal grows when it has a MAC for each of n replicas beside the signature.</summary>
+    /// <summary>
+    /// How many bytes a client's seal grows when it has a MAC for each of n replicas beside the signature.
+    /// </summary>
     public static int AuthenticatorBytes(int replicas) => sizeof(long) + sizeof(byte) + (replicas * MacBytes);
 
     /// <summary>Bytes of an envelope of a plain signature, without its payload.</summary>
     public static int SignedBytes(MessageKind kind) => HeaderBytes(kind) + SignatureSealBytes;
 
     /// <summary>Writes everything before the body in an envelope of a replica.</summary>
-    public static void WriteHeader(ref WireWriter writer, MessageKind kind, ClusterId cluster, ReplicaId sender, int bodyBytes)
+    public static void WriteHeader(
+        ref WireWriter writer,
+        MessageKind kind,
+        ClusterId cluster,
+        ReplicaId sender,
+        int bodyBytes
+    )
     {
         WriteStart(ref writer, kind, cluster);
         writer.WriteByte(ReplicaRole);
@@ -103,7 +143,12 @@ internal static class EnvelopeEncoding
 
     /// <summary>Writes everything before the body of a client's REQUEST or READ.</summary>
     public static void WriteHeader(
-        ref WireWriter writer, ClusterId cluster, scoped ReadOnlySpan<byte> publicKey, int bodyBytes, MessageKind kind = MessageKind.Request)
+        ref WireWriter writer,
+        ClusterId cluster,
+        scoped ReadOnlySpan<byte> publicKey,
+        int bodyBytes,
+        MessageKind kind = MessageKind.Request
+    )
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(publicKey.Length, KeyBytes);
         WriteStart(ref writer, kind, cluster);
@@ -112,14 +157,19 @@ internal static class EnvelopeEncoding
         writer.WriteLength(bodyBytes);
     }
 
-    /// <summary>How many hashes lead from the leaf at <paramref name="index"/> of <paramref name="count"/> to the root.</summary>
-    /// <remarks>A node without a right neighbour moves up as it is, so its level adds no hash (docs/reference/wire-format.md).</remarks>
+    /// <summary>
+    /// How many hashes lead from the leaf at <paramref name="index"/> of <paramref name="count"/> to the root.
+    /// </summary>
+    /// <remarks>
+    /// A node without a right neighbour moves up as it is, so its level adds no hash (docs/reference/wire-format.md).
+    /// </remarks>
     public static int PathLength(int index, int count)
     {
         var length = 0;
         for (; count > 1; index >>= 1, count = (count + 1) >> 1)
         {
-            if ((index ^ 1) < count) length++;
+            if ((index ^ 1) < count)
+                length++;
         }
 
         return length;

@@ -1,12 +1,16 @@
 namespace OrleansPbft.Core;
 
-/// <summary>An envelope split into its parts, which are slices of the received bytes. Nothing in it is authenticated yet.</summary>
+/// <summary>
+/// An envelope split into its parts, which are slices of the received bytes. Nothing in it is authenticated yet.
+/// </summary>
 internal readonly struct EnvelopeFrame
 {
     /// <summary>The whole envelope.</summary>
     public ReadOnlyMemory<byte> Envelope { get; private init; }
 
-    /// <summary>The envelope, or nothing if it is not signed. A journal stores its replica's own messages unsigned.</summary>
+    /// <summary>
+    /// The envelope, or nothing if it is not signed. A journal stores its replica's own messages unsigned.
+    /// </summary>
     public ReadOnlyMemory<byte> SignedEnvelope => SealType == SealType.None ? default : Envelope;
 
     /// <summary>The kind that it claims to be.</summary>
@@ -51,8 +55,10 @@ internal readonly struct EnvelopeFrame
     /// <summary>The epoch of the receiver's session key that the MAC uses. Meaningless in any other seal.</summary>
     public long ReceiverEpoch { get; private init; }
 
-    /// <summary>The MAC of a replica's message, or the MACs beside a client's signature: one for each replica, in the order of
-    /// their ids. Otherwise empty.</summary>
+    /// <summary>
+    /// The MAC of a replica's message, or the MACs beside a client's signature: one for each replica, in the order of
+    /// their ids. Otherwise empty.
+    /// </summary>
     public ReadOnlyMemory<byte> Macs { get; private init; }
 
     /// <summary>The encoding of the batch behind a PRE-PREPARE or a BATCH; empty in every other kind.</summary>
@@ -69,18 +75,26 @@ internal readonly struct EnvelopeFrame
     {
         frame = default;
         var reader = new WireReader(envelope);
-        if (!reader.TryReadByte(out var version)) return RejectReason.Truncated;
-        if (version != EnvelopeEncoding.Version) return RejectReason.UnknownVersion;
-        if (!reader.TryReadByte(out var kindByte)) return RejectReason.Truncated;
+        if (!reader.TryReadByte(out var version))
+            return RejectReason.Truncated;
+        if (version != EnvelopeEncoding.Version)
+            return RejectReason.UnknownVersion;
+        if (!reader.TryReadByte(out var kindByte))
+            return RejectReason.Truncated;
         var kind = (MessageKind)kindByte;
-        if (!Enum.IsDefined(kind) || kind == MessageKind.None) return RejectReason.UnknownKind;
-        if (EnvelopeEncoding.IsOfClients(kind) && envelope.Length > limits.RequestBytesMax) return RejectReason.TooLarge;
-        if (!reader.TryReadIdentifier(out var cluster)) return RejectReason.Truncated;
+        if (!Enum.IsDefined(kind) || kind == MessageKind.None)
+            return RejectReason.UnknownKind;
+        if (EnvelopeEncoding.IsOfClients(kind) && envelope.Length > limits.MaxRequestBytes)
+            return RejectReason.TooLarge;
+        if (!reader.TryReadIdentifier(out var cluster))
+            return RejectReason.Truncated;
 
         var reason = TryReadSender(ref reader, out var replica, out var clientKey);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
         reason = TryReadBody(ref reader, kind, limits, out var body);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
 
         var read = new EnvelopeFrame
         {
@@ -93,44 +107,63 @@ internal readonly struct EnvelopeFrame
             Body = body,
         };
         reason = TryReadSeal(ref reader, ref read);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
         reason = TryReadPayload(ref reader, limits, ref read);
-        if (reason != RejectReason.None) return reason;
-        if (reader.Remaining > 0) return RejectReason.TrailingBytes;
+        if (reason != RejectReason.None)
+            return reason;
+        if (reader.Remaining > 0)
+            return RejectReason.TrailingBytes;
 
         frame = read;
         return RejectReason.None;
     }
 
-    private static RejectReason TryReadSender(ref WireReader reader, out ReplicaId replica, out ReadOnlyMemory<byte> clientKey)
+    private static RejectReason TryReadSender(
+        ref WireReader reader,
+        out ReplicaId replica,
+        out ReadOnlyMemory<byte> clientKey
+    )
     {
         replica = default;
         clientKey = default;
-        if (!reader.TryReadByte(out var role)) return RejectReason.Truncated;
+        if (!reader.TryReadByte(out var role))
+            return RejectReason.Truncated;
         switch (role)
         {
             case EnvelopeEncoding.ReplicaRole:
-                if (!reader.TryReadByte(out var index)) return RejectReason.Truncated;
+                if (!reader.TryReadByte(out var index))
+                    return RejectReason.Truncated;
                 replica = new(index);
                 return RejectReason.None;
             case EnvelopeEncoding.ClientRole:
-                return reader.TryReadBytes(EnvelopeEncoding.KeyBytes, out clientKey) ? RejectReason.None : RejectReason.Truncated;
+                return reader.TryReadBytes(EnvelopeEncoding.KeyBytes, out clientKey)
+                    ? RejectReason.None
+                    : RejectReason.Truncated;
             default:
                 return RejectReason.Malformed;
         }
     }
 
-    private static RejectReason TryReadBody(ref WireReader reader, MessageKind kind, WireLimits limits, out ReadOnlyMemory<byte> body)
+    private static RejectReason TryReadBody(
+        ref WireReader reader,
+        MessageKind kind,
+        WireLimits limits,
+        out ReadOnlyMemory<byte> body
+    )
     {
         body = default;
-        if (!reader.TryReadLength(out var length)) return RejectReason.Truncated;
-        if (length > (uint)MessageEncoding.BodyBytesMax(kind, limits)) return RejectReason.TooLarge;
+        if (!reader.TryReadLength(out var length))
+            return RejectReason.Truncated;
+        if (length > (uint)MessageEncoding.MaxBodyBytes(kind, limits))
+            return RejectReason.TooLarge;
         return reader.TryReadBytes(length, out body) ? RejectReason.None : RejectReason.Truncated;
     }
 
     private static RejectReason TryReadSeal(ref WireReader reader, ref EnvelopeFrame frame)
     {
-        if (!reader.TryReadByte(out var type)) return RejectReason.Truncated;
+        if (!reader.TryReadByte(out var type))
+            return RejectReason.Truncated;
         frame = frame with { SealType = (SealType)type };
         switch (frame.SealType)
         {
@@ -143,52 +176,75 @@ internal readonly struct EnvelopeFrame
                 break;
             case SealType.BatchSignature:
                 var reason = TryReadPath(ref reader, ref frame);
-                if (reason != RejectReason.None) return reason;
+                if (reason != RejectReason.None)
+                    return reason;
                 break;
             default:
                 return RejectReason.UnknownSeal;
         }
 
-        if (!reader.TryReadBytes(EnvelopeEncoding.SignatureBytes, out var signature)) return RejectReason.Truncated;
+        if (!reader.TryReadBytes(EnvelopeEncoding.SignatureBytes, out var signature))
+            return RejectReason.Truncated;
         frame = frame with { Signature = signature };
-        return frame.SealType == SealType.SignatureAndMacs ? TryReadAuthenticator(ref reader, ref frame) : RejectReason.None;
+        return frame.SealType == SealType.SignatureAndMacs
+            ? TryReadAuthenticator(ref reader, ref frame)
+            : RejectReason.None;
     }
 
     private static RejectReason TryReadPath(ref WireReader reader, ref EnvelopeFrame frame)
     {
-        if (!EnvelopeEncoding.IsSealedTogether(frame.Kind)) return RejectReason.SealNotAllowed;
-        if (!reader.TryReadUInt16(out var leafIndex) || !reader.TryReadUInt16(out var leafCount)) return RejectReason.Truncated;
-        if (leafCount < 2 || leafIndex >= leafCount) return RejectReason.Malformed; // a single envelope is signed plainly
+        if (!EnvelopeEncoding.IsSealedTogether(frame.Kind))
+            return RejectReason.SealNotAllowed;
+        if (!reader.TryReadUInt16(out var leafIndex) || !reader.TryReadUInt16(out var leafCount))
+            return RejectReason.Truncated;
+        // A single envelope is signed plainly.
+        if (leafCount < 2 || leafIndex >= leafCount)
+            return RejectReason.Malformed;
         var pathBytes = (uint)(EnvelopeEncoding.PathLength(leafIndex, leafCount) * Digest.Bytes);
-        if (!reader.TryReadBytes(pathBytes, out var path)) return RejectReason.Truncated;
+        if (!reader.TryReadBytes(pathBytes, out var path))
+            return RejectReason.Truncated;
         frame = frame with { LeafIndex = leafIndex, LeafCount = leafCount, Path = path };
         return RejectReason.None;
     }
 
     private static RejectReason TryReadMac(ref WireReader reader, ref EnvelopeFrame frame)
     {
-        if (!EnvelopeEncoding.IsMaced(frame.Kind)) return RejectReason.SealNotAllowed;
-        if (!reader.TryReadInt64(out var senderEpoch) || !reader.TryReadInt64(out var receiverEpoch)
-            || !reader.TryReadBytes(EnvelopeEncoding.MacBytes, out var mac)) return RejectReason.Truncated;
+        if (!EnvelopeEncoding.IsMaced(frame.Kind))
+            return RejectReason.SealNotAllowed;
+        if (
+            !reader.TryReadInt64(out var senderEpoch)
+            || !reader.TryReadInt64(out var receiverEpoch)
+            || !reader.TryReadBytes(EnvelopeEncoding.MacBytes, out var mac)
+        )
+            return RejectReason.Truncated;
         frame = frame with { SenderEpoch = senderEpoch, ReceiverEpoch = receiverEpoch, Macs = mac };
         return RejectReason.None;
     }
 
     private static RejectReason TryReadAuthenticator(ref WireReader reader, ref EnvelopeFrame frame)
     {
-        if (!EnvelopeEncoding.IsOfClients(frame.Kind)) return RejectReason.SealNotAllowed;
-        if (!reader.TryReadInt64(out var epoch) || !reader.TryReadByte(out var replicas)
-            || !reader.TryReadBytes((uint)(replicas * EnvelopeEncoding.MacBytes), out var macs)) return RejectReason.Truncated;
+        if (!EnvelopeEncoding.IsOfClients(frame.Kind))
+            return RejectReason.SealNotAllowed;
+        if (
+            !reader.TryReadInt64(out var epoch)
+            || !reader.TryReadByte(out var replicas)
+            || !reader.TryReadBytes((uint)(replicas * EnvelopeEncoding.MacBytes), out var macs)
+        )
+            return RejectReason.Truncated;
         frame = frame with { SenderEpoch = epoch, Macs = macs };
         return RejectReason.None;
     }
 
     private static RejectReason TryReadPayload(ref WireReader reader, WireLimits limits, ref EnvelopeFrame frame)
     {
-        if (!HasPayload(frame.Kind)) return RejectReason.None;
-        if (!reader.TryReadLength(out var length)) return RejectReason.Truncated;
-        if (length > (uint)limits.BatchEncodingBytesMax) return RejectReason.TooLarge;
-        if (!reader.TryReadBytes(length, out var payload)) return RejectReason.Truncated;
+        if (!HasPayload(frame.Kind))
+            return RejectReason.None;
+        if (!reader.TryReadLength(out var length))
+            return RejectReason.Truncated;
+        if (length > (uint)limits.MaxBatchEncodingBytes)
+            return RejectReason.TooLarge;
+        if (!reader.TryReadBytes(length, out var payload))
+            return RejectReason.Truncated;
         frame = frame with { Payload = payload };
         return RejectReason.None;
     }

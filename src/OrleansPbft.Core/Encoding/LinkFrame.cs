@@ -1,8 +1,14 @@
 namespace OrleansPbft.Core;
 
-/// <summary>One envelope on a link between a client and a silo: length (u32) ‖ replica (u8) ‖ envelope (docs/reference/wire-format.md).</summary>
-/// <remarks>One binary message of the link holds one or more whole frames. The replica in a frame is only for routing: on the way to the silo it is
-/// the destination, on the way to the client it is the origin. The envelope itself says who sealed it.</remarks>
+/// <summary>
+/// One envelope on a link between a client and a silo: length (u32) ‖ replica (u8) ‖ envelope
+/// (docs/reference/wire-format.md).
+/// </summary>
+/// <remarks>
+/// One binary message of the link holds one or more whole frames. The replica in a frame is only for routing: on the
+/// way to the silo it is the destination, on the way to the client it is the origin. The envelope itself says who
+/// sealed it.
+/// </remarks>
 internal static class LinkFrame
 {
     /// <summary>Bytes of a frame before its envelope.</summary>
@@ -11,8 +17,10 @@ internal static class LinkFrame
     /// <summary>The name of version 1 of these frames as a WebSocket subprotocol.</summary>
     public const string Subprotocol = "orleans-pbft.client.v1";
 
-    /// <summary>The same protocol with notices of traces towards the silo (<see cref="LinkNotice"/>). A client offers both, and a silo that
-    /// knows this one takes it.</summary>
+    /// <summary>
+    /// The same protocol with notices of traces towards the silo (<see cref="LinkNotice"/>). A client offers both, and
+    /// a silo that knows this one takes it.
+    /// </summary>
     public const string SubprotocolWithTraces = "orleans-pbft.client.v1.1";
 
     /// <summary>Where a silo serves clients.</summary>
@@ -29,23 +37,35 @@ internal static class LinkFrame
         writer.WriteBytes(envelope);
     }
 
-    /// <summary>Reads the next frame of a message. Its envelope is a slice of the message. After any result but <see cref="RejectReason.None"/>, the
-    /// rest of the message cannot be read.</summary>
+    /// <summary>
+    /// Reads the next frame of a message. Its envelope is a slice of the message. After any result but
+    /// <see cref="RejectReason.None"/>, the rest of the message cannot be read.
+    /// </summary>
     /// <param name="reader">At the start of a frame.</param>
     /// <param name="replicas">n: a frame for any other replica is refused.</param>
-    /// <param name="envelopeBytesMax">A longer envelope is refused.</param>
+    /// <param name="maxEnvelopeBytes">A longer envelope is refused.</param>
     /// <param name="replica">The frame's replica.</param>
     /// <param name="envelope">The frame's envelope, unchecked.</param>
     public static RejectReason TryRead(
-        ref WireReader reader, int replicas, int envelopeBytesMax, out ReplicaId replica, out ReadOnlyMemory<byte> envelope)
+        ref WireReader reader,
+        int replicas,
+        int maxEnvelopeBytes,
+        out ReplicaId replica,
+        out ReadOnlyMemory<byte> envelope
+    )
     {
         replica = default;
         envelope = default;
-        if (!reader.TryReadLength(out var length)) return RejectReason.Truncated;
-        if (length > (uint)envelopeBytesMax) return RejectReason.TooLarge;
-        if (!reader.TryReadByte(out var index)) return RejectReason.Truncated;
-        if (index >= replicas) return RejectReason.SenderNotInCluster;
-        if (!reader.TryReadBytes(length, out envelope)) return RejectReason.Truncated;
+        if (!reader.TryReadLength(out var length))
+            return RejectReason.Truncated;
+        if (length > (uint)maxEnvelopeBytes)
+            return RejectReason.TooLarge;
+        if (!reader.TryReadByte(out var index))
+            return RejectReason.Truncated;
+        if (index >= replicas)
+            return RejectReason.SenderNotInCluster;
+        if (!reader.TryReadBytes(length, out envelope))
+            return RejectReason.Truncated;
         replica = new(index);
         return RejectReason.None;
     }

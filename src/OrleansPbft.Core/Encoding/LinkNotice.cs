@@ -1,8 +1,13 @@
 namespace OrleansPbft.Core;
 
-/// <summary>An unsealed notice from one end of a link to the other: a client is not served, or the next envelope belongs to a trace
-/// (docs/reference/wire-format.md).</summary>
-/// <remarks>It travels in place of an envelope, in a frame for a replica that no cluster has. It proves nothing, as the other end may lie.</remarks>
+/// <summary>
+/// An unsealed notice from one end of a link to the other: a client is not served, or the next envelope belongs to a
+/// trace (docs/reference/wire-format.md).
+/// </summary>
+/// <remarks>
+/// It travels in place of an envelope, in a frame for a replica that no cluster has. It proves nothing, as the other
+/// end may lie.
+/// </remarks>
 internal static class LinkNotice
 {
     /// <summary>A replica's number that no cluster has.</summary>
@@ -24,39 +29,63 @@ internal static class LinkNotice
         return notice;
     }
 
-    /// <summary>Reads the next frame if it is the notice that a client is not listed. Otherwise returns false and reads nothing.</summary>
+    /// <summary>
+    /// Reads the next frame if it is the notice that a client is not listed. Otherwise returns false and reads nothing.
+    /// </summary>
     public static bool TryReadNotListed(ref WireReader reader, out ClientId client)
     {
         client = default;
         var ahead = reader;
-        if (!ahead.TryReadLength(out var length) || length != NotListedBytes
-            || !ahead.TryReadByte(out var replica) || replica != Replica
-            || !ahead.TryReadByte(out var kind) || kind != NotListed
-            || !ahead.TryReadIdentifier(out var id)) return false;
+        if (
+            !ahead.TryReadLength(out var length)
+            || length != NotListedBytes
+            || !ahead.TryReadByte(out var replica)
+            || replica != Replica
+            || !ahead.TryReadByte(out var kind)
+            || kind != NotListed
+            || !ahead.TryReadIdentifier(out var id)
+        )
+            return false;
         client = new(id);
         reader = ahead;
         return true;
     }
 
-    /// <summary>Makes the notice that the next envelope belongs to a trace. Null if <paramref name="traceParent"/> is no W3C trace context.</summary>
+    /// <summary>
+    /// Makes the notice that the next envelope belongs to a trace. Null if <paramref name="traceParent"/> is no W3C
+    /// trace context.
+    /// </summary>
     public static byte[]? OfTrace(string traceParent)
     {
-        if (traceParent.Length != TraceParentLength) return null;
+        if (traceParent.Length != TraceParentLength)
+            return null;
         var notice = new byte[TraceBytes];
         notice[0] = Trace;
-        return System.Text.Ascii.FromUtf16(traceParent, notice.AsSpan(1), out _) == System.Buffers.OperationStatus.Done ? notice : null;
+        return System.Text.Ascii.FromUtf16(traceParent, notice.AsSpan(1), out _) == System.Buffers.OperationStatus.Done
+            ? notice
+            : null;
     }
 
-    /// <summary>Reads the next frame if it is the notice of a trace. Otherwise returns false and reads nothing.</summary>
+    /// <summary>
+    /// Reads the next frame if it is the notice of a trace. Otherwise returns false and reads nothing.
+    /// </summary>
     public static bool TryReadTrace(ref WireReader reader, out string? traceParent)
     {
         traceParent = null;
         var ahead = reader;
-        if (!ahead.TryReadLength(out var length) || length != TraceBytes
-            || !ahead.TryReadByte(out var replica) || replica != Replica
-            || !ahead.TryReadByte(out var kind) || kind != Trace
-            || !ahead.TryReadBytes(TraceParentLength, out var text)) return false;
-        if (text.Span.ContainsAnyExceptInRange((byte)' ', (byte)'~')) return false; // people see this text: it must not control their terminal
+        if (
+            !ahead.TryReadLength(out var length)
+            || length != TraceBytes
+            || !ahead.TryReadByte(out var replica)
+            || replica != Replica
+            || !ahead.TryReadByte(out var kind)
+            || kind != Trace
+            || !ahead.TryReadBytes(TraceParentLength, out var text)
+        )
+            return false;
+        // People see this text: it must not control their terminal.
+        if (text.Span.ContainsAnyExceptInRange((byte)' ', (byte)'~'))
+            return false;
         traceParent = System.Text.Encoding.ASCII.GetString(text.Span);
         reader = ahead;
         return true;

@@ -4,18 +4,25 @@ namespace OrleansPbft.Core;
 internal static partial class MessageEncoding
 {
     /// <summary>Bytes of a READ body without its operations.</summary>
-    public const int ReadBodyBytesMin = sizeof(long) + sizeof(uint);
+    public const int MinReadBodyBytes = sizeof(long) + sizeof(uint);
 
     /// <summary>Bytes of a READ-REPLY body without its results.</summary>
-    public const int ReadReplyBodyBytesMin = (4 * sizeof(long)) + ClientId.Bytes + sizeof(byte) + sizeof(uint);
+    public const int MinReadReplyBodyBytes = (4 * sizeof(long)) + ClientId.Bytes + sizeof(byte) + sizeof(uint);
 
     /// <summary>Bytes of the envelope of a READ with <paramref name="operations"/> operations that have
     /// <paramref name="operationBytes"/> bytes in total.</summary>
     public static long ReadEnvelopeBytes(int operations, long operationBytes) =>
-        EnvelopeEncoding.SignedBytes(MessageKind.Read) + ReadBodyBytesMin + ((long)operations * OperationHeaderBytes) + operationBytes;
+        EnvelopeEncoding.SignedBytes(MessageKind.Read)
+        + MinReadBodyBytes
+        + ((long)operations * OperationHeaderBytes)
+        + operationBytes;
 
     /// <summary>Writes the body of a READ.</summary>
-    public static void WriteRead(ref WireWriter writer, long number, scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations)
+    public static void WriteRead(
+        ref WireWriter writer,
+        long number,
+        scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations
+    )
     {
         writer.WriteInt64(number);
         WriteOperations(ref writer, operations);
@@ -34,14 +41,24 @@ internal static partial class MessageEncoding
         writer.WriteBytes(reply.Results.Span);
     }
 
-    /// <summary>Reads a READ. The caller has verified the seal, and computed the client's id from the key in the envelope.</summary>
-    public static RejectReason TryReadRead(in EnvelopeFrame frame, WireLimits limits, ClientId client, out Read? read, long keyEpoch = 0)
+    /// <summary>
+    /// Reads a READ. The caller has verified the seal, and computed the client's id from the key in the envelope.
+    /// </summary>
+    public static RejectReason TryReadRead(
+        in EnvelopeFrame frame,
+        WireLimits limits,
+        ClientId client,
+        out Read? read,
+        long keyEpoch = 0
+    )
     {
         read = null;
         var reader = new WireReader(frame.Body);
-        if (!reader.TryReadInt64(out var number) || number < 1 || !reader.TryReadLength(out var count) || count == 0) return RejectReason.Malformed;
+        if (!reader.TryReadInt64(out var number) || number < 1 || !reader.TryReadLength(out var count) || count == 0)
+            return RejectReason.Malformed;
         var reason = TryReadOperations(ref reader, count, limits, out var operations);
-        if (reason == RejectReason.None) read = new(client, number, operations, frame.Envelope) { KeyEpoch = keyEpoch };
+        if (reason == RejectReason.None)
+            read = new(client, number, operations, frame.Envelope) { KeyEpoch = keyEpoch };
         return reason;
     }
 
@@ -49,7 +66,8 @@ internal static partial class MessageEncoding
     {
         input = default;
         var reader = new WireReader(frame.Body);
-        if (!reader.TryReadNumber(min: 0, out var view)
+        if (
+            !reader.TryReadNumber(min: 0, out var view)
             || !reader.TryReadIdentifier(out var client)
             || !reader.TryReadInt64(out var number)
             || number < 1
@@ -57,11 +75,26 @@ internal static partial class MessageEncoding
             || !reader.TryReadNumber(min: 0, out var prepared)
             || !reader.TryReadByte(out var status)
             || (ReadStatus)status is < ReadStatus.Answered or > ReadStatus.Busy
-            || !reader.TryReadLength(out var length)) return RejectReason.Malformed;
-        if (length > (uint)limits.ResultsBytesMax) return RejectReason.TooLarge;
-        if (!reader.TryReadBytes(length, out var results) || reader.Remaining > 0) return RejectReason.Malformed;
+            || !reader.TryReadLength(out var length)
+        )
+            return RejectReason.Malformed;
+        if (length > (uint)limits.MaxResultsBytes)
+            return RejectReason.TooLarge;
+        if (!reader.TryReadBytes(length, out var results) || reader.Remaining > 0)
+            return RejectReason.Malformed;
 
-        input = Input.Of(new ReadReply(new(view), new(client), number, new(executed), new(prepared), (ReadStatus)status, results, frame.Replica));
+        input = Input.Of(
+            new ReadReply(
+                new(view),
+                new(client),
+                number,
+                new(executed),
+                new(prepared),
+                (ReadStatus)status,
+                results,
+                frame.Replica
+            )
+        );
         return RejectReason.None;
     }
 }

@@ -3,7 +3,10 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Writes and reads the canonical bodies of all messages (docs/reference/wire-format.md). Reading trusts nothing and copies nothing.</summary>
+/// <summary>
+/// Writes and reads the canonical bodies of all messages (docs/reference/wire-format.md). Reading trusts nothing and
+/// copies nothing.
+/// </summary>
 /// <remarks>A body never repeats its sender: the only identity is the one the envelope's seal proves.</remarks>
 internal static partial class MessageEncoding
 {
@@ -13,7 +16,10 @@ internal static partial class MessageEncoding
     /// <summary>Bytes of a CHECKPOINT body: sequence ‖ digest.</summary>
     public const int CheckpointBodyBytes = sizeof(long) + Digest.Bytes;
 
-    /// <summary>Bytes of a STATUS body: view ‖ active ‖ stable checkpoint ‖ last executed ‖ highest prepared ‖ highest open ‖ incarnation ‖ echo ‖ vouches.</summary>
+    /// <summary>
+    /// Bytes of a STATUS body: view ‖ active ‖ stable checkpoint ‖ last executed ‖ highest prepared ‖ highest open ‖
+    /// incarnation ‖ echo ‖ vouches.
+    /// </summary>
     public const int StatusBodyBytes = (8 * sizeof(long)) + (2 * sizeof(byte));
 
     /// <summary>Bytes of a SUSPECT body: view ‖ time.</summary>
@@ -23,10 +29,10 @@ internal static partial class MessageEncoding
     public const int BatchBodyBytes = sizeof(long) + Digest.Bytes;
 
     /// <summary>Bytes of a REPLY body without its results and the digest of its request.</summary>
-    public const int ReplyBodyBytesMin = (4 * sizeof(long)) + ClientId.Bytes + sizeof(byte) + sizeof(uint);
+    public const int MinReplyBodyBytes = (4 * sizeof(long)) + ClientId.Bytes + sizeof(byte) + sizeof(uint);
 
     /// <summary>Bytes of a REQUEST body without its operations.</summary>
-    public const int RequestBodyBytesMin = (2 * sizeof(long)) + sizeof(uint);
+    public const int MinRequestBodyBytes = (2 * sizeof(long)) + sizeof(uint);
 
     /// <summary>Bytes that an operation takes in a REQUEST or READ in addition to its own.</summary>
     public const int OperationHeaderBytes = sizeof(uint);
@@ -34,28 +40,32 @@ internal static partial class MessageEncoding
     /// <summary>Bytes of the envelope of a REQUEST with <paramref name="operations"/> operations that have
     /// <paramref name="operationBytes"/> bytes in total.</summary>
     public static long RequestEnvelopeBytes(int operations, long operationBytes) =>
-        EnvelopeEncoding.SignedBytes(MessageKind.Request) + RequestBodyBytesMin + ((long)operations * OperationHeaderBytes) + operationBytes;
+        EnvelopeEncoding.SignedBytes(MessageKind.Request)
+        + MinRequestBodyBytes
+        + ((long)operations * OperationHeaderBytes)
+        + operationBytes;
 
     /// <summary>The most bytes that a body of this kind takes.</summary>
-    public static int BodyBytesMax(MessageKind kind, WireLimits limits) => kind switch
-    {
-        MessageKind.Request or MessageKind.Read => limits.RequestBytesMax - EnvelopeEncoding.SignedBytes(kind),
-        MessageKind.PrePrepare or MessageKind.Prepare or MessageKind.Commit => ProposalBodyBytes,
-        MessageKind.Checkpoint => CheckpointBodyBytes,
-        MessageKind.Reply => ReplyBodyBytesMin + limits.ResultsBytesMax + Digest.Bytes,
-        MessageKind.Status => StatusBodyBytes + (limits.Replicas * sizeof(long)),
-        MessageKind.Suspect => SuspectBodyBytes,
-        MessageKind.StableCheckpoint => limits.CertificateBytesMax,
-        MessageKind.ViewChange => limits.ViewChangeBodyBytesMax,
-        MessageKind.NewView => limits.NewViewBodyBytesMax,
-        MessageKind.FetchBatch or MessageKind.Batch => BatchBodyBytes,
-        MessageKind.FetchChunks => ChunkEncoding.FetchBytes(Core.FetchChunks.IdsMax),
-        MessageKind.Chunks => limits.ChunksBodyBytesMax,
-        MessageKind.ReadReply => ReadReplyBodyBytesMin + limits.ResultsBytesMax,
-        MessageKind.SessionKey => EnvelopeEncoding.SessionKeyBodyBytes,
-        MessageKind.Pack => EnvelopeEncoding.PackBodyBytesMax,
-        _ => 0,
-    };
+    public static int MaxBodyBytes(MessageKind kind, WireLimits limits) =>
+        kind switch
+        {
+            MessageKind.Request or MessageKind.Read => limits.MaxRequestBytes - EnvelopeEncoding.SignedBytes(kind),
+            MessageKind.PrePrepare or MessageKind.Prepare or MessageKind.Commit => ProposalBodyBytes,
+            MessageKind.Checkpoint => CheckpointBodyBytes,
+            MessageKind.Reply => MinReplyBodyBytes + limits.MaxResultsBytes + Digest.Bytes,
+            MessageKind.Status => StatusBodyBytes + (limits.Replicas * sizeof(long)),
+            MessageKind.Suspect => SuspectBodyBytes,
+            MessageKind.StableCheckpoint => limits.MaxCertificateBytes,
+            MessageKind.ViewChange => limits.MaxViewChangeBodyBytes,
+            MessageKind.NewView => limits.MaxNewViewBodyBytes,
+            MessageKind.FetchBatch or MessageKind.Batch => BatchBodyBytes,
+            MessageKind.FetchChunks => ChunkEncoding.FetchBytes(Core.FetchChunks.MaxIds),
+            MessageKind.Chunks => limits.MaxChunksBodyBytes,
+            MessageKind.ReadReply => MinReadReplyBodyBytes + limits.MaxResultsBytes,
+            MessageKind.SessionKey => EnvelopeEncoding.SessionKeyBodyBytes,
+            MessageKind.Pack => EnvelopeEncoding.MaxPackBodyBytes,
+            _ => 0,
+        };
 
     /// <summary>Writes the body of a PRE-PREPARE, PREPARE or COMMIT.</summary>
     public static void WriteProposal(ref WireWriter writer, View view, SequenceNumber sequence, in Digest digest)
@@ -76,19 +86,27 @@ internal static partial class MessageEncoding
         writer.WriteByte((byte)reply.Status);
         writer.WriteLength(reply.Results.Length);
         writer.WriteBytes(reply.Results.Span);
-        if (Reply.IsExecution(reply.Status)) writer.WriteDigest(reply.RequestDigest);
+        if (Reply.IsExecution(reply.Status))
+            writer.WriteDigest(reply.RequestDigest);
     }
 
     /// <summary>Writes the body of a REQUEST.</summary>
-    public static void WriteRequest(ref WireWriter writer, SessionId session, long number, scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations)
+    public static void WriteRequest(
+        ref WireWriter writer,
+        SessionId session,
+        long number,
+        scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations
+    )
     {
         writer.WriteInt64(session.Value);
         writer.WriteInt64(number);
         WriteOperations(ref writer, operations);
     }
 
-    /// <summary>Reads the body of any message that nests no other: not of a REQUEST, READ, PRE-PREPARE or BATCH, nor of the kinds in <see cref="ProofEncoding"/>. The caller
-    /// has verified the seal.</summary>
+    /// <summary>
+    /// Reads the body of any message that nests no other: not of a REQUEST, READ, PRE-PREPARE or BATCH, nor of the
+    /// kinds in <see cref="ProofEncoding"/>. The caller has verified the seal.
+    /// </summary>
     public static RejectReason TryRead(in EnvelopeFrame frame, WireLimits limits, out Input input)
     {
         input = default;
@@ -96,7 +114,8 @@ internal static partial class MessageEncoding
         {
             case MessageKind.Prepare or MessageKind.Commit:
                 var reason = TryReadProposal(frame, out var view, out var sequence, out var digest);
-                if (reason == RejectReason.None) input = Input.Of(new Vote((VotePhase)frame.Kind, view, sequence, digest, frame.Replica));
+                if (reason == RejectReason.None)
+                    input = Input.Of(new Vote((VotePhase)frame.Kind, view, sequence, digest, frame.Replica));
                 return reason;
             case MessageKind.Checkpoint:
                 return TryReadCheckpoint(frame, out input);
@@ -106,15 +125,18 @@ internal static partial class MessageEncoding
                 return TryReadSuspect(frame, out input);
             case MessageKind.FetchBatch:
                 reason = TryReadBatchName(frame, out sequence, out digest);
-                if (reason == RejectReason.None) input = Input.Of(new FetchBatch(sequence, digest, frame.Replica));
+                if (reason == RejectReason.None)
+                    input = Input.Of(new FetchBatch(sequence, digest, frame.Replica));
                 return reason;
             case MessageKind.FetchChunks:
                 reason = ChunkEncoding.TryRead(frame, limits, out FetchChunks? fetch);
-                if (reason == RejectReason.None) input = Input.Of(fetch!);
+                if (reason == RejectReason.None)
+                    input = Input.Of(fetch!);
                 return reason;
             case MessageKind.Chunks:
                 reason = ChunkEncoding.TryRead(frame, limits, out Chunks? chunks);
-                if (reason == RejectReason.None) input = Input.Of(chunks!);
+                if (reason == RejectReason.None)
+                    input = Input.Of(chunks!);
                 return reason;
             case MessageKind.Reply:
                 return TryReadReply(frame, limits, out input);
@@ -126,10 +148,18 @@ internal static partial class MessageEncoding
     }
 
     /// <summary>Reads the body of a PRE-PREPARE, PREPARE or COMMIT. The caller has verified the seal.</summary>
-    public static RejectReason TryReadProposal(in EnvelopeFrame frame, out View view, out SequenceNumber sequence, out Digest digest)
+    public static RejectReason TryReadProposal(
+        in EnvelopeFrame frame,
+        out View view,
+        out SequenceNumber sequence,
+        out Digest digest
+    )
     {
         var reader = new WireReader(frame.Body);
-        var ok = reader.TryReadNumber(min: 0, out var v) & reader.TryReadNumber(min: 1, out var n) & reader.TryReadDigest(out digest);
+        var ok =
+            reader.TryReadNumber(min: 0, out var v)
+            & reader.TryReadNumber(min: 1, out var n)
+            & reader.TryReadDigest(out digest);
         view = new(v);
         sequence = new(n);
         return ok && reader.Remaining == 0 ? RejectReason.None : RejectReason.Malformed;
@@ -144,17 +174,31 @@ internal static partial class MessageEncoding
         return ok && reader.Remaining == 0 ? RejectReason.None : RejectReason.Malformed;
     }
 
-    /// <summary>Reads a REQUEST. The caller has verified the seal, and computed the client's id from the key in the envelope.</summary>
-    public static RejectReason TryReadRequest(in EnvelopeFrame frame, WireLimits limits, ClientId client, out Request? request, long keyEpoch = 0)
+    /// <summary>
+    /// Reads a REQUEST. The caller has verified the seal, and computed the client's id from the key in the envelope.
+    /// </summary>
+    public static RejectReason TryReadRequest(
+        in EnvelopeFrame frame,
+        WireLimits limits,
+        ClientId client,
+        out Request? request,
+        long keyEpoch = 0
+    )
     {
         request = null;
         var reader = new WireReader(frame.Body);
-        if (!reader.TryReadInt64(out var session) || session < 1
+        if (
+            !reader.TryReadInt64(out var session)
+            || session < 1
             || !reader.TryReadNumber(min: 1, out var number)
-            || !reader.TryReadLength(out var count) || count == 0) return RejectReason.Malformed;
+            || !reader.TryReadLength(out var count)
+            || count == 0
+        )
+            return RejectReason.Malformed;
 
         var reason = TryReadOperations(ref reader, count, limits, out var operations);
-        if (reason == RejectReason.None) request = new(new(client, new(session), number), operations, frame.Envelope) { KeyEpoch = keyEpoch };
+        if (reason == RejectReason.None)
+            request = new(new(client, new(session), number), operations, frame.Envelope) { KeyEpoch = keyEpoch };
         return reason;
     }
 
@@ -170,19 +214,28 @@ internal static partial class MessageEncoding
 
     /// <summary>Reads <paramref name="count"/> operations, which must end where the body ends.</summary>
     private static RejectReason TryReadOperations(
-        ref WireReader reader, uint count, WireLimits limits, out ImmutableArray<ReadOnlyMemory<byte>> operations)
+        ref WireReader reader,
+        uint count,
+        WireLimits limits,
+        out ImmutableArray<ReadOnlyMemory<byte>> operations
+    )
     {
         operations = [];
-        if (count > (uint)limits.OperationsMax) return RejectReason.TooLarge;
-        if (count > (uint)(reader.Remaining / OperationHeaderBytes)) return RejectReason.Malformed; // checked before allocating
+        if (count > (uint)limits.MaxOperationsPerRequest)
+            return RejectReason.TooLarge;
+        // Checked before allocating.
+        if (count > (uint)(reader.Remaining / OperationHeaderBytes))
+            return RejectReason.Malformed;
 
         var read = count == 0 ? [] : new ReadOnlyMemory<byte>[count];
         for (var i = 0; i < read.Length; i++)
         {
-            if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out read[i])) return RejectReason.Malformed;
+            if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out read[i]))
+                return RejectReason.Malformed;
         }
 
-        if (reader.Remaining > 0) return RejectReason.Malformed;
+        if (reader.Remaining > 0)
+            return RejectReason.Malformed;
         operations = ImmutableCollectionsMarshal.AsImmutableArray(read);
         return RejectReason.None;
     }
@@ -191,9 +244,12 @@ internal static partial class MessageEncoding
     {
         input = default;
         var reader = new WireReader(frame.Body);
-        if (!reader.TryReadNumber(min: 1, out var sequence)
+        if (
+            !reader.TryReadNumber(min: 1, out var sequence)
             || !reader.TryReadDigest(out var digest)
-            || reader.Remaining > 0) return RejectReason.Malformed;
+            || reader.Remaining > 0
+        )
+            return RejectReason.Malformed;
 
         input = Input.Of(new Checkpoint(new(sequence), digest, frame.Replica) { Envelope = frame.Envelope });
         return RejectReason.None;
@@ -203,9 +259,10 @@ internal static partial class MessageEncoding
     {
         input = default;
         var reader = new WireReader(frame.Body);
-        if (!reader.TryReadNumber(min: 0, out var view)
+        if (
+            !reader.TryReadNumber(min: 0, out var view)
             || !reader.TryReadNumber(min: 0, out var givenUp)
-            || givenUp > WireLimits.NumberMax - view
+            || givenUp > WireLimits.MaxNumber - view
             || !reader.TryReadByte(out var active)
             || active > 1
             || !reader.TryReadNumber(min: 0, out var stableCheckpoint)
@@ -216,17 +273,27 @@ internal static partial class MessageEncoding
             || !reader.TryReadNumber(min: 0, out var echo)
             || !reader.TryReadByte(out var vouches)
             || vouches > (echo > 0 ? 1 : 0)
-            || (reader.Remaining > 0 && (vouches == 0 || reader.Remaining != limits.Replicas * sizeof(long)))) return RejectReason.Malformed;
+            || (reader.Remaining > 0 && (vouches == 0 || reader.Remaining != limits.Replicas * sizeof(long)))
+        )
+            return RejectReason.Malformed;
 
         var incarnations = ImmutableArray.CreateBuilder<long>(reader.Remaining / sizeof(long));
         while (reader.Remaining > 0)
         {
-            if (!reader.TryReadNumber(min: 0, out var known)) return RejectReason.Malformed;
+            if (!reader.TryReadNumber(min: 0, out var known))
+                return RejectReason.Malformed;
             incarnations.Add(known);
         }
 
         var status = new Status(new(view), active == 1, new(stableCheckpoint), new(lastExecuted), frame.Replica);
-        status = status with { ViewsGivenUp = givenUp, HighestPrepared = new(prepared), HighestOpen = new(open), Incarnation = incarnation, Echo = echo };
+        status = status with
+        {
+            ViewsGivenUp = givenUp,
+            HighestPrepared = new(prepared),
+            HighestOpen = new(open),
+            Incarnation = incarnation,
+            Echo = echo,
+        };
         input = Input.Of(status with { Vouches = vouches == 1, Incarnations = incarnations.ToImmutable() });
         return RejectReason.None;
     }
@@ -235,11 +302,14 @@ internal static partial class MessageEncoding
     {
         input = default;
         var reader = new WireReader(frame.Body);
-        if (!reader.TryReadNumber(min: 0, out var view)
+        if (
+            !reader.TryReadNumber(min: 0, out var view)
             || !reader.TryReadNumber(min: 0, out var at)
             || !reader.TryReadByte(out var final)
             || final > 1
-            || reader.Remaining > 0) return RejectReason.Malformed;
+            || reader.Remaining > 0
+        )
+            return RejectReason.Malformed;
         input = Input.Of(new Suspect(new(view), frame.Replica) { At = new(at), IsFinal = final == 1 });
         return RejectReason.None;
     }
@@ -248,22 +318,35 @@ internal static partial class MessageEncoding
     {
         input = default;
         var reader = new WireReader(frame.Body);
-        if (!reader.TryReadNumber(min: 0, out var view)
+        if (
+            !reader.TryReadNumber(min: 0, out var view)
             || !reader.TryReadIdentifier(out var client)
-            || !reader.TryReadInt64(out var session) || session < 1
+            || !reader.TryReadInt64(out var session)
+            || session < 1
             || !reader.TryReadNumber(min: 1, out var number)
             || !reader.TryReadNumber(min: 0, out var sequence)
             || !reader.TryReadByte(out var status)
             || (ReplyStatus)status is < ReplyStatus.Executed or > ReplyStatus.NotListed
-            || !reader.TryReadLength(out var length)) return RejectReason.Malformed;
-        if (length > (uint)limits.ResultsBytesMax) return RejectReason.TooLarge;
+            || !reader.TryReadLength(out var length)
+        )
+            return RejectReason.Malformed;
+        if (length > (uint)limits.MaxResultsBytes)
+            return RejectReason.TooLarge;
         var digest = Digest.Zero;
-        if (!reader.TryReadBytes(length, out var results)
+        if (
+            !reader.TryReadBytes(length, out var results)
             || (Reply.IsExecution((ReplyStatus)status) && !reader.TryReadDigest(out digest))
-            || reader.Remaining > 0) return RejectReason.Malformed;
+            || reader.Remaining > 0
+        )
+            return RejectReason.Malformed;
 
         var request = new RequestId(new(client), new(session), number);
-        input = Input.Of(new Reply(new(view), request, new(sequence), (ReplyStatus)status, results, frame.Replica) { RequestDigest = digest });
+        input = Input.Of(
+            new Reply(new(view), request, new(sequence), (ReplyStatus)status, results, frame.Replica)
+            {
+                RequestDigest = digest,
+            }
+        );
         return RejectReason.None;
     }
 }

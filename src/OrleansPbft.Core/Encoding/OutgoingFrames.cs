@@ -1,8 +1,10 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Queues envelopes for a link, up to a number of bytes, and packs many of them into one message. Not thread-safe.</summary>
-/// <param name="bytesMax">The most bytes that may wait, headers included.</param>
-internal sealed class OutgoingFrames(int bytesMax)
+/// <summary>
+/// Queues envelopes for a link, up to a number of bytes, and packs many of them into one message. Not thread-safe.
+/// </summary>
+/// <param name="maxBytes">The most bytes that may wait, headers included.</param>
+internal sealed class OutgoingFrames(int maxBytes)
 {
     private readonly Queue<(ReplicaId Replica, ReadOnlyMemory<byte> Envelope)> _frames = [];
 
@@ -13,22 +15,28 @@ internal sealed class OutgoingFrames(int bytesMax)
     public int Bytes { get; private set; }
 
     /// <summary>Returns true when an envelope of this length fits without dropping another.</summary>
-    public bool HasRoom(int envelopeBytes) => LinkFrame.BytesOf(envelopeBytes) <= bytesMax - Bytes;
+    public bool HasRoom(int envelopeBytes) => LinkFrame.BytesOf(envelopeBytes) <= maxBytes - Bytes;
 
-    /// <summary>Queues an envelope, whose bytes must not change any more. Returns false, and does nothing, if there is no room.</summary>
+    /// <summary>
+    /// Queues an envelope, whose bytes must not change any more. Returns false, and does nothing, if there is no room.
+    /// </summary>
     public bool TryAdd(ReplicaId replica, ReadOnlyMemory<byte> envelope)
     {
-        if (!HasRoom(envelope.Length)) return false;
+        if (!HasRoom(envelope.Length))
+            return false;
         _frames.Enqueue((replica, envelope));
         Bytes += LinkFrame.BytesOf(envelope.Length);
         return true;
     }
 
-    /// <summary>Queues a notice and then the envelope. If there is no room for both, queues neither and returns false.</summary>
+    /// <summary>
+    /// Queues a notice and then the envelope. If there is no room for both, queues neither and returns false.
+    /// </summary>
     public bool TryAdd(ReplicaId replica, ReadOnlyMemory<byte> envelope, byte[] notice)
     {
         ArgumentNullException.ThrowIfNull(notice);
-        if (!HasRoom(envelope.Length + LinkFrame.BytesOf(notice.Length))) return false;
+        if (!HasRoom(envelope.Length + LinkFrame.BytesOf(notice.Length)))
+            return false;
         TryAdd(new(LinkNotice.Replica), notice);
         return TryAdd(replica, envelope);
     }
@@ -37,9 +45,11 @@ internal sealed class OutgoingFrames(int bytesMax)
     /// <returns>How many were dropped. The new one is among them if it is larger than all the room there is.</returns>
     public int AddDroppingOldest(ReplicaId replica, ReadOnlyMemory<byte> envelope)
     {
-        if (LinkFrame.BytesOf(envelope.Length) > bytesMax) return 1;
+        if (LinkFrame.BytesOf(envelope.Length) > maxBytes)
+            return 1;
         var dropped = 0;
-        for (; !TryAdd(replica, envelope); dropped++) Bytes -= LinkFrame.BytesOf(_frames.Dequeue().Envelope.Length);
+        for (; !TryAdd(replica, envelope); dropped++)
+            Bytes -= LinkFrame.BytesOf(_frames.Dequeue().Envelope.Length);
         return dropped;
     }
 
@@ -48,18 +58,23 @@ internal sealed class OutgoingFrames(int bytesMax)
     public int DropOldest(int bytes)
     {
         var dropped = 0;
-        for (; Bytes > bytes; dropped++) Bytes -= LinkFrame.BytesOf(_frames.Dequeue().Envelope.Length);
+        for (; Bytes > bytes; dropped++)
+            Bytes -= LinkFrame.BytesOf(_frames.Dequeue().Envelope.Length);
         return dropped;
     }
 
-    /// <summary>How many bytes the next message takes: all waiting frames that fit into <paramref name="messageBytes"/>, but at least one.</summary>
+    /// <summary>
+    /// How many bytes the next message takes: all waiting frames that fit into <paramref name="messageBytes"/>, but at
+    /// least one.
+    /// </summary>
     public int NextMessageBytes(int messageBytes)
     {
         var bytes = 0;
         foreach (var (_, envelope) in _frames)
         {
             var frame = LinkFrame.BytesOf(envelope.Length);
-            if (bytes > 0 && bytes + frame > messageBytes) break;
+            if (bytes > 0 && bytes + frame > messageBytes)
+                break;
             bytes += frame;
         }
 

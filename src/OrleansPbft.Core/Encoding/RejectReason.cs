@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Why received bytes were dropped before the core saw them. Each reason is counted, and stands for one cause.</summary>
+/// <summary>
+/// Why received bytes were dropped before the core saw them. Each reason is counted, and stands for one cause.
+/// </summary>
 internal enum RejectReason : byte
 {
     /// <summary>Not rejected.</summary>
@@ -39,7 +41,9 @@ internal enum RejectReason : byte
     /// <summary>It is not sealed at all.</summary>
     NoSignature,
 
-    /// <summary>This kind of message may not have this type of seal, such as a batch signature on a VIEW-CHANGE.</summary>
+    /// <summary>
+    /// This kind of message may not have this type of seal, such as a batch signature on a VIEW-CHANGE.
+    /// </summary>
     SealNotAllowed,
 
     /// <summary>The client's key is no point of the curve, or not in its one encoding.</summary>
@@ -66,7 +70,9 @@ internal enum RejectReason : byte
     /// <summary>A MAC or a session key in a cluster whose replicas sign everything.</summary>
     WrongMode,
 
-    /// <summary>The receiver does not know the session key of the MAC, or no longer. Both sides then tell each other their keys.</summary>
+    /// <summary>
+    /// The receiver does not know the session key of the MAC, or no longer. Both sides then tell each other their keys.
+    /// </summary>
     UnknownSessionKey,
 
     /// <summary>The MAC does not fit the sender, this receiver and these bytes.</summary>
@@ -78,6 +84,8 @@ internal enum RejectReason : byte
     /// <summary>New session keys arrive faster than they are accepted.</summary>
     TooManySessionKeys,
 
-    /// <summary>A replica passed on a message that only its sender may bring, such as a vote, a fetch or a session key.</summary>
+    /// <summary>
+    /// A replica passed on a message that only its sender may bring, such as a vote, a fetch or a session key.
+    /// </summary>
     Repeated,
 }

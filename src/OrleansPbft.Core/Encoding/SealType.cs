@@ -9,10 +9,15 @@ internal enum SealType : byte
     /// <summary>By the sender's signature of these bytes.</summary>
     Signature = 1,
 
-    /// <summary>By the sender's signature of the root of a Merkle tree in which these bytes are a leaf. Only for REPLY and READ-REPLY.</summary>
+    /// <summary>
+    /// By the sender's signature of the root of a Merkle tree in which these bytes are a leaf. Only for REPLY and
+    /// READ-REPLY.
+    /// </summary>
     BatchSignature = 2,
 
-    /// <summary>By a MAC under a key that only the sender and one receiver have. Only for messages that never serve as evidence.</summary>
+    /// <summary>
+    /// By a MAC under a key that only the sender and one receiver have. Only for messages that never serve as evidence.
+    /// </summary>
     Mac = 3,
 
     /// <summary>By the client's signature and, beside it, a MAC for each replica. Only for REQUEST and READ.</summary>

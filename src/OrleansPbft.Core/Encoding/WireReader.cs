@@ -2,8 +2,10 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Reads what <see cref="WireWriter"/> writes. Anybody may have sent the bytes, so a method returns false if they end too
-/// early, and never throws.</summary>
+/// <summary>
+/// Reads what <see cref="WireWriter"/> writes. Anybody may have sent the bytes, so a method returns false if they end
+/// too early, and never throws.
+/// </summary>
 internal ref struct WireReader(ReadOnlyMemory<byte> source)
 {
     private readonly ReadOnlyMemory<byte> _source = source;
@@ -19,7 +21,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
     public bool TryReadByte(out byte value)
     {
         value = 0;
-        if (Remaining < sizeof(byte)) return false;
+        if (Remaining < sizeof(byte))
+            return false;
         value = _span[Position++];
         return true;
     }
@@ -27,7 +30,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
     /// <summary>Reads a u16.</summary>
     public bool TryReadUInt16(out ushort value)
     {
-        if (!BinaryPrimitives.TryReadUInt16LittleEndian(_span[Position..], out value)) return false;
+        if (!BinaryPrimitives.TryReadUInt16LittleEndian(_span[Position..], out value))
+            return false;
         Position += sizeof(ushort);
         return true;
     }
@@ -35,7 +39,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
     /// <summary>Reads a length or a count.</summary>
     public bool TryReadLength(out uint value)
     {
-        if (!BinaryPrimitives.TryReadUInt32LittleEndian(_span[Position..], out value)) return false;
+        if (!BinaryPrimitives.TryReadUInt32LittleEndian(_span[Position..], out value))
+            return false;
         Position += sizeof(uint);
         return true;
     }
@@ -43,7 +48,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
     /// <summary>Reads an i64.</summary>
     public bool TryReadInt64(out long value)
     {
-        if (!BinaryPrimitives.TryReadInt64LittleEndian(_span[Position..], out value)) return false;
+        if (!BinaryPrimitives.TryReadInt64LittleEndian(_span[Position..], out value))
+            return false;
         Position += sizeof(long);
         return true;
     }
@@ -52,7 +58,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
     public bool TryReadDigest(out Digest value)
     {
         value = default;
-        if (Remaining < Digest.Bytes) return false;
+        if (Remaining < Digest.Bytes)
+            return false;
         value = new(_span.Slice(Position, Digest.Bytes));
         Position += Digest.Bytes;
         return true;
@@ -61,7 +68,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
     /// <summary>Reads 16 bytes of a digest, big-endian.</summary>
     public bool TryReadIdentifier(out UInt128 value)
     {
-        if (!BinaryPrimitives.TryReadUInt128BigEndian(_span[Position..], out value)) return false;
+        if (!BinaryPrimitives.TryReadUInt128BigEndian(_span[Position..], out value))
+            return false;
         Position += 16;
         return true;
     }
@@ -70,12 +78,17 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
     public bool TryReadBytes(uint length, out ReadOnlyMemory<byte> value)
     {
         value = default;
-        if (length > (uint)Remaining) return false;
+        if (length > (uint)Remaining)
+            return false;
         value = _source.Slice(Position, (int)length);
         Position += (int)length;
         return true;
     }
 
-    /// <summary>Reads a view, a sequence number or the like: at least <paramref name="min"/>, and small enough to calculate with.</summary>
-    public bool TryReadNumber(long min, out long number) => TryReadInt64(out number) && number >= min && number <= WireLimits.NumberMax;
+    /// <summary>
+    /// Reads a view, a sequence number or the like: at least <paramref name="min"/>, and small enough to calculate
+    /// with.
+    /// </summary>
+    public bool TryReadNumber(long min, out long number) =>
+        TryReadInt64(out number) && number >= min && number <= WireLimits.MaxNumber;
 }

@@ -2,7 +2,10 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Writes fixed-width little-endian fields one after another. The caller knows the length, so running out of room is a bug.</summary>
+/// <summary>
+/// Writes fixed-width little-endian fields one after another. The caller knows the length, so running out of room is a
+/// bug.
+/// </summary>
 internal ref struct WireWriter(Span<byte> destination)
 {
     private readonly Span<byte> _destination = destination;
@@ -17,7 +20,8 @@ internal ref struct WireWriter(Span<byte> destination)
     public void WriteUInt16(ushort value) => BinaryPrimitives.WriteUInt16LittleEndian(Next(sizeof(ushort)), value);
 
     /// <summary>Writes a length or a count as u32.</summary>
-    public void WriteLength(int value) => BinaryPrimitives.WriteUInt32LittleEndian(Next(sizeof(uint)), checked((uint)value));
+    public void WriteLength(int value) =>
+        BinaryPrimitives.WriteUInt32LittleEndian(Next(sizeof(uint)), checked((uint)value));
 
     /// <summary>Writes an i64.</summary>
     public void WriteInt64(long value) => BinaryPrimitives.WriteInt64LittleEndian(Next(sizeof(long)), value);

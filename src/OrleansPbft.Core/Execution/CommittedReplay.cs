@@ -1,13 +1,17 @@
 namespace OrleansPbft.Core;
 
-/// <summary>After a restart, executes the journal's batches again, from its newest state up to the last stable checkpoint.</summary>
+/// <summary>
+/// After a restart, executes the journal's batches again, from its newest state up to the last stable checkpoint.
+/// </summary>
 /// <remarks>The journal has the certified digests on the way, so a replay that goes wrong is noticed. If a batch is
 /// missing, the replica was fetching a state when it stopped, and fetches it again.</remarks>
 internal sealed class CommittedReplay
 {
     private readonly ReplicatedState _state;
     private readonly RecoveredCheckpoints _checkpoints;
-    private readonly Dictionary<SequenceNumber, List<Batch>> _batches = []; // proposed in any view, and not executed yet
+
+    // Proposed in any view, and not executed yet.
+    private readonly Dictionary<SequenceNumber, List<Batch>> _batches = [];
     private readonly Dictionary<SequenceNumber, Digest> _committed = [];
     private readonly Outbox _discarded = new(); // nobody needs the replies: the sessions keep the results
 
@@ -16,12 +20,14 @@ internal sealed class CommittedReplay
     public CommittedReplay(ReplicatedState state, RecoveredCheckpoints checkpoints)
     {
         (_state, _checkpoints) = (state, checkpoints);
-        if (checkpoints.Saved is not { } saved) return;
+        if (checkpoints.Saved is not { } saved)
+            return;
         if (!state.RestoreSnapshot(saved))
         {
             throw new ArgumentException(
                 $"The state kept at {saved.Sequence} does not have the digest d:{saved.Digest} with this service and these options. Use those that it was kept with. "
-                + $"If you already do, this replica's memory was damaged when it kept the state. {Advice.FetchFromOthers}");
+                    + $"If you already do, this replica's memory was damaged when it kept the state. {Advice.FetchFromOthers}"
+            );
         }
 
         Snapshots.Add(saved);
@@ -31,23 +37,29 @@ internal sealed class CommittedReplay
     public List<StateSnapshot> Snapshots { get; } = [];
 
     /// <summary>Takes the next record, and executes what it completes.</summary>
-    /// <exception cref="ArgumentException">The state at a stable checkpoint does not have the certified digest.</exception>
+    /// <exception cref="ArgumentException">
+    /// The state at a stable checkpoint does not have the certified digest.
+    /// </exception>
     public void Add(in JournalRecord record)
     {
-        if (record.Sequence <= _state.LastExecuted || record.Sequence > _checkpoints.Stable.Sequence) return;
-        if (record.Kind == JournalRecordKind.Committed) _committed[record.Sequence] = record.Digest;
+        if (record.Sequence <= _state.LastExecuted || record.Sequence > _checkpoints.Stable.Sequence)
+            return;
+        if (record.Kind == JournalRecordKind.Committed)
+            _committed[record.Sequence] = record.Digest;
         if (record.Subject is PrePrepare proposal)
         {
             _batches.TryAdd(record.Sequence, []);
             _batches[record.Sequence].Add(proposal.Batch);
         }
 
-        while (_state.LastExecuted.Next is var next && FindCommitted(next) is { } batch) Execute(next, batch);
+        while (_state.LastExecuted.Next is var next && FindCommitted(next) is { } batch)
+            Execute(next, batch);
     }
 
     private Batch? FindCommitted(SequenceNumber sequence) =>
-        !_committed.TryGetValue(sequence, out var digest) ? null :
-        digest == BatchEncoding.Null.Digest ? BatchEncoding.Null : _batches.GetValueOrDefault(sequence)?.Find(batch => batch.Digest == digest);
+        !_committed.TryGetValue(sequence, out var digest) ? null
+        : digest == BatchEncoding.Null.Digest ? BatchEncoding.Null
+        : _batches.GetValueOrDefault(sequence)?.Find(batch => batch.Digest == digest);
 
     private void Execute(SequenceNumber sequence, Batch batch)
     {
@@ -55,13 +67,19 @@ internal sealed class CommittedReplay
         _batches.Remove(sequence);
         _state.Execute(sequence, batch, View.Initial, default, _discarded);
         _discarded.Clear();
-        if (_checkpoints.Digests.TryGetValue(sequence, out var certified) && _state.ComputeDigest() is var actual && actual != certified)
+        if (
+            _checkpoints.Digests.TryGetValue(sequence, out var certified)
+            && _state.ComputeDigest() is var actual
+            && actual != certified
+        )
         {
             throw new ArgumentException(
                 $"Executing the journal again gives d:{actual} at {sequence}, but the cluster certified d:{certified}. Use the program, runtime, time zone and "
-                + $"options that the journal was written with. If you already do, the service is not deterministic. {Advice.FetchFromOthers}");
+                    + $"options that the journal was written with. If you already do, the service is not deterministic. {Advice.FetchFromOthers}"
+            );
         }
 
-        if (sequence == _checkpoints.Stable.Sequence) Snapshots.Add(_state.TakeSnapshot());
+        if (sequence == _checkpoints.Stable.Sequence)
+            Snapshots.Add(_state.TakeSnapshot());
     }
 }

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Executes committed batches in the order of their sequence numbers, each once, and replies to their clients.</summary>
+/// <summary>
+/// Executes committed batches in the order of their sequence numbers, each once, and replies to their clients.
+/// </summary>
 internal sealed class Executor(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
     private readonly Outbox _discarded = new(); // takes the replies while this replica may send none
@@ -20,11 +22,14 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     /// <inheritdoc cref="CommittedReplay(ReplicatedState, RecoveredCheckpoints)"/>
     public CommittedReplay BeginReplay(RecoveredCheckpoints checkpoints) => new(state, checkpoints);
 
-    /// <summary>Executes the next batch, if it is committed. Only one, because a checkpoint may show that the state is wrong.</summary>
+    /// <summary>
+    /// Executes the next batch, if it is committed. Only one, because a checkpoint may show that the state is wrong.
+    /// </summary>
     public override void Poll()
     {
         var sequence = LastExecuted.Next;
-        if (Replica.FindSlot(sequence)?.Committed is not { } batch || Replica.IsDiverged) return;
+        if (Replica.FindSlot(sequence)?.Committed is not { } batch || Replica.IsDiverged)
+            return;
         state.Execute(sequence, batch, LastActiveView, Self, CanReply ? Context.Outbox : _discarded);
         _discarded.Clear();
         if (state.Deferred.Count > 0)
@@ -35,6 +40,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
 
         Report(ProtocolEventKind.Executed, sequence, batch.Digest, amount: batch.Requests.Length, batch: batch);
         Raise(new ReplicaEvent.BatchExecuted(sequence, batch, state.Deferred));
-        if (sequence.Value % Options.CheckpointInterval == 0) Raise(new ReplicaEvent.CheckpointReached(state.TakeSnapshot()));
+        if (sequence.Value % Options.CheckpointInterval == 0)
+            Raise(new ReplicaEvent.CheckpointReached(state.TakeSnapshot()));
     }
 }

@@ -1,7 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>Answers reads without ordering them (ADR 0009). <see cref="QuorumRead"/> is the client's side.</summary>
-/// <remarks>The view does not matter, so reads go on during a view change. A replica that is behind says how far it is.</remarks>
+/// <remarks>
+/// The view does not matter, so reads go on during a view change. A replica that is behind says how far it is.
+/// </remarks>
 internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
     private readonly ReadAdmission _admission = new(context.Options);
@@ -13,8 +15,9 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     /// no room to wait, the read is answered at once.</remarks>
     public void OnRead(Read read)
     {
-        if (!CanReply) return;
-        if (read.Number < 1 || read.Operations.IsEmpty || read.Operations.Length > Options.OperationsMax)
+        if (!CanReply)
+            return;
+        if (read.Number < 1 || read.Operations.IsEmpty || read.Operations.Length > Options.MaxOperationsPerRequest)
         {
             Ignore(IgnoreReason.OutOfLimits);
             return;
@@ -28,7 +31,9 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
         }
 
         _admission.Charge(read.Client, ReadAdmission.CostOf(read));
-        var canWait = _waiting.Count < Options.PendingMax && _waitingBytes + read.Envelope.Length <= Options.PendingBytesMax;
+        var canWait =
+            _waiting.Count < Options.MaxPendingRequests
+            && _waitingBytes + read.Envelope.Length <= Options.MaxPendingBytes;
         if (prepared > state.LastExecuted && canWait && !HasGapBelow(prepared))
         {
             _waiting.Enqueue((read, prepared));
@@ -40,25 +45,33 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
         }
     }
 
-    /// <summary>Answers the reads whose state is reached. Many may be due at once, so each must pass admission again.</summary>
+    /// <summary>
+    /// Answers the reads whose state is reached. Many may be due at once, so each must pass admission again.
+    /// </summary>
     public override void Poll()
     {
         while (_waiting.TryPeek(out var waiting) && (!CanReply || waiting.Prepared <= state.LastExecuted))
         {
             var (read, prepared) = _waiting.Dequeue();
             _waitingBytes -= read.Envelope.Length;
-            if (!CanReply) continue;
-            if (_admission.HasRoom(read.Client, Now, charged: ReadAdmission.CostOf(read))) Answer(read, prepared);
-            else Refuse(read, prepared);
+            if (!CanReply)
+                continue;
+            if (_admission.HasRoom(read.Client, Now, charged: ReadAdmission.CostOf(read)))
+                Answer(read, prepared);
+            else
+                Refuse(read, prepared);
         }
     }
 
-    /// <summary>Returns true when a proposal is missing. A faulty primary can have one batch prepared far ahead.</summary>
+    /// <summary>
+    /// Returns true when a proposal is missing. A faulty primary can have one batch prepared far ahead.
+    /// </summary>
     private bool HasGapBelow(SequenceNumber prepared)
     {
         for (var n = state.LastExecuted.Next; n < prepared; n = n.Next)
         {
-            if (Replica.FindSlot(n) is null or { Proposal: null, Committed: null }) return true;
+            if (Replica.FindSlot(n) is null or { Proposal: null, Committed: null })
+                return true;
         }
 
         return false;
@@ -78,5 +91,12 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     }
 
     private void Send(Read read, SequenceNumber prepared, ReadStatus status, ReadOnlyMemory<byte> results) =>
-        Emit(Effect.AnswerRead(new(LastActiveView, read.Client, read.Number, state.LastExecuted, prepared, status, results, Self) { KeyEpoch = read.KeyEpoch }));
+        Emit(
+            Effect.AnswerRead(
+                new(LastActiveView, read.Client, read.Number, state.LastExecuted, prepared, status, results, Self)
+                {
+                    KeyEpoch = read.KeyEpoch,
+                }
+            )
+        );
 }

@@ -17,42 +17,61 @@ internal sealed record KnownIncarnations(long Own, IncarnationStage Stage, Immut
     {
         writer.WriteByte((byte)Stage);
         writer.WriteInt64(Own);
-        foreach (var incarnation in Known) writer.WriteInt64(incarnation);
+        foreach (var incarnation in Known)
+            writer.WriteInt64(incarnation);
     }
 
-    /// <summary>Reads what <see cref="Write"/> wrote, to the end of <paramref name="encoded"/>. Null if the bytes are invalid.</summary>
+    /// <summary>
+    /// Reads what <see cref="Write"/> wrote, to the end of <paramref name="encoded"/>. Null if the bytes are invalid.
+    /// </summary>
     public static KnownIncarnations? Read(ReadOnlyMemory<byte> encoded)
     {
         var reader = new WireReader(encoded);
-        if (!reader.TryReadByte(out var stage) || (IncarnationStage)stage > IncarnationStage.Returned || !reader.TryReadInt64(out var own) || own < 0) return null;
+        if (
+            !reader.TryReadByte(out var stage)
+            || (IncarnationStage)stage > IncarnationStage.Returned
+            || !reader.TryReadInt64(out var own)
+            || own < 0
+        )
+            return null;
         var known = ImmutableArray.CreateBuilder<long>();
         while (reader.TryReadInt64(out var incarnation))
         {
-            if (incarnation < 0) return null;
+            if (incarnation < 0)
+                return null;
             known.Add(incarnation);
         }
 
-        return reader.Remaining == 0 && known.Count <= ClusterSize.ReplicasMax ? new(own, (IncarnationStage)stage, known.ToImmutable()) : null;
+        return reader.Remaining == 0 && known.Count <= ClusterSize.MaxReplicas
+            ? new(own, (IncarnationStage)stage, known.ToImmutable())
+            : null;
     }
 
     /// <inheritdoc/>
-    public override string ToString() => $"incarnation {Own}, {Stage}, {Known.Count(static incarnation => incarnation != 0)} others known";
+    public override string ToString() =>
+        $"incarnation {Own}, {Stage}, {Known.Count(static incarnation => incarnation != 0)} others known";
 }
 
 /// <summary>What a replica knows of its own past (ADR 0014).</summary>
 internal enum IncarnationStage : byte
 {
-    /// <summary>It takes part, but has no record of how it began: it keeps no journal, or the journal is older than such records.
-    /// It vouches for nobody.</summary>
+    /// <summary>
+    /// It takes part, but has no record of how it began: it keeps no journal, or the journal is older than such
+    /// records. It vouches for nobody.
+    /// </summary>
     Unrecorded = 0,
 
-    /// <summary>It began without a memory, and must find out whether it ever spoke before. Until then it is silent.</summary>
+    /// <summary>
+    /// It began without a memory, and must find out whether it ever spoke before. Until then it is silent.
+    /// </summary>
     Recovering,
 
     /// <summary>It takes part in its first incarnation: q - 1 peers had heard of no other.</summary>
     Original,
 
-    /// <summary>It lost an incarnation, and takes part beyond everything that it could have said in it. It does not know what else it lost, so
-    /// it vouches for nobody.</summary>
+    /// <summary>
+    /// It lost an incarnation, and takes part beyond everything that it could have said in it. It does not know what
+    /// else it lost, so it vouches for nobody.
+    /// </summary>
     Returned,
 }

@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>What one sequence number orders: requests, and the primary's timestamp. Without requests it is the null batch.</summary>
+/// <summary>
+/// What one sequence number orders: requests, and the primary's timestamp. Without requests it is the null batch.
+/// </summary>
 internal sealed class Batch
 {
     /// <summary>Describes a batch.</summary>
@@ -18,7 +20,9 @@ internal sealed class Batch
         Digest = digest;
     }
 
-    /// <summary>The primary's clock when it proposed. Services are told an agreed time instead, which never goes back.</summary>
+    /// <summary>
+    /// The primary's clock when it proposed. Services are told an agreed time instead, which never goes back.
+    /// </summary>
     public Instant Timestamp { get; }
 
     /// <summary>The requests, in the order in which they execute.</summary>

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨CHECKPOINT, n, d, i⟩: after executing n, the replicated state of replica i has the digest d. It is always signed.</summary>
+/// <summary>
+/// ⟨CHECKPOINT, n, d, i⟩: after executing n, the replicated state of replica i has the digest d. It is always signed.
+/// </summary>
 /// <param name="Sequence">n, a multiple of K.</param>
 /// <param name="Digest">The digest of the services' states, the sessions and the configuration.</param>
 /// <param name="Sender">i.</param>
@@ -26,7 +28,8 @@ internal sealed record Checkpoint(SequenceNumber Sequence, Digest Digest, Replic
     }
 
     /// <summary>Compares what both say. Two signatures of the same CHECKPOINT may differ.</summary>
-    public bool Equals(Checkpoint? other) => (Sequence, Digest, Sender) == (other?.Sequence, other?.Digest, other?.Sender);
+    public bool Equals(Checkpoint? other) =>
+        (Sequence, Digest, Sender) == (other?.Sequence, other?.Digest, other?.Sender);
 
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(Sequence, Digest, Sender);

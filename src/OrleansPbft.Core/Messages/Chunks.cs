@@ -7,8 +7,10 @@ namespace OrleansPbft.Core;
 /// <param name="Bytes">Its bytes. They are checked against their digest, so the sender need not be trusted.</param>
 internal readonly record struct Chunk(ChunkId Id, ReadOnlyMemory<byte> Bytes);
 
-/// <summary>⟨CHUNKS, n, chunk*, i⟩: replica i's answer to a FETCH-CHUNKS. It holds as many chunks as fit, or none when the replica no
-/// longer has that state.</summary>
+/// <summary>
+/// ⟨CHUNKS, n, chunk*, i⟩: replica i's answer to a FETCH-CHUNKS. It holds as many chunks as fit, or none when the
+/// replica no longer has that state.
+/// </summary>
 /// <param name="Sequence">n.</param>
 /// <param name="Items">The chunks.</param>
 /// <param name="Sender">i.</param>

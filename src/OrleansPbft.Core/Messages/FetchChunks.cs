@@ -2,14 +2,17 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨FETCH-CHUNKS, n, id*, i⟩: replica i is fetching the state at checkpoint n and asks for these chunks.</summary>
+/// <summary>
+/// ⟨FETCH-CHUNKS, n, id*, i⟩: replica i is fetching the state at checkpoint n and asks for these chunks.
+/// </summary>
 /// <param name="Sequence">n.</param>
-/// <param name="Ids">1 to <see cref="IdsMax"/> places, each once.</param>
+/// <param name="Ids">1 to <see cref="MaxIds"/> places, each once.</param>
 /// <param name="Sender">i.</param>
-internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<ChunkId> Ids, ReplicaId Sender) : IPeerMessage
+internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<ChunkId> Ids, ReplicaId Sender)
+    : IPeerMessage
 {
     /// <summary>The most chunks asked for at a time.</summary>
-    public const int IdsMax = 64;
+    public const int MaxIds = 64;
 
     /// <inheritdoc/>
     public MessageKind Kind => MessageKind.FetchChunks;

@@ -1,7 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨BATCH, n, d, i⟩ with the batch whose digest is d: the answer to a FETCH-BATCH. The digest proves the batch, so the
-/// sender need not be trusted.</summary>
+/// <summary>
+/// ⟨BATCH, n, d, i⟩ with the batch whose digest is d: the answer to a FETCH-BATCH. The digest proves the batch, so the
+/// sender need not be trusted.
+/// </summary>
 /// <param name="Sequence">n.</param>
 /// <param name="Batch">The batch.</param>
 /// <param name="Sender">i.</param>

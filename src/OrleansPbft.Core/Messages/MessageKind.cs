@@ -54,7 +54,10 @@ internal enum MessageKind : byte
     /// <summary>⟨CHUNKS, n, chunk*, i⟩: chunks of the state at checkpoint n.</summary>
     Chunks = 16,
 
-    /// <summary>⟨SESSION-KEY, e, X⟩ of a replica or a client: others derive from it the keys of the MACs that they share with it.</summary>
+    /// <summary>
+    /// ⟨SESSION-KEY, e, X⟩ of a replica or a client: others derive from it the keys of the MACs that they share with
+    /// it.
+    /// </summary>
     SessionKey = 17,
 
     /// <summary>⟨PACK, m*, i⟩: several messages of a replica to one receiver, under one MAC.</summary>

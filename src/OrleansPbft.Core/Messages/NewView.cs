@@ -7,9 +7,16 @@ namespace OrleansPbft.Core;
 /// <param name="ViewChanges">S: at least q VIEW-CHANGEs for v, in ascending order of their senders.</param>
 /// <param name="Decision">X, as the sender says. Every receiver decides from S itself, and must get the same.</param>
 /// <param name="Sender">The primary of v.</param>
-/// <param name="Envelope">The signed bytes as received, kept for replicas that missed them. Empty in one's own message.</param>
+/// <param name="Envelope">
+/// The signed bytes as received, kept for replicas that missed them. Empty in one's own message.
+/// </param>
 internal sealed record NewView(
-    View View, ImmutableArray<ViewChange> ViewChanges, ViewChangeDecision Decision, ReplicaId Sender, ReadOnlyMemory<byte> Envelope = default) : IPeerMessage
+    View View,
+    ImmutableArray<ViewChange> ViewChanges,
+    ViewChangeDecision Decision,
+    ReplicaId Sender,
+    ReadOnlyMemory<byte> Envelope = default
+) : IPeerMessage
 {
     /// <inheritdoc/>
     public MessageKind Kind => MessageKind.NewView;
@@ -23,16 +30,26 @@ internal sealed record NewView(
     /// <inheritdoc/>
     public void WriteBody(ref WireWriter writer) => ProofEncoding.Write(ref writer, this);
 
-    /// <summary>Returns true when <paramref name="entry"/>, named by some P, did not commit before this view and never will: something else was
-    /// chosen there, or nothing.</summary>
+    /// <summary>
+    /// Returns true when <paramref name="entry"/>, named by some P, did not commit before this view and never will:
+    /// something else was chosen there, or nothing.
+    /// </summary>
     /// <remarks>If q replicas had prepared the entry, a correct one of them would be in S,
     /// and the entry would have been chosen.</remarks>
     public bool Disproves(in LogEntry entry) =>
-        entry.View < View && entry.Sequence > Decision.Start.Sequence && (entry.Sequence > Decision.Last || Decision.ReproposalAt(entry.Sequence) != entry.Digest);
+        entry.View < View
+        && entry.Sequence > Decision.Start.Sequence
+        && (entry.Sequence > Decision.Last || Decision.ReproposalAt(entry.Sequence) != entry.Digest);
 
     /// <inheritdoc/>
     public IPeerMessage SignNested(EnvelopeWriter sign) =>
-        this with { ViewChanges = [.. ViewChanges.Select(one => one.Envelope.IsEmpty ? one with { Envelope = sign(one) } : one)] };
+        this with
+        {
+            ViewChanges =
+            [
+                .. ViewChanges.Select(one => one.Envelope.IsEmpty ? one with { Envelope = sign(one) } : one),
+            ],
+        };
 
     /// <inheritdoc/>
     public override string ToString() =>

@@ -12,11 +12,15 @@ public enum OperationStatus : byte
     /// <summary>The service threw. Nothing changed, and every replica gives the same answer.</summary>
     Failed = 1,
 
-    /// <summary>The service refused the operation as malformed or not allowed, and gave a reason in UTF-8. Nothing changed.</summary>
+    /// <summary>
+    /// The service refused the operation as malformed or not allowed, and gave a reason in UTF-8. Nothing changed.
+    /// </summary>
     Rejected = 2,
 
-    /// <summary>The request had no room left for it: too few bytes for its result, or too few steps for a grain's call. After four of these, the remaining
-    /// operations are skipped with the same status. Nothing changed.</summary>
+    /// <summary>
+    /// The request had no room left for it: too few bytes for its result, or too few steps for a grain's call. After
+    /// four of these, the remaining operations are skipped with the same status. Nothing changed.
+    /// </summary>
     ResultTooLarge = 3,
 }
 
@@ -25,7 +29,10 @@ public enum OperationStatus : byte
 /// <param name="Data">The service's result, or the reason it gave.</param>
 public readonly record struct OperationResult(OperationStatus Status, ReadOnlyMemory<byte> Data)
 {
-    /// <summary>The data as text, or in hexadecimal digits if they are not UTF-8. The status comes first unless the operation was done.</summary>
+    /// <summary>
+    /// The data as text, or in hexadecimal digits if they are not UTF-8. The status comes first unless the operation
+    /// was done.
+    /// </summary>
     public override string ToString()
     {
         var data = Utf8.IsValid(Data.Span) ? Encoding.UTF8.GetString(Data.Span) : Convert.ToHexStringLower(Data.Span);

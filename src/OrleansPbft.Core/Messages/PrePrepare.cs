@@ -1,7 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>⟨PRE-PREPARE, v, n, d⟩ with its batch: the primary's proposal, and its own vote for it.</summary>
-/// <remarks>The signature covers (v, n, d). The batch travels behind it and is bound by d, so evidence stays small.</remarks>
+/// <remarks>
+/// The signature covers (v, n, d). The batch travels behind it and is bound by d, so evidence stays small.
+/// </remarks>
 internal sealed class PrePrepare : IPeerMessage
 {
     /// <summary>Describes a proposal.</summary>
@@ -10,7 +12,13 @@ internal sealed class PrePrepare : IPeerMessage
     /// <param name="batch">The batch; d is its digest.</param>
     /// <param name="sender">Who signed it.</param>
     /// <param name="envelope">The sealed bytes as received; empty in a proposal not sealed yet.</param>
-    public PrePrepare(View view, SequenceNumber sequence, Batch batch, ReplicaId sender, ReadOnlyMemory<byte> envelope = default)
+    public PrePrepare(
+        View view,
+        SequenceNumber sequence,
+        Batch batch,
+        ReplicaId sender,
+        ReadOnlyMemory<byte> envelope = default
+    )
     {
         View = view;
         Sequence = sequence;
@@ -34,12 +42,19 @@ internal sealed class PrePrepare : IPeerMessage
     /// <summary>Who signed it.</summary>
     public ReplicaId Sender { get; }
 
-    /// <summary>The sealed bytes as received. They are relayed to peers that lack them, and are evidence if another proposal contradicts this one.</summary>
+    /// <summary>
+    /// The sealed bytes as received. They are relayed to peers that lack them, and are evidence if another proposal
+    /// contradicts this one.
+    /// </summary>
     public ReadOnlyMemory<byte> Envelope { get; }
 
-    /// <summary>True when this replica could verify some request in it neither by its MAC nor by its signature.</summary>
-    /// <remarks>This replica then votes for it only after f + 1 others sent COMMIT: one of these is correct, so f + 1 correct replicas
-    /// could verify the requests.</remarks>
+    /// <summary>
+    /// True when this replica could verify some request in it neither by its MAC nor by its signature.
+    /// </summary>
+    /// <remarks>
+    /// This replica then votes for it only after f + 1 others sent COMMIT: one of these is correct, so f + 1 correct
+    /// replicas could verify the requests.
+    /// </remarks>
     public bool IsUnauthenticated { get; init; }
 
     /// <inheritdoc/>
@@ -58,5 +73,6 @@ internal sealed class PrePrepare : IPeerMessage
     public void WriteBody(ref WireWriter writer) => MessageEncoding.WriteProposal(ref writer, View, Sequence, Digest);
 
     /// <inheritdoc/>
-    public override string ToString() => $"PRE-PREPARE {View} {Sequence} d:{Digest} from {Sender} ({Batch.Requests.Length} requests)";
+    public override string ToString() =>
+        $"PRE-PREPARE {View} {Sequence} d:{Digest} from {Sender} ({Batch.Requests.Length} requests)";
 }

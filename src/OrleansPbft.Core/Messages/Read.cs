@@ -2,12 +2,19 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨READ, m, o*⟩: read-only operations that a client asks all replicas, outside any session and without ordering.</summary>
+/// <summary>
+/// ⟨READ, m, o*⟩: read-only operations that a client asks all replicas, outside any session and without ordering.
+/// </summary>
 /// <remarks>Immutable. A replica answers all its operations from one state.</remarks>
 internal sealed class Read : IClientMessage
 {
     /// <summary>Describes a read whose signature the host has verified.</summary>
-    public Read(ClientId client, long number, ImmutableArray<ReadOnlyMemory<byte>> operations, ReadOnlyMemory<byte> envelope)
+    public Read(
+        ClientId client,
+        long number,
+        ImmutableArray<ReadOnlyMemory<byte>> operations,
+        ReadOnlyMemory<byte> envelope
+    )
     {
         Client = client;
         Number = number;
@@ -18,7 +25,9 @@ internal sealed class Read : IClientMessage
     /// <summary>Whose key signed it.</summary>
     public ClientId Client { get; }
 
-    /// <summary>m, 1 or more. A client never reuses it, so an answer to an earlier read cannot pass for an answer to this one.</summary>
+    /// <summary>
+    /// m, 1 or more. A client never reuses it, so an answer to an earlier read cannot pass for an answer to this one.
+    /// </summary>
     public long Number { get; }
 
     /// <summary>The operations, in order: 1 .. B of them, each opaque to the protocol.</summary>

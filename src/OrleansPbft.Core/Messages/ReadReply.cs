@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨READ-REPLY, v, m, e, p, r, i⟩: replica i's answer to a read. <see cref="QuorumRead"/> says what a client makes of q of them.</summary>
+/// <summary>
+/// ⟨READ-REPLY, v, m, e, p, r, i⟩: replica i's answer to a read. <see cref="QuorumRead"/> says what a client makes of q
+/// of them.
+/// </summary>
 internal sealed class ReadReply
 {
     /// <summary>Describes a reply.</summary>
@@ -12,7 +15,8 @@ internal sealed class ReadReply
         SequenceNumber prepared,
         ReadStatus status,
         ReadOnlyMemory<byte> results,
-        ReplicaId sender)
+        ReplicaId sender
+    )
     {
         View = view;
         Client = client;
@@ -36,25 +40,32 @@ internal sealed class ReadReply
     /// <summary>e: the results come from the state right after executing e.</summary>
     public SequenceNumber Executed { get; }
 
-    /// <summary>p: the highest sequence number that replica i had prepared, in any view, when the read arrived. It is below e if the replica executed
-    /// more before it answered.</summary>
+    /// <summary>
+    /// p: the highest sequence number that replica i had prepared, in any view, when the read arrived. It is below e if
+    /// the replica executed more before it answered.
+    /// </summary>
     public SequenceNumber Prepared { get; }
 
     /// <summary>Whether the read was answered.</summary>
     public ReadStatus Status { get; }
 
-    /// <summary>The results in their canonical encoding (<c>OperationResults</c>), or the retry hint of a busy replica.</summary>
+    /// <summary>
+    /// The results in their canonical encoding (<c>OperationResults</c>), or the retry hint of a busy replica.
+    /// </summary>
     public ReadOnlyMemory<byte> Results { get; }
 
     /// <summary>i.</summary>
     public ReplicaId Sender { get; }
 
-    /// <summary>The epoch of the client's session key for sealing this reply, or 0 if it must be signed. Not part of the message
-    /// (<see cref="Read.KeyEpoch"/>).</summary>
+    /// <summary>
+    /// The epoch of the client's session key for sealing this reply, or 0 if it must be signed. Not part of the message
+    /// (<see cref="Read.KeyEpoch"/>).
+    /// </summary>
     public long KeyEpoch { get; init; }
 
     /// <inheritdoc/>
-    public override string ToString() => $"READ-REPLY {Client.ToString()[..8]}/{Number} e:{Executed} p:{Prepared} {Status} from {Sender}";
+    public override string ToString() =>
+        $"READ-REPLY {Client.ToString()[..8]}/{Number} e:{Executed} p:{Prepared} {Status} from {Sender}";
 }
 
 /// <summary>Whether a replica answered a read. Only <see cref="Answered"/> has results.</summary>
@@ -63,6 +74,8 @@ internal enum ReadStatus : byte
     /// <summary><see cref="ReadReply.Results"/> has one result for each operation.</summary>
     Answered = 1,
 
-    /// <summary>The replica has too many reads to answer. <see cref="ReadReply.Results"/> holds the retry hint.</summary>
+    /// <summary>
+    /// The replica has too many reads to answer. <see cref="ReadReply.Results"/> holds the retry hint.
+    /// </summary>
     Busy = 2,
 }

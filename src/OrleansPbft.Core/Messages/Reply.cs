@@ -6,64 +6,101 @@ internal enum ReplyStatus : byte
     /// <summary>Ordered and executed; <see cref="Reply.Results"/> has one result for each operation.</summary>
     Executed = 1,
 
-    /// <summary>The session has expired. The request was not executed and never will be, so it can be sent in a new session.
-    /// The results are a <see cref="TimeHint"/>.</summary>
+    /// <summary>
+    /// The session has expired. The request was not executed and never will be, so it can be sent in a new session. The
+    /// results are a <see cref="TimeHint"/>.
+    /// </summary>
     SessionExpired = 2,
 
     /// <summary>The session expired so long ago that nobody knows whether the request was executed. The results are a
     /// <see cref="TimeHint"/>.</summary>
     SessionUnknown = 3,
 
-    /// <summary>The number is below the session's window and its result is no longer kept. Nothing was executed now.</summary>
+    /// <summary>
+    /// The number is below the session's window and its result is no longer kept. Nothing was executed now.
+    /// </summary>
     BelowWindow = 4,
 
     /// <summary>The number is beyond the session's window. Nothing was executed.</summary>
     AboveWindow = 5,
 
-    /// <summary>There is no room now, for the request or for its session. <see cref="Reply.Results"/> holds the retry hint.</summary>
+    /// <summary>
+    /// There is no room now, for the request or for its session. <see cref="Reply.Results"/> holds the retry hint.
+    /// </summary>
     Busy = 6,
 
-    /// <summary>It was executed, but its results were dropped to keep the session's reply cache within its bytes.</summary>
+    /// <summary>
+    /// It was executed, but its results were dropped to keep the session's reply cache within its bytes.
+    /// </summary>
     ResultDropped = 7,
 
-    /// <summary>This replica is a backup. The request waits there, but the primary of <see cref="Reply.View"/> would order it sooner.</summary>
+    /// <summary>
+    /// This replica is a backup. The request waits there, but the primary of <see cref="Reply.View"/> would order it
+    /// sooner.
+    /// </summary>
     NotPrimary = 8,
 
-    /// <summary>The session expires too far in the future. Nothing was executed, but a replay could be once that time is
-    /// near. The results are a <see cref="TimeHint"/>.</summary>
+    /// <summary>
+    /// The session expires too far in the future. Nothing was executed, but a replay could be once that time is near.
+    /// The results are a <see cref="TimeHint"/>.
+    /// </summary>
     ExpiryTooFar = 9,
 
-    /// <summary>The access list does not admit the client. Nothing was executed, but a replay could be if that changes.</summary>
+    /// <summary>
+    /// The access list does not admit the client. Nothing was executed, but a replay could be if that changes.
+    /// </summary>
     NotListed = 10,
 }
 
-/// <summary>⟨REPLY, v, s, m, n, r, i⟩: replica i's answer. A client believes it once f + 1 replicas give the same.</summary>
+/// <summary>
+/// ⟨REPLY, v, s, m, n, r, i⟩: replica i's answer. A client believes it once f + 1 replicas give the same.
+/// </summary>
 /// <param name="View">The view that replica i is in. It tells the client who the primary is.</param>
 /// <param name="Request">The request that it answers.</param>
 /// <param name="Sequence">n at which the request was executed, or zero if it was not.</param>
 /// <param name="Status">What became of it.</param>
 /// <param name="Results">The results in their canonical encoding (<see cref="OperationResults"/>), or a hint.</param>
 /// <param name="Sender">i.</param>
-internal sealed record Reply(View View, RequestId Request, SequenceNumber Sequence, ReplyStatus Status, ReadOnlyMemory<byte> Results, ReplicaId Sender)
+internal sealed record Reply(
+    View View,
+    RequestId Request,
+    SequenceNumber Sequence,
+    ReplyStatus Status,
+    ReadOnlyMemory<byte> Results,
+    ReplicaId Sender
+)
 {
     /// <summary>Makes the reply to a request that was not executed.</summary>
-    public static Reply Refuse(Request request, View view, ReplyStatus status, ReadOnlyMemory<byte> hint, ReplicaId sender) =>
-        new(view, request.Id, SequenceNumber.Zero, status, hint, sender) { KeyEpoch = request.KeyEpoch };
+    public static Reply Refuse(
+        Request request,
+        View view,
+        ReplyStatus status,
+        ReadOnlyMemory<byte> hint,
+        ReplicaId sender
+    ) => new(view, request.Id, SequenceNumber.Zero, status, hint, sender) { KeyEpoch = request.KeyEpoch };
 
-    /// <summary>True for a status which says that a request was executed. Only such a reply has a <see cref="RequestDigest"/>.</summary>
+    /// <summary>
+    /// True for a status which says that a request was executed. Only such a reply has a <see cref="RequestDigest"/>.
+    /// </summary>
     public static bool IsExecution(ReplyStatus status) => status is ReplyStatus.Executed or ReplyStatus.ResultDropped;
 
     /// <summary>True for a status that only advises the client. The request may still be executed.</summary>
     public static bool IsHint(ReplyStatus status) => status is ReplyStatus.Busy or ReplyStatus.NotPrimary;
 
-    /// <summary>The <see cref="Core.Request.ComputeDigest">digest</see> of the request that was executed under this id; zero if none was.</summary>
+    /// <summary>
+    /// The <see cref="Core.Request.ComputeDigest">digest</see> of the request that was executed under this id; zero if
+    /// none was.
+    /// </summary>
     public Digest RequestDigest { get; init; }
 
     /// <summary>The length of its body on the wire.</summary>
-    public int BodyBytes => MessageEncoding.ReplyBodyBytesMin + Results.Length + (IsExecution(Status) ? Digest.Bytes : 0);
+    public int BodyBytes =>
+        MessageEncoding.MinReplyBodyBytes + Results.Length + (IsExecution(Status) ? Digest.Bytes : 0);
 
-    /// <summary>The epoch of the client's session key for sealing this reply, or 0 if it must be signed. Not part of the message
-    /// (<see cref="Request.KeyEpoch"/>).</summary>
+    /// <summary>
+    /// The epoch of the client's session key for sealing this reply, or 0 if it must be signed. Not part of the message
+    /// (<see cref="Request.KeyEpoch"/>).
+    /// </summary>
     public long KeyEpoch { get; init; }
 
     /// <inheritdoc/>

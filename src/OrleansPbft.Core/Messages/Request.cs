@@ -3,8 +3,12 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨REQUEST, s, m, o*⟩: one numbered request of one client session, carrying a bundle of 1 .. B operations.</summary>
-/// <remarks>Immutable. Peers digest and verify <see cref="Envelope"/>, the bytes that the client signed, never a re-encoding.</remarks>
+/// <summary>
+/// ⟨REQUEST, s, m, o*⟩: one numbered request of one client session, carrying a bundle of 1 .. B operations.
+/// </summary>
+/// <remarks>
+/// Immutable. Peers digest and verify <see cref="Envelope"/>, the bytes that the client signed, never a re-encoding.
+/// </remarks>
 internal sealed class Request : IClientMessage
 {
     /// <summary>Describes a request whose signature the host has verified.</summary>
@@ -21,12 +25,16 @@ internal sealed class Request : IClientMessage
     /// <summary>The bundle, in order: 1 .. B operations, each opaque to the protocol.</summary>
     public ImmutableArray<ReadOnlyMemory<byte>> Operations { get; }
 
-    /// <summary>SHA-256 of the bundle: count (u32) ‖ count × (length (u32) ‖ operation). A reply names it, because <see cref="Id"/> can come twice: two
-    /// programs with one key may draw the same session, and a faulty client may use a number twice.</summary>
+    /// <summary>
+    /// SHA-256 of the bundle: count (u32) ‖ count × (length (u32) ‖ operation). A reply names it, because
+    /// <see cref="Id"/> can come twice: two programs with one key may draw the same session, and a faulty client may
+    /// use a number twice.
+    /// </summary>
     public Digest ComputeDigest()
     {
         var length = sizeof(uint);
-        foreach (var operation in Operations) length += sizeof(uint) + operation.Length;
+        foreach (var operation in Operations)
+            length += sizeof(uint) + operation.Length;
         var rented = ArrayPool<byte>.Shared.Rent(length);
         var writer = new WireWriter(rented);
         writer.WriteLength(Operations.Length);
@@ -44,7 +52,10 @@ internal sealed class Request : IClientMessage
     /// <summary>The signed envelope exactly as received.</summary>
     public ReadOnlyMemory<byte> Envelope { get; }
 
-    /// <summary>The epoch of the client's session key, if the request came with a good MAC for this replica: the answer can use the same key. 0 if the answer must be signed. Only this replica knows it; it is not part of the message.</summary>
+    /// <summary>
+    /// The epoch of the client's session key, if the request came with a good MAC for this replica: the answer can use
+    /// the same key. 0 if the answer must be signed. Only this replica knows it; it is not part of the message.
+    /// </summary>
     public long KeyEpoch { get; init; }
 
     ClientId IClientMessage.Client => Id.Client;

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨STABLE-CHECKPOINT, C, i⟩: replica i sends the certificate of its stable checkpoint to a peer that is behind.</summary>
+/// <summary>
+/// ⟨STABLE-CHECKPOINT, C, i⟩: replica i sends the certificate of its stable checkpoint to a peer that is behind.
+/// </summary>
 /// <param name="Certificate">C.</param>
 /// <param name="Sender">i.</param>
 internal sealed record StableCheckpoint(CheckpointCertificate Certificate, ReplicaId Sender) : IPeerMessage

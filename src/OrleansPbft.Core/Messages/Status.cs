@@ -2,14 +2,22 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨STATUS, v, g, a, h, e, p, o, z, y, i⟩: where replica i stands. Peers answer with exactly what it lacks, and tell a learner
-/// what it must know.</summary>
+/// <summary>
+/// ⟨STATUS, v, g, a, h, e, p, o, z, y, i⟩: where replica i stands. Peers answer with exactly what it lacks, and tell a
+/// learner what it must know.
+/// </summary>
 /// <param name="View">The view that it is in or changes to.</param>
 /// <param name="IsActive">a: whether it has the NEW-VIEW of that view; always in view 0.</param>
 /// <param name="StableCheckpoint">h, its last stable checkpoint.</param>
 /// <param name="LastExecuted">e, the last sequence number it executed.</param>
 /// <param name="Sender">i.</param>
-internal sealed record Status(View View, bool IsActive, SequenceNumber StableCheckpoint, SequenceNumber LastExecuted, ReplicaId Sender) : IPeerMessage
+internal sealed record Status(
+    View View,
+    bool IsActive,
+    SequenceNumber StableCheckpoint,
+    SequenceNumber LastExecuted,
+    ReplicaId Sender
+) : IPeerMessage
 {
     /// <summary>g: how many views it has given up, from v on.</summary>
     public long ViewsGivenUp { get; init; }
@@ -32,7 +40,10 @@ internal sealed record Status(View View, bool IsActive, SequenceNumber StableChe
     /// <summary>True when i never heard of any other incarnation of that learner than y.</summary>
     public bool Vouches { get; init; }
 
-    /// <summary>If it vouches: for each replica, the first incarnation that i heard of, with i's own among them. 0 where it heard of none.</summary>
+    /// <summary>
+    /// If it vouches: for each replica, the first incarnation that i heard of, with i's own among them. 0 where it
+    /// heard of none.
+    /// </summary>
     public ImmutableArray<long> Incarnations { get; init; } = [];
 
     /// <inheritdoc/>
@@ -57,7 +68,8 @@ internal sealed record Status(View View, bool IsActive, SequenceNumber StableChe
         writer.WriteInt64(Incarnation);
         writer.WriteInt64(Echo);
         writer.WriteByte(Vouches ? (byte)1 : (byte)0);
-        foreach (var incarnation in Incarnations) writer.WriteInt64(incarnation);
+        foreach (var incarnation in Incarnations)
+            writer.WriteInt64(incarnation);
     }
 
     /// <inheritdoc/>

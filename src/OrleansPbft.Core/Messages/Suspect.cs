@@ -1,8 +1,12 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨SUSPECT, v, t, g, i⟩: at time t, replica i finds that view v does not work. It goes on working in the view.</summary>
-/// <remarks>A suspicion is a lease, unless it is final. The replica repeats it with a later t while the cause lasts, and each message counts only for
-/// a short while. So an old one is worth nothing.</remarks>
+/// <summary>
+/// ⟨SUSPECT, v, t, g, i⟩: at time t, replica i finds that view v does not work. It goes on working in the view.
+/// </summary>
+/// <remarks>
+/// A suspicion is a lease, unless it is final. The replica repeats it with a later t while the cause lasts, and each
+/// message counts only for a short while. So an old one is worth nothing.
+/// </remarks>
 /// <param name="View">v.</param>
 /// <param name="Sender">i.</param>
 internal sealed record Suspect(View View, ReplicaId Sender) : IPeerMessage

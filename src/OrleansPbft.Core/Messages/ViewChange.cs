@@ -2,16 +2,23 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>An entry of P or Q: a digest that a replica prepared, or pre-prepared, at n, and the latest view in which it did.</summary>
+/// <summary>
+/// An entry of P or Q: a digest that a replica prepared, or pre-prepared, at n, and the latest view in which it did.
+/// </summary>
 /// <param name="Sequence">n.</param>
 /// <param name="Digest">d.</param>
 /// <param name="View">v.</param>
 internal readonly record struct LogEntry(SequenceNumber Sequence, Digest Digest, View View);
 
-/// <summary>⟨VIEW-CHANGE, v, C, P, Q, i⟩: replica i has left all views before v, and says what it knows (TOCS 2002, section 4.5).</summary>
+/// <summary>
+/// ⟨VIEW-CHANGE, v, C, P, Q, i⟩: replica i has left all views before v, and says what it knows (TOCS 2002, section
+/// 4.5).
+/// </summary>
 /// <param name="View">v.</param>
 /// <param name="Certificate">C: the proof of its stable checkpoint h.</param>
-/// <param name="Prepared">P, in ascending order of n. It names at most one digest for each n: the one that prepared last.</param>
+/// <param name="Prepared">
+/// P, in ascending order of n. It names at most one digest for each n: the one that prepared last.
+/// </param>
 /// <param name="PrePrepared">Q, in ascending order of n and digest.</param>
 /// <param name="Sender">i.</param>
 /// <param name="Envelope">The signed bytes as received, which a NEW-VIEW includes. Empty in one's own message.</param>
@@ -21,10 +28,11 @@ internal sealed record ViewChange(
     ImmutableArray<LogEntry> Prepared,
     ImmutableArray<LogEntry> PrePrepared,
     ReplicaId Sender,
-    ReadOnlyMemory<byte> Envelope = default) : IPeerMessage
+    ReadOnlyMemory<byte> Envelope = default
+) : IPeerMessage
 {
     /// <summary>The most digests that Q names for one n. Those of the latest views stay.</summary>
-    public const int PrePreparedMax = 4;
+    public const int MaxPrePrepared = 4;
 
     /// <summary>h.</summary>
     public SequenceNumber StableCheckpoint => Certificate.Sequence;
@@ -47,16 +55,21 @@ internal sealed record ViewChange(
     {
         var from = FirstAt(PrePrepared, sequence);
         var to = from;
-        while (to < PrePrepared.Length && PrePrepared[to].Sequence == sequence) to++;
+        while (to < PrePrepared.Length && PrePrepared[to].Sequence == sequence)
+            to++;
         return PrePrepared.AsSpan(from, to - from);
     }
 
-    /// <summary>Returns true when P or Q names <paramref name="digest"/> at <paramref name="sequence"/>. The sender then has that batch.</summary>
+    /// <summary>
+    /// Returns true when P or Q names <paramref name="digest"/> at <paramref name="sequence"/>. The sender then has
+    /// that batch.
+    /// </summary>
     public bool Names(SequenceNumber sequence, Digest digest)
     {
         foreach (ref readonly var entry in PrePreparedAt(sequence))
         {
-            if (entry.Digest == digest) return true;
+            if (entry.Digest == digest)
+                return true;
         }
 
         return PreparedAt(sequence)?.Digest == digest;
@@ -73,7 +86,9 @@ internal sealed record ViewChange(
 
     /// <summary>Returns true when both say the same. Their signatures may differ.</summary>
     public bool SaysTheSame(ViewChange other) =>
-        View == other.View && Certificate.Id == other.Certificate.Id && Sender == other.Sender
+        View == other.View
+        && Certificate.Id == other.Certificate.Id
+        && Sender == other.Sender
         && Prepared.AsSpan().SequenceEqual(other.Prepared.AsSpan())
         && PrePrepared.AsSpan().SequenceEqual(other.PrePrepared.AsSpan());
 
@@ -83,8 +98,10 @@ internal sealed record ViewChange(
         while (low < high)
         {
             var middle = (low + high) / 2;
-            if (entries[middle].Sequence < sequence) low = middle + 1;
-            else high = middle;
+            if (entries[middle].Sequence < sequence)
+                low = middle + 1;
+            else
+                high = middle;
         }
 
         return low;

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Which of the two votes a <see cref="Vote"/> is. The numbers are those of <see cref="MessageKind"/>.</summary>
+/// <summary>
+/// Which of the two votes a <see cref="Vote"/> is. The numbers are those of <see cref="MessageKind"/>.
+/// </summary>
 internal enum VotePhase : byte
 {
     /// <summary>⟨PREPARE, v, n, d, i⟩: backup i accepted the primary's proposal of d at (v, n).</summary>
@@ -10,13 +12,21 @@ internal enum VotePhase : byte
     Commit = MessageKind.Commit,
 }
 
-/// <summary>A PREPARE or a COMMIT (PBFT 4.2). Most messages are votes, so this is a value and costs no allocation.</summary>
+/// <summary>
+/// A PREPARE or a COMMIT (PBFT 4.2). Most messages are votes, so this is a value and costs no allocation.
+/// </summary>
 /// <param name="Phase">PREPARE or COMMIT.</param>
 /// <param name="View">v.</param>
 /// <param name="Sequence">n.</param>
 /// <param name="Digest">d, the digest of the batch voted for.</param>
 /// <param name="Sender">i, whose vote it is.</param>
-internal readonly record struct Vote(VotePhase Phase, View View, SequenceNumber Sequence, Digest Digest, ReplicaId Sender)
+internal readonly record struct Vote(
+    VotePhase Phase,
+    View View,
+    SequenceNumber Sequence,
+    Digest Digest,
+    ReplicaId Sender
+)
 {
     /// <inheritdoc/>
     public override string ToString() =>

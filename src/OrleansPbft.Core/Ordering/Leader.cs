@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The ordering role of a replica as a state machine. It queues requests, forms batches, assigns sequence numbers and proposes.</summary>
+/// <summary>
+/// The ordering role of a replica as a state machine. It queues requests, forms batches, assigns sequence numbers and
+/// proposes.
+/// </summary>
 /// <remarks>
 /// It is active only while its replica is the primary of an active view. Its requests come from the replica's
 /// <see cref="RequestPool"/>, which keeps each until it is executed, and repeats what the leader may have lost.
@@ -26,7 +29,9 @@ internal sealed class Leader
     private Instant _now;
     private long _wallAhead; // microseconds that the wall clock is ahead of _now
     private int _expected; // how many requests may be ready soon after the last execution; see RequestQueue.Expect
-    private (int Ready, Instant Began, Instant GrewAt)? _stream; // while it waits for many sessions: how many requests were ready when it last grew enough
+
+    // While it waits for many sessions: how many requests were ready when it last grew enough.
+    private (int Ready, Instant Began, Instant GrewAt)? _stream;
     private Instant _executedAt; // when a batch was last executed
     private TimeSpan _lastTook; // how long the last batch took, from its proposal to its execution
     private Instant _wakeAt = Instant.Never;
@@ -38,7 +43,7 @@ internal sealed class Leader
         _self = self;
         _options = options;
         _load = new(period: options.RequestTimeout / 20);
-        _sessions = new(period: options.RequestTimeout / 20, options.BatchMax);
+        _sessions = new(period: options.RequestTimeout / 20, options.MaxBatchSize);
         _window = new(options);
     }
 
@@ -55,38 +60,60 @@ internal sealed class Leader
     public void Step(Instant now, in LeaderInput input, Outbox outbox)
     {
         ArgumentNullException.ThrowIfNull(outbox);
-        if (now > _now) _now = now;
+        if (now > _now)
+            _now = now;
         _load.Count(_now);
 
         switch (input.Kind)
         {
-            case LeaderInputKind.Order: OnOrder(input.Request); break;
-            case LeaderInputKind.Update: OnUpdate(input.Update); break;
-            case LeaderInputKind.Tick: _wakeAt = Instant.Never; break;
-            case LeaderInputKind.WallClock: _wallAhead = input.WallTime.Microseconds - _now.Microseconds; break;
-            case LeaderInputKind.Close: IsClosed = true; break;
-            default: return;
+            case LeaderInputKind.Order:
+                OnOrder(input.Request);
+                break;
+            case LeaderInputKind.Update:
+                OnUpdate(input.Update);
+                break;
+            case LeaderInputKind.Tick:
+                _wakeAt = Instant.Never;
+                break;
+            case LeaderInputKind.WallClock:
+                _wallAhead = input.WallTime.Microseconds - _now.Microseconds;
+                break;
+            case LeaderInputKind.Close:
+                IsClosed = true;
+                break;
+            default:
+                return;
         }
 
-        while (IsTimeToPropose(outbox)) Propose(outbox);
+        while (IsTimeToPropose(outbox))
+            Propose(outbox);
         _load.Tell(isIdle: _outstanding.Count == 0 && (_stream is null || _queue.Count == 0));
     }
 
     private void OnOrder(Request request)
     {
-        if (!_leads || _queue.Count >= 2L * _options.PendingMax) return; // not ours to order, or more than our replica can have waiting; it hands them over again
-        if (!_known.Add(request.Id)) return; // queued or proposed already
+        // Not ours to order, or more than our replica can have waiting; it hands them over again.
+        if (!_leads || _queue.Count >= 2L * _options.MaxPendingRequests)
+            return;
+        if (!_known.Add(request.Id))
+            return; // queued or proposed already
         _queue.Add(request, _now);
         _sessions.Count(request.Id.Session, _now);
     }
 
-    /// <summary>Takes the replica's new position. Proposals that it executed are done, and a new view starts with an empty queue.</summary>
+    /// <summary>
+    /// Takes the replica's new position. Proposals that it executed are done, and a new view starts with an empty
+    /// queue.
+    /// </summary>
     private void OnUpdate(LeaderUpdate update)
     {
-        if (update.View < _view) return;
+        if (update.View < _view)
+            return;
         if (update.View != _view || update.IsPrimary != _leads)
         {
-            if (update.View != _view || update.NextSequence > _next) _next = update.NextSequence; // updates can overtake each other, and nothing may be proposed twice in a view
+            // Updates can overtake each other, and nothing may be proposed twice in a view.
+            if (update.View != _view || update.NextSequence > _next)
+                _next = update.NextSequence;
             _view = update.View;
             _leads = update.IsPrimary;
             _queue.Clear();
@@ -94,16 +121,21 @@ internal sealed class Leader
             _outstanding.Clear();
             _window = new(_options);
             (_expected, _stream) = (0, null);
-            _lastTook = _options.BatchDelayMax;
+            _lastTook = _options.MaxBatchDelay;
         }
 
-        if (update.LastExecuted > _lastExecuted) _lastExecuted = update.LastExecuted;
-        if (update.StableCheckpoint > _stableCheckpoint) _stableCheckpoint = update.StableCheckpoint;
-        if (update.Evicted is { } evicted) _queue.Drop(evicted, _known);
+        if (update.LastExecuted > _lastExecuted)
+            _lastExecuted = update.LastExecuted;
+        if (update.StableCheckpoint > _stableCheckpoint)
+            _stableCheckpoint = update.StableCheckpoint;
+        if (update.Evicted is { } evicted)
+            _queue.Drop(evicted, _known);
         Finish(update.Deferred);
     }
 
-    /// <summary>Removes the executed proposals from the outstanding ones. Their deferred requests go back into the queue.</summary>
+    /// <summary>
+    /// Removes the executed proposals from the outstanding ones. Their deferred requests go back into the queue.
+    /// </summary>
     private void Finish(IReadOnlySet<RequestId>? deferred)
     {
         var before = _outstanding.Count;
@@ -118,42 +150,61 @@ internal sealed class Leader
             {
                 _known.Remove(request.Id);
                 _queue.Finish(request.Id, until: _now.Plus(2 * _lastTook));
-                if (deferred?.Contains(request.Id) == true) (toTakeBack ??= []).Push(request);
+                if (deferred?.Contains(request.Id) == true)
+                    (toTakeBack ??= []).Push(request);
             }
         }
 
         while (toTakeBack is not null && toTakeBack.TryPop(out var request))
         {
-            if (_known.Add(request.Id)) _queue.TakeBack(request, _now);
+            if (_known.Add(request.Id))
+                _queue.TakeBack(request, _now);
         }
 
-        if (_outstanding.Count == before) return;
+        if (_outstanding.Count == before)
+            return;
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
         _expected = _queue.Expect();
     }
 
-    /// <summary>Decides whether to propose now (ADR 0017): when a batch is full, when nothing is in flight, or when the oldest request has
-    /// waited as long as the last batch took, but at most <see cref="ProtocolOptions.BatchDelayMax"/>. Right after a batch is executed, its clients
-    /// usually ask again, so the leader waits briefly for them. While the requests of many sessions stream in, it waits for all of them (ADR 0033).</summary>
-    /// <remarks>Never more than <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, and none is beyond the window.</remarks>
+    /// <summary>
+    /// Decides whether to propose now (ADR 0017): when a batch is full, when nothing is in flight, or when the oldest
+    /// request has waited as long as the last batch took, but at most <see cref="ProtocolOptions.MaxBatchDelay"/>.
+    /// Right after a batch is executed, its clients usually ask again, so the leader waits briefly for them. While the
+    /// requests of many sessions stream in, it waits for all of them (ADR 0033).
+    /// </summary>
+    /// <remarks>
+    /// Never more than <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, and none is beyond the window.
+    /// </remarks>
     private bool IsTimeToPropose(Outbox outbox)
     {
-        if (!_leads || _outstanding.Count >= _options.Pipeline || _window.Room == 0) return false;
-        if (_next > _stableCheckpoint.Plus(_options.LogWindow)) return false;
-        if (IsClosed) return (_next.Value - 1) % _options.CheckpointInterval != 0; // empty batches, if no requests wait
-        if (Queued == 0) return false;
+        if (!_leads || _outstanding.Count >= _options.Pipeline || _window.Room == 0)
+            return false;
+        if (_next > _stableCheckpoint.Plus(_options.LogWindow))
+            return false;
+        if (IsClosed)
+            return (_next.Value - 1) % _options.CheckpointInterval != 0; // empty batches, if no requests wait
+        if (Queued == 0)
+            return false;
 
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
-        if (_queue.Ready == 0) return false; // all clients that wait have their share in flight; an update comes when that is executed
-        if (_queue.Ready >= _options.BatchMax || _queue.ReadyBytes >= _options.BatchBytesMax) return true;
+        // All clients that wait have their share in flight; an update comes when that is executed.
+        if (_queue.Ready == 0)
+            return false;
+        if (_queue.Ready >= _options.MaxBatchSize || _queue.ReadyBytes >= _options.MaxBatchBytes)
+            return true;
         var since = _queue.ReadySince;
-        var hold = _lastTook < _options.BatchDelayMax ? _lastTook : _options.BatchDelayMax;
-        if (Math.Max(_queue.Ready, _expected) >= RequestQueue.BatchWorth && _queue.Ready < _sessions.Size) return IsDue(StreamEnds(hold), outbox);
+        var hold = _lastTook < _options.MaxBatchDelay ? _lastTook : _options.MaxBatchDelay;
+        if (Math.Max(_queue.Ready, _expected) >= RequestQueue.BatchWorth && _queue.Ready < _sessions.Size)
+            return IsDue(StreamEnds(hold), outbox);
         if (_outstanding.Count == 0)
         {
-            if (_queue.Ready >= _expected) return true;
-            if (since == Instant.Never || since < _executedAt) since = _executedAt;
-            else if (since >= _executedAt.Plus(2 * hold)) return true; // no more requests are expected
+            if (_queue.Ready >= _expected)
+                return true;
+            if (since == Instant.Never || since < _executedAt)
+                since = _executedAt;
+            else if (since >= _executedAt.Plus(2 * hold))
+                return true; // no more requests are expected
         }
         else if (since == Instant.Never)
         {
@@ -163,20 +214,32 @@ internal sealed class Leader
         return IsDue(since.Plus(hold), outbox);
     }
 
-    /// <summary>When to stop waiting for many sessions: once a batch's time brings less than a batch is worth, and at the latest after the longest delay.</summary>
-    /// <remarks>Only ready requests prolong the wait, and this wait counts as busy. So one client prolongs it by no more than its share.</remarks>
+    /// <summary>
+    /// When to stop waiting for many sessions: once a batch's time brings less than a batch is worth, and at the latest
+    /// after the longest delay.
+    /// </summary>
+    /// <remarks>
+    /// Only ready requests prolong the wait, and this wait counts as busy. So one client prolongs it by no more than
+    /// its share.
+    /// </remarks>
     private Instant StreamEnds(TimeSpan hold)
     {
         var stream = _stream ?? (_queue.Ready, _now, _now);
-        if (_queue.Ready >= stream.Ready + RequestQueue.BatchWorth) (stream.Ready, stream.GrewAt) = (_queue.Ready, _now);
+        if (_queue.Ready >= stream.Ready + RequestQueue.BatchWorth)
+            (stream.Ready, stream.GrewAt) = (_queue.Ready, _now);
         _stream = stream;
-        var pause = _outstanding.Count > 0 ? Instant.Never : (stream.GrewAt > _executedAt ? stream.GrewAt : _executedAt).Plus(hold); // those in flight will ask again too
-        return Instant.Min(pause, stream.Began.Plus(_options.BatchDelayMax));
+        // Those in flight will ask again too.
+        var pause =
+            _outstanding.Count > 0
+                ? Instant.Never
+                : (stream.GrewAt > _executedAt ? stream.GrewAt : _executedAt).Plus(hold);
+        return Instant.Min(pause, stream.Began.Plus(_options.MaxBatchDelay));
     }
 
     private bool IsDue(Instant due, Outbox outbox)
     {
-        if (due <= _now) return true;
+        if (due <= _now)
+            return true;
         if (due < _wakeAt)
         {
             _wakeAt = due;
@@ -186,31 +249,48 @@ internal sealed class Leader
         return false;
     }
 
-    /// <summary>Forms the next batch and proposes it. The proposal is made durable first, then sent to every replica, our own included.</summary>
+    /// <summary>
+    /// Forms the next batch and proposes it. The proposal is made durable first, then sent to every replica, our own
+    /// included.
+    /// </summary>
     private void Propose(Outbox outbox)
     {
         // Our own clock, and no earlier batch's time: the log may hold any time that a faulty primary invented.
-        var timestamp = new Instant(Math.Clamp(_now.Microseconds + _wallAhead, 0, WireLimits.TimestampMax));
+        var timestamp = new Instant(Math.Clamp(_now.Microseconds + _wallAhead, 0, WireLimits.MaxTimestamp));
         var batch = BatchEncoding.Encode(timestamp, TakeBatch());
         var proposal = new PrePrepare(_view, _next, batch, _self);
-        Invariant.Require(!_outstanding.Any(one => one.Proposal.Sequence >= _next), "nothing is proposed twice in a view");
+        Invariant.Require(
+            !_outstanding.Any(one => one.Proposal.Sequence >= _next),
+            "nothing is proposed twice in a view"
+        );
         _next = _next.Next;
         _stream = null;
         _outstanding.Enqueue((proposal, _window.Add(batch.Encoding.Length, _now)));
 
-        outbox.Add(Effect.Report(ProtocolEventKind.Proposed, _view, proposal.Sequence, batch.Digest, _self, batch.Requests.Length, batch));
+        outbox.Add(
+            Effect.Report(
+                ProtocolEventKind.Proposed,
+                _view,
+                proposal.Sequence,
+                batch.Digest,
+                _self,
+                batch.Requests.Length,
+                batch
+            )
+        );
         outbox.Add(Effect.Persist(JournalRecordKind.PrePrepared, _view, proposal.Sequence, batch.Digest, proposal));
         outbox.Add(Effect.Broadcast(proposal));
     }
 
     private ImmutableArray<Request> TakeBatch()
     {
-        var requests = ImmutableArray.CreateBuilder<Request>(Math.Min(_options.BatchMax, _queue.Count));
+        var requests = ImmutableArray.CreateBuilder<Request>(Math.Min(_options.MaxBatchSize, _queue.Count));
         var (bytes, room) = (BatchEncoding.HeaderBytes, _window.Room);
-        while (requests.Count < _options.BatchMax && room > 0 && _queue.Peek() is { } request)
+        while (requests.Count < _options.MaxBatchSize && room > 0 && _queue.Peek() is { } request)
         {
             bytes += RequestQueue.BytesOf(request);
-            if (bytes > _options.BatchBytesMax && requests.Count > 0) break;
+            if (bytes > _options.MaxBatchBytes && requests.Count > 0)
+                break;
             requests.Add(_queue.Take());
             room -= request.Envelope.Length;
         }

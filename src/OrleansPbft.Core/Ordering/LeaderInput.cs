@@ -15,7 +15,9 @@ internal enum LeaderInputKind : byte
     /// <summary>Time passed.</summary>
     Tick,
 
-    /// <summary>The host's wall clock was set, or has drifted from the host's steady clock, which steps are told.</summary>
+    /// <summary>
+    /// The host's wall clock was set, or has drifted from the host's steady clock, which steps are told.
+    /// </summary>
     WallClock,
 
     /// <summary>The whole cluster is about to stop: propose up to the next checkpoint, and nothing after it.</summary>

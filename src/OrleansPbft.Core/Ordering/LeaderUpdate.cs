@@ -1,8 +1,13 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What a replica tells its own leader. It is a snapshot, so only the newest one matters. If one is lost, a client may lose a turn.</summary>
+/// <summary>
+/// What a replica tells its own leader. It is a snapshot, so only the newest one matters. If one is lost, a client may
+/// lose a turn.
+/// </summary>
 /// <param name="View">The current view.</param>
-/// <param name="IsPrimary">True if the leader leads: this replica is the primary of the view, and the view is active.</param>
+/// <param name="IsPrimary">
+/// True if the leader leads: this replica is the primary of the view, and the view is active.
+/// </param>
 /// <param name="NextSequence">The first sequence number that was free to propose when the view became active.</param>
 /// <param name="LastExecuted">The last sequence number executed here.</param>
 /// <param name="StableCheckpoint">h.</param>
@@ -11,10 +16,13 @@ internal sealed record LeaderUpdate(
     bool IsPrimary,
     SequenceNumber NextSequence,
     SequenceNumber LastExecuted,
-    SequenceNumber StableCheckpoint)
+    SequenceNumber StableCheckpoint
+)
 {
-    /// <summary>Requests that no longer wait at the replica, though this leader has not proposed them: they were executed, or never will be.
-    /// Null if there are none.</summary>
+    /// <summary>
+    /// Requests that no longer wait at the replica, though this leader has not proposed them: they were executed, or
+    /// never will be. Null if there are none.
+    /// </summary>
     public IReadOnlyList<RequestId>? Evicted { get; init; }
 
     /// <summary>Requests that were ordered, but deferred. Null if there are none.</summary>

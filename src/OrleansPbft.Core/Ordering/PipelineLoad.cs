@@ -1,8 +1,12 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Tells whether a pipeline is busy: whether something was in flight for a good part of the last period.</summary>
-/// <remarks>A quarter of the time is enough. Clients that wait for an answer before they ask again leave gaps in which nothing is in flight, however
-/// busy the processors are.</remarks>
+/// <summary>
+/// Tells whether a pipeline is busy: whether something was in flight for a good part of the last period.
+/// </summary>
+/// <remarks>
+/// A quarter of the time is enough. Clients that wait for an answer before they ask again leave gaps in which nothing
+/// is in flight, however busy the processors are.
+/// </remarks>
 internal sealed class PipelineLoad(TimeSpan period)
 {
     private Instant _periodBegan;
@@ -16,9 +20,11 @@ internal sealed class PipelineLoad(TimeSpan period)
     /// <summary>Counts the time since the last call.</summary>
     public void Count(Instant now)
     {
-        if (_isIdle) _idle += now.Microseconds - _last.Microseconds;
+        if (_isIdle)
+            _idle += now.Microseconds - _last.Microseconds;
         _last = now;
-        if (now < _periodBegan.Plus(period)) return;
+        if (now < _periodBegan.Plus(period))
+            return;
         IsBusy = 4 * _idle <= 3 * (now.Microseconds - _periodBegan.Microseconds);
         (_periodBegan, _idle) = (now, 0);
     }

@@ -1,24 +1,31 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Requests that wait to be ordered. Clients take turns, and so do the sessions of each client, so nobody starves because another
-/// asks for much.</summary>
+/// <summary>
+/// Requests that wait to be ordered. Clients take turns, and so do the sessions of each client, so nobody starves
+/// because another asks for much.
+/// </summary>
 /// <remarks>
-/// A turn is one request. Each further operation in it counts as <see cref="OperationBytes"/> more bytes, because it takes time however short it is.
-/// A request larger than <see cref="TurnBytes"/> puts its client in debt, and a client in debt skips turns until it has paid.
-/// So clients share bytes evenly too (deficit round robin).
-/// A client also has no more requests in flight than its <see cref="Share"/>. So one that floods does not fill every batch beside clients that ask
-/// for little.
-/// The replica bounds the queue: it hands over only what it admitted.
+/// A turn is one request. Each further operation in it counts as <see cref="OperationBytes"/> more bytes, because it
+/// takes time however short it is. A request larger than <see cref="TurnBytes"/> puts its client in debt, and a client
+/// in debt skips turns until it has paid. So clients share bytes evenly too (deficit round robin). A client also has no
+/// more requests in flight than its <see cref="Share"/>. So one that floods does not fill every batch beside clients
+/// that ask for little. The replica bounds the queue: it hands over only what it admitted.
 /// </remarks>
 internal sealed class RequestQueue
 {
     /// <summary>How many bytes a turn is worth. Requests up to this size all count the same.</summary>
     public const int TurnBytes = 4096;
 
-    /// <summary>What an operation counts for, beside its own bytes. So a turn is worth about 30 short operations, and a batch holds about 6,000.</summary>
+    /// <summary>
+    /// What an operation counts for, beside its own bytes. So a turn is worth about 30 short operations, and a batch
+    /// holds about 6,000.
+    /// </summary>
     public const int OperationBytes = 128;
 
-    /// <summary>What a batch costs by itself, whatever is in it: as much work as this many requests (ADR 0017 has the measurement).</summary>
+    /// <summary>
+    /// What a batch costs by itself, whatever is in it: as much work as this many requests (ADR 0017 has the
+    /// measurement).
+    /// </summary>
     public const int BatchWorth = 8;
 
     private readonly Dictionary<ClientId, Lane> _byClient = [];
@@ -28,39 +35,50 @@ internal sealed class RequestQueue
     /// <summary>How many requests wait.</summary>
     public int Count { get; private set; }
 
-    /// <summary>How many requests a client may have in flight, as last found by <see cref="ComputeShares"/>. Unlimited before.</summary>
+    /// <summary>
+    /// How many requests a client may have in flight, as last found by <see cref="ComputeShares"/>. Unlimited before.
+    /// </summary>
     /// <remarks>
-    /// Turns are dealt in rounds, and a client with nothing to ask for lets its turn pass. The rounds end when <see cref="BatchWorth"/> turns
-    /// have passed: that is what a batch costs by itself, and clients share this cost like everything else. So a client alone gets all it
-    /// asks for. Beside one client that asks for one request at a time, it gets nine. Beside nine or more of these, it gets one, as they do.
-    /// Clients that all ask for much get much.
+    /// Turns are dealt in rounds, and a client with nothing to ask for lets its turn pass. The rounds end when
+    /// <see cref="BatchWorth"/> turns have passed: that is what a batch costs by itself, and clients share this cost
+    /// like everything else. So a client alone gets all it asks for. Beside one client that asks for one request at a
+    /// time, it gets nine. Beside nine or more of these, it gets one, as they do. Clients that all ask for much get
+    /// much.
     /// </remarks>
     public int Share { get; private set; } = int.MaxValue;
 
-    /// <summary>How many waiting requests are within their client's share, as last found by <see cref="ComputeShares"/>.</summary>
+    /// <summary>
+    /// How many waiting requests are within their client's share, as last found by <see cref="ComputeShares"/>.
+    /// </summary>
     public int Ready { get; private set; }
 
     /// <summary>The bytes that the ready requests take in a batch.</summary>
     public long ReadyBytes { get; private set; }
 
-    /// <summary>When the oldest ready request arrived, or came within its client's share if that was later. Only clients that ask for no
-    /// more than their share count. <see cref="Instant.Never"/> if there is none.</summary>
+    /// <summary>
+    /// When the oldest ready request arrived, or came within its client's share if that was later. Only clients that
+    /// ask for no more than their share count. <see cref="Instant.Never"/> if there is none.
+    /// </summary>
     public Instant ReadySince { get; private set; } = Instant.Never;
 
     /// <summary>Adds a request behind the others of its session, or else before all others of its client.</summary>
     public void Add(Request request, Instant now, bool goesFirst = false)
     {
-        if (!_byClient.TryGetValue(request.Id.Client, out var lane)) _byClient.Add(request.Id.Client, lane = new(request.Id.Client));
+        if (!_byClient.TryGetValue(request.Id.Client, out var lane))
+            _byClient.Add(request.Id.Client, lane = new(request.Id.Client));
         lane.Add(new(request, now), goesFirst);
         Count++;
-        if (lane.HasTurn) return;
+        if (lane.HasTurn)
+            return;
         lane.HasTurn = true;
         _turns.Enqueue(lane);
     }
 
     /// <summary>Finds each client's share, and which requests are ready within it.</summary>
     /// <param name="now">The time.</param>
-    /// <param name="areShared">True if the shares apply. Otherwise a client may have any number of requests in flight.</param>
+    /// <param name="areShared">
+    /// True if the shares apply. Otherwise a client may have any number of requests in flight.
+    /// </param>
     public void ComputeShares(Instant now, bool areShared)
     {
         ForgetWhoIsGone(now);
@@ -68,7 +86,8 @@ internal sealed class RequestQueue
         (Ready, ReadyBytes, ReadySince) = (0, 0, Instant.Never);
         foreach (var lane in _byClient.Values)
         {
-            if (lane.IsEmpty) continue;
+            if (lane.IsEmpty)
+                continue;
             var ready = (int)Math.Clamp((long)ShareOf(lane) - lane.InFlight, 0, lane.Count);
             if (ready == 0)
             {
@@ -78,9 +97,12 @@ internal sealed class RequestQueue
 
             Ready += ready;
             ReadyBytes += lane.Bytes * ready / lane.Count;
-            if (ready < lane.Count) continue; // it asks for more than its share, so its requests go along with those of others
+            // It asks for more than its share, so its requests go along with those of others.
+            if (ready < lane.Count)
+                continue;
             var since = lane.OldestArrival > lane.HeldAt ? lane.OldestArrival : lane.HeldAt;
-            if (since < ReadySince) ReadySince = since;
+            if (since < ReadySince)
+                ReadySince = since;
         }
     }
 
@@ -89,16 +111,19 @@ internal sealed class RequestQueue
     {
         if (Count == 0)
         {
-            foreach (var lane in _turns) (lane.Credit, lane.HasTurn) = (1, false); // debts are owed to others that wait, and nobody does
+            // Debts are owed to others that wait, and nobody does.
+            foreach (var lane in _turns)
+                (lane.Credit, lane.HasTurn) = (1, false);
             _turns.Clear();
             return null;
         }
 
-        for (var heldBack = 0; heldBack < _turns.Count;)
+        for (var heldBack = 0; heldBack < _turns.Count; )
         {
             var lane = _turns.Peek();
             var isHeldBack = !lane.IsEmpty && lane.InFlight >= ShareOf(lane);
-            if (lane is { Credit: > 0, IsEmpty: false } && !isHeldBack) return lane.Peek().Request;
+            if (lane is { Credit: > 0, IsEmpty: false } && !isHeldBack)
+                return lane.Peek().Request;
             _turns.Dequeue();
             if (lane is { Credit: > 0, IsEmpty: true })
             {
@@ -107,7 +132,8 @@ internal sealed class RequestQueue
             }
 
             heldBack = isHeldBack ? heldBack + 1 : 0;
-            if (!isHeldBack) lane.Credit += TurnBytes;
+            if (!isHeldBack)
+                lane.Credit += TurnBytes;
             _turns.Enqueue(lane);
         }
 
@@ -118,39 +144,52 @@ internal sealed class RequestQueue
     /// <exception cref="InvalidOperationException">None waits within its client's share.</exception>
     public Request Take()
     {
-        if (Peek() is null) throw new InvalidOperationException("No request waits within its client's share.");
+        if (Peek() is null)
+            throw new InvalidOperationException("No request waits within its client's share.");
         var lane = _turns.Peek();
         var request = lane.Take().Request;
         Count--;
         lane.Credit -= Math.Max(0, BytesOf(request) - TurnBytes);
         _turns.Dequeue();
         lane.HasTurn = !lane.IsEmpty || lane.Credit <= 0;
-        if (lane.HasTurn) _turns.Enqueue(lane);
+        if (lane.HasTurn)
+            _turns.Enqueue(lane);
         return request;
     }
 
-    /// <summary>Notes that a taken request was executed. Until the given time its client counts among those that share, whether
-    /// it asks for more or not.</summary>
+    /// <summary>
+    /// Notes that a taken request was executed. Until the given time its client counts among those that share, whether
+    /// it asks for more or not.
+    /// </summary>
     public void Finish(RequestId id, Instant until)
     {
         var lane = _byClient[id.Client]; // it stays while anything of it is in flight
         lane.InFlight--;
         lane.Answered++;
-        if (lane.InFlightMax < int.MaxValue) lane.InFlightMax++;
-        if (until > lane.Until) lane.Until = until;
+        if (lane.MaxInFlight < int.MaxValue)
+            lane.MaxInFlight++;
+        if (until > lane.Until)
+            lane.Until = until;
     }
 
-    /// <summary>Takes a finished request back that was put off. It is its client's next one, so nothing new in the queue gets ahead of it.</summary>
-    /// <remarks>The client may now have one request in flight, and one more for each that is finished. Otherwise each batch would be full of its requests, of which
-    /// one is executed.</remarks>
+    /// <summary>
+    /// Takes a finished request back that was put off. It is its client's next one, so nothing new in the queue gets
+    /// ahead of it.
+    /// </summary>
+    /// <remarks>
+    /// The client may now have one request in flight, and one more for each that is finished. Otherwise each batch
+    /// would be full of its requests, of which one is executed.
+    /// </remarks>
     public void TakeBack(Request request, Instant now)
     {
         Add(request, now, goesFirst: true);
-        _byClient[request.Id.Client].InFlightMax = 1;
+        _byClient[request.Id.Client].MaxInFlight = 1;
     }
 
-    /// <summary>How many requests may be ready soon: those that are now, and one more for each that was finished since the last call, as far as its
-    /// client's share has room.</summary>
+    /// <summary>
+    /// How many requests may be ready soon: those that are now, and one more for each that was finished since the last
+    /// call, as far as its client's share has room.
+    /// </summary>
     public int Expect()
     {
         var expected = Ready;
@@ -171,7 +210,8 @@ internal sealed class RequestQueue
         var ids = requests.ToHashSet();
         foreach (var client in requests.Select(static id => id.Client).Distinct())
         {
-            if (_byClient.TryGetValue(client, out var lane)) Count -= lane.Drop(ids, known);
+            if (_byClient.TryGetValue(client, out var lane))
+                Count -= lane.Drop(ids, known);
         }
     }
 
@@ -183,46 +223,58 @@ internal sealed class RequestQueue
         (Share, Ready, ReadyBytes, ReadySince) = (int.MaxValue, 0, 0, Instant.Never);
     }
 
-    private int ShareOf(Lane lane) => Math.Min(Share, lane.InFlightMax);
+    private int ShareOf(Lane lane) => Math.Min(Share, lane.MaxInFlight);
 
     private void ForgetWhoIsGone(Instant now)
     {
         foreach (var lane in _byClient.Values)
         {
-            if (!lane.HasTurn && lane.InFlight == 0 && lane.Until < now) _gone.Add(lane);
+            if (!lane.HasTurn && lane.InFlight == 0 && lane.Until < now)
+                _gone.Add(lane);
         }
 
-        foreach (var lane in _gone) _byClient.Remove(lane.Client);
+        foreach (var lane in _gone)
+            _byClient.Remove(lane.Client);
         _gone.Clear();
     }
 
     private int FindShare()
     {
         var least = int.MaxValue;
-        foreach (var lane in _byClient.Values) least = Math.Min(least, lane.Demand);
+        foreach (var lane in _byClient.Values)
+            least = Math.Min(least, lane.Demand);
 
-        Span<int> asking = stackalloc int[BatchWorth]; // how many clients ask for the least, for one more than that, and so on
+        // How many clients ask for the least, for one more than that, and so on.
+        Span<int> asking = stackalloc int[BatchWorth];
         asking.Clear();
         foreach (var lane in _byClient.Values)
         {
-            if (lane.Demand - least < BatchWorth) asking[lane.Demand - least]++;
+            if (lane.Demand - least < BatchWorth)
+                asking[lane.Demand - least]++;
         }
 
-        // When the share grows by one, every client that asks for no more than the old share lets one more turn pass. The share never exceeds least + BatchWorth.
+        // When the share grows by one, every client that asks for no more than the old share lets one more turn pass.
+        // The share never exceeds least + BatchWorth.
         var (share, passing, passed) = (least, 0, 0);
         while (share - least < BatchWorth)
         {
             passing += asking[share - least];
             passed += passing;
-            if (passed > BatchWorth) break;
+            if (passed > BatchWorth)
+                break;
             share++;
         }
 
         return Math.Max(1, share);
     }
 
-    /// <summary>How much of a batch a request takes: its bytes, and something for each operation after the first.</summary>
-    public static int BytesOf(Request request) => BatchEncoding.RequestHeaderBytes + request.Envelope.Length + (Math.Max(0, request.Operations.Length - 1) * OperationBytes);
+    /// <summary>
+    /// How much of a batch a request takes: its bytes, and something for each operation after the first.
+    /// </summary>
+    public static int BytesOf(Request request) =>
+        BatchEncoding.RequestHeaderBytes
+        + request.Envelope.Length
+        + (Math.Max(0, request.Operations.Length - 1) * OperationBytes);
 
     /// <summary>What waits of one client: a queue for each session. The sessions take turns.</summary>
     private sealed class Lane(ClientId client)
@@ -244,9 +296,11 @@ internal sealed class RequestQueue
         public int InFlight { get; set; }
 
         /// <summary>See <see cref="TakeBack"/>.</summary>
-        public int InFlightMax { get; set; } = int.MaxValue;
+        public int MaxInFlight { get; set; } = int.MaxValue;
 
-        /// <summary>How many were finished since the last <see cref="Expect"/>. The client may soon ask for as many more.</summary>
+        /// <summary>
+        /// How many were finished since the last <see cref="Expect"/>. The client may soon ask for as many more.
+        /// </summary>
         public int Answered { get; set; }
 
         /// <summary>How many requests the client has at a time, waiting or in flight.</summary>
@@ -269,7 +323,8 @@ internal sealed class RequestQueue
         public void Add(Queued queued, bool goesFirst)
         {
             var session = queued.Request.Id.Session;
-            if (!_bySession.TryGetValue(session, out var turn)) _bySession.Add(session, turn = _turns.AddLast(new LinkedList<Queued>()));
+            if (!_bySession.TryGetValue(session, out var turn))
+                _bySession.Add(session, turn = _turns.AddLast(new LinkedList<Queued>()));
             if (goesFirst)
             {
                 turn.Value.AddFirst(queued.InLine);
@@ -317,7 +372,8 @@ internal sealed class RequestQueue
             Bytes -= BytesOf(queued.Request);
             var line = queued.InLine.List!;
             line.Remove(queued.InLine);
-            if (line.Count == 0 && _bySession.Remove(queued.Request.Id.Session, out var turn)) _turns.Remove(turn);
+            if (line.Count == 0 && _bySession.Remove(queued.Request.Id.Session, out var turn))
+                _turns.Remove(turn);
         }
     }
 

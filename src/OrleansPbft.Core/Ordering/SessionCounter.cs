@@ -1,9 +1,14 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Counts how many sessions have asked lately. Most of them ask again once they are answered, so a leader can expect that many requests.</summary>
-/// <param name="period">How long a session counts: at least this long after its last request, and less than twice as long.</param>
-/// <param name="sizeMax">How many sessions are counted, at most.</param>
-internal sealed class SessionCounter(TimeSpan period, int sizeMax)
+/// <summary>
+/// Counts how many sessions have asked lately. Most of them ask again once they are answered, so a leader can expect
+/// that many requests.
+/// </summary>
+/// <param name="period">
+/// How long a session counts: at least this long after its last request, and less than twice as long.
+/// </param>
+/// <param name="maxSize">How many sessions are counted, at most.</param>
+internal sealed class SessionCounter(TimeSpan period, int maxSize)
 {
     private readonly HashSet<SessionId> _asked = [];
     private int _askedBefore;
@@ -20,6 +25,7 @@ internal sealed class SessionCounter(TimeSpan period, int sizeMax)
             _periodEnds = now.Plus(period);
         }
 
-        if (_asked.Count < sizeMax) _asked.Add(session);
+        if (_asked.Count < maxSize)
+            _asked.Add(session);
     }
 }

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Decides when a view ends. It is a view synchronizer with the two steps of Bracha's broadcast (ADR 0034).</summary>
+/// <summary>
+/// Decides when a view ends. It is a view synchronizer with the two steps of Bracha's broadcast (ADR 0034).
+/// </summary>
 /// <remarks>
 /// A replica that finds fault with its view broadcasts SUSPECT, and keeps working. When f + 1 replicas suspect the view
 /// at the same time, it gives the view up for good. When q have given it up, it leaves. So wherever one correct replica
@@ -13,7 +15,9 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
     private readonly ViewTimers _timers = new(context.Options);
     private readonly (View View, Instant Until)[] _suspicions = new (View, Instant)[context.Options.Cluster.Replicas];
-    private readonly View[] _wanted = new View[context.Options.Cluster.Replicas]; // each has given up all views before this
+
+    // Each has given up all views before this.
+    private readonly View[] _wanted = new View[context.Options.Cluster.Replicas];
     private View _timedView; // the view that the timers run for
     private SuspicionCause _cause; // why this replica suspects the current view
     private Instant _repeatAt = Instant.Never;
@@ -44,13 +48,15 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     {
         _timedView = Replica.View;
         _timers.Listen(Now);
-        if (!Replica.IsActive) _timers.OnNewView();
+        if (!Replica.IsActive)
+            _timers.OnNewView();
     }
 
     /// <summary>Notes that a peer is running, and has given up all views before <paramref name="wanted"/>.</summary>
     public void OnHeard(ReplicaId peer, View wanted)
     {
-        if (peer == Self) return;
+        if (peer == Self)
+            return;
         _timers.OnHeard(peer, Now);
         NoteWanted(peer, wanted);
     }
@@ -62,38 +68,49 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
     public void OnEquivocation() => _primaryEquivocated = true;
 
-    /// <summary>Handles a SUSPECT. A final one counts for ever. Any other counts for one lease, if it is recent.</summary>
+    /// <summary>
+    /// Handles a SUSPECT. A final one counts for ever. Any other counts for one lease, if it is recent.
+    /// </summary>
     /// <remarks>Otherwise a Byzantine replica could collect old suspicions, and replay them together.</remarks>
     public void OnSuspect(Suspect suspect)
     {
         var age = Int128.Abs((Int128)suspect.At.Microseconds - Context.Clock.WallTime.Microseconds);
         var reason =
-            suspect.View < Replica.View ? IgnoreReason.OtherView :
-            suspect.IsFinal ? IgnoreReason.None :
-            suspect.View < _suspicions[suspect.Sender.Index].View ? IgnoreReason.Duplicate :
-            age > (Int128)Options.TimestampSkewMax.TotalMicroseconds + (Int128)Lease.TotalMicroseconds ? IgnoreReason.TimestampOutOfBounds :
-            IgnoreReason.None;
+            suspect.View < Replica.View ? IgnoreReason.OtherView
+            : suspect.IsFinal ? IgnoreReason.None
+            : suspect.View < _suspicions[suspect.Sender.Index].View ? IgnoreReason.Duplicate
+            : age > (Int128)Options.MaxTimestampSkew.TotalMicroseconds + (Int128)Lease.TotalMicroseconds
+                ? IgnoreReason.TimestampOutOfBounds
+            : IgnoreReason.None;
         if (reason != IgnoreReason.None)
         {
             Ignore(reason, suspect.Sender);
             return;
         }
 
-        if (!suspect.IsFinal) _suspicions[suspect.Sender.Index] = (suspect.View, Now.Plus(Lease));
+        if (!suspect.IsFinal)
+            _suspicions[suspect.Sender.Index] = (suspect.View, Now.Plus(Lease));
         OnHeard(suspect.Sender, suspect.IsFinal ? suspect.View.Next : suspect.View);
     }
 
-    /// <summary>Notes progress. Re-proposals count only once all are executed, or slow replicas could vote on them for ever.</summary>
+    /// <summary>
+    /// Notes progress. Re-proposals count only once all are executed, or slow replicas could vote on them for ever.
+    /// </summary>
     public void OnExecuted(ReplicaEvent.BatchExecuted executed)
     {
-        if (Replica.IsActive && !HasOpenReproposals) _timers.OnProgress(Now);
-        if (!executed.Batch.Requests.IsEmpty) _timers.OnBusy(Now);
+        if (Replica.IsActive && !HasOpenReproposals)
+            _timers.OnProgress(Now);
+        if (!executed.Batch.Requests.IsEmpty)
+            _timers.OnBusy(Now);
     }
 
-    /// <summary>Ends our term a little early. Right after a checkpoint, the next view has the least to propose again.</summary>
+    /// <summary>
+    /// Ends our term a little early. Right after a checkpoint, the next view has the least to propose again.
+    /// </summary>
     public void OnCheckpointStable()
     {
-        if (_timers.IsTermEnding(Now)) Resign();
+        if (_timers.IsTermEnding(Now))
+            Resign();
     }
 
     public void OnViewChangeStarted() => BeginView();
@@ -106,13 +123,16 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         _timers.OnHeard(Primary, Now);
     }
 
-    /// <summary>Restarts the wait, because the primary is not to blame for the time in which this replica did not vote.</summary>
+    /// <summary>
+    /// Restarts the wait, because the primary is not to blame for the time in which this replica did not vote.
+    /// </summary>
     public void OnRecoveryCompleted() => _timers.SetWaiting(false, Now);
 
     /// <summary>Gives up the view if this replica leads it. That makes the others suspect it at once.</summary>
     public void Resign()
     {
-        if (!IsPrimary || !Replica.IsActive || IsSilent || HasGivenUp || Cluster.Replicas == 1) return;
+        if (!IsPrimary || !Replica.IsActive || IsSilent || HasGivenUp || Cluster.Replicas == 1)
+            return;
         GiveUpView();
         _repeatAt = Now;
     }
@@ -121,28 +141,40 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
     public override void Poll()
     {
-        if (Replica.HasPendingRequests) _timers.OnBusy(Now);
+        if (Replica.HasPendingRequests)
+            _timers.OnBusy(Now);
         var isWaiting = Replica.IsActive ? Replica.HasPendingRequests || HasOpenReproposals : _hasViewChangeQuorum;
-        _timers.SetWaiting(isWaiting && !Replica.NeedsState && Replica.IsStateDurable, Now); // fetching a state is our own delay
+        // Fetching a state is our own delay.
+        _timers.SetWaiting(isWaiting && !Replica.NeedsState && Replica.IsStateDurable, Now);
 
         var isSuspicionDue = UpdateSuspicion();
         var isSuspected = !Replica.IsRecovering && CountSuspecting() >= Cluster.WeakQuorum;
-        if (isSuspected && (IsViewOver ? ViewWantedBy(Cluster.WeakQuorum) : Replica.View.Next) is var wanted && wanted > WantedView)
+        if (
+            isSuspected
+            && (IsViewOver ? ViewWantedBy(Cluster.WeakQuorum) : Replica.View.Next) is var wanted
+            && wanted > WantedView
+        )
         {
             GiveUpBefore(wanted);
             isSuspicionDue = true;
         }
 
-        if (isSuspicionDue) BroadcastSuspicion();
-        if (isSuspected && ViewWantedBy(Cluster.Quorum) is var next && next > Replica.View) Raise(new ReplicaEvent.ViewEnded(next));
+        if (isSuspicionDue)
+            BroadcastSuspicion();
+        if (isSuspected && ViewWantedBy(Cluster.Quorum) is var next && next > Replica.View)
+            Raise(new ReplicaEvent.ViewEnded(next));
     }
 
     /// <summary>Why this replica suspects the current view now.</summary>
     private SuspicionCause FindCause()
     {
-        if (Replica.IsPastOldVotes && Replica.IsActive) return SuspicionCause.MayHaveLeft; // only this view keeps it from voting
-        if (IsSilent || Cluster.Replicas == 1) return SuspicionCause.None;
-        if (_primaryEquivocated) return SuspicionCause.Equivocation;
+        // Only this view keeps it from voting.
+        if (Replica.IsPastOldVotes && Replica.IsActive)
+            return SuspicionCause.MayHaveLeft;
+        if (IsSilent || Cluster.Replicas == 1)
+            return SuspicionCause.None;
+        if (_primaryEquivocated)
+            return SuspicionCause.Equivocation;
         if (Replica.IsActive && _wanted[Primary.Index] > Replica.View)
         {
             return _timers.IsTermEnding(Now) ? SuspicionCause.TermEnded : SuspicionCause.PrimaryResigned;
@@ -161,14 +193,17 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
             return false;
         }
 
-        if (_cause == SuspicionCause.None) Report(ProtocolEventKind.Suspected, Replica.LastExecuted, about: Primary, amount: (long)cause);
-        else if (Now < _repeatAt) return false;
+        if (_cause == SuspicionCause.None)
+            Report(ProtocolEventKind.Suspected, Replica.LastExecuted, about: Primary, amount: (long)cause);
+        else if (Now < _repeatAt)
+            return false;
         _cause = cause;
         _suspicions[Self.Index] = (Replica.View, Now.Plus(Lease));
         return true;
     }
 
-    private void EndSuspicion() => (_cause, _repeatAt, _suspicions[Self.Index]) = (SuspicionCause.None, Instant.Never, default);
+    private void EndSuspicion() =>
+        (_cause, _repeatAt, _suspicions[Self.Index]) = (SuspicionCause.None, Instant.Never, default);
 
     private void BroadcastSuspicion()
     {
@@ -177,20 +212,32 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         Emit(Effect.Broadcast(new Suspect(view, Self) { At = Context.Clock.WallTime, IsFinal = HasGivenUp }));
     }
 
-    /// <summary>Gives up all views before <paramref name="wanted"/>. That is durable, because others may leave for it.</summary>
+    /// <summary>
+    /// Gives up all views before <paramref name="wanted"/>. That is durable, because others may leave for it.
+    /// </summary>
     private void GiveUpBefore(View wanted)
     {
         var cause = _cause == SuspicionCause.None && _timers.IsTermEnding(Now) ? SuspicionCause.TermEnded : _cause;
         NoteWanted(Self, wanted);
         Emit(Effect.Persist(JournalRecordKind.ViewsGivenUp, wanted, SequenceNumber.Zero, Digest.Zero));
-        Emit(Effect.Report(ProtocolEventKind.ViewGivenUp, new(wanted.Number - 1), Replica.LastExecuted, amount: (long)cause));
+        Emit(
+            Effect.Report(
+                ProtocolEventKind.ViewGivenUp,
+                new(wanted.Number - 1),
+                Replica.LastExecuted,
+                amount: (long)cause
+            )
+        );
     }
 
-    /// <summary>Forgets what was held against the last view. A NEW-VIEW can bring this replica to a view without a view change.</summary>
+    /// <summary>
+    /// Forgets what was held against the last view. A NEW-VIEW can bring this replica to a view without a view change.
+    /// </summary>
     private void BeginView()
     {
         EndSuspicion();
-        if (_timedView == Replica.View) return;
+        if (_timedView == Replica.View)
+            return;
         _timedView = Replica.View;
         (_primaryEquivocated, _hasViewChangeQuorum) = (false, false);
         _timers.OnNewView();
@@ -198,13 +245,15 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
     private void NoteWanted(ReplicaId replica, View wanted)
     {
-        if (wanted > _wanted[replica.Index]) _wanted[replica.Index] = wanted;
+        if (wanted > _wanted[replica.Index])
+            _wanted[replica.Index] = wanted;
     }
 
     private int CountGivenUp()
     {
         var (count, view) = (0, Replica.View);
-        foreach (var wanted in _wanted) count += wanted > view ? 1 : 0;
+        foreach (var wanted in _wanted)
+            count += wanted > view ? 1 : 0;
         return count;
     }
 
@@ -214,7 +263,8 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         var (count, view) = (0, Replica.View);
         for (var i = 0; i < _wanted.Length; i++)
         {
-            if (_wanted[i] > view || (_suspicions[i].View == view && _suspicions[i].Until > Now)) count++;
+            if (_wanted[i] > view || (_suspicions[i].View == view && _suspicions[i].Until > Now))
+                count++;
         }
 
         return count;

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The three time-outs that end a view: its primary is absent, it makes no progress, or its term is over.</summary>
+/// <summary>
+/// The three time-outs that end a view: its primary is absent, it makes no progress, or its term is over.
+/// </summary>
 /// <remarks>
 /// The first two double with each view that makes no progress, so no network is too slow for them. The term needs no
 /// judgement of the primary: it limits how long a slow or censoring one stays (ADR 0042).
@@ -17,19 +19,23 @@ internal sealed class ViewTimers(ProtocolOptions options)
     private Instant _termBegan = LongAgo;
     private int _viewsWithoutProgress;
 
-    /// <summary>How long this replica must have waited, and how late a tick may be, before either says something about silence.</summary>
+    /// <summary>
+    /// How long this replica must have waited, and how late a tick may be, before either says something about silence.
+    /// </summary>
     private TimeSpan Grace => options.SilenceTimeout / 6;
 
     private Instant TermEnds => _termBegan.Plus(options.PrimaryTerm);
 
-    private Instant ProgressDue => _waitingSince.Plus(_viewsWithoutProgress == 0 ? options.RequestTimeout : BackOff(options.ViewChangeTimeout));
+    private Instant ProgressDue =>
+        _waitingSince.Plus(_viewsWithoutProgress == 0 ? options.RequestTimeout : BackOff(options.ViewChangeTimeout));
 
     public void Listen(Instant now) => _listeningSince = now;
 
     /// <summary>The primary may have spoken while this replica did not run.</summary>
     public void OnWokenLate(TimeSpan delay, Instant now)
     {
-        if (delay > Grace) Listen(now);
+        if (delay > Grace)
+            Listen(now);
     }
 
     public void OnHeard(ReplicaId peer, Instant now) => _heardAt[peer.Index] = now;
@@ -45,7 +51,8 @@ internal sealed class ViewTimers(ProtocolOptions options)
     /// <summary>Notes that the view works. Its term begins with its first progress.</summary>
     public void OnProgress(Instant now)
     {
-        if (_viewsWithoutProgress > 0) _termBegan = now;
+        if (_viewsWithoutProgress > 0)
+            _termBegan = now;
         _viewsWithoutProgress = 0;
         _waitingSince = Instant.Never;
     }
@@ -54,12 +61,14 @@ internal sealed class ViewTimers(ProtocolOptions options)
     /// cluster that is hardly used keeps its primary.</summary>
     public void OnBusy(Instant now)
     {
-        if (now >= _busyAt.Plus(options.PrimaryTerm)) _termBegan = now;
+        if (now >= _busyAt.Plus(options.PrimaryTerm))
+            _termBegan = now;
         _busyAt = now;
     }
 
     /// <summary>Says whether this replica waits for the primary now.</summary>
-    public void SetWaiting(bool isWaiting, Instant now) => _waitingSince = isWaiting ? Instant.Min(_waitingSince, now) : Instant.Never;
+    public void SetWaiting(bool isWaiting, Instant now) =>
+        _waitingSince = isWaiting ? Instant.Min(_waitingSince, now) : Instant.Never;
 
     /// <summary>Returns true in the last fifth of the term, and after it.</summary>
     public bool IsTermEnding(Instant now) => WasBusySince(_termBegan.Plus(options.PrimaryTerm * 0.8), now);
@@ -69,30 +78,42 @@ internal sealed class ViewTimers(ProtocolOptions options)
     /// <param name="now">The time.</param>
     public SuspicionCause FindExpired(ReplicaId? primary, Instant now)
     {
-        if (primary is { } other && now < _goneUntil[other.Index]) return SuspicionCause.PrimaryGone;
-        if (primary is { } quiet && now >= SilenceDue(quiet)) return SuspicionCause.PrimarySilent;
-        if (now >= ProgressDue) return _viewsWithoutProgress == 0 ? SuspicionCause.NoProgress : SuspicionCause.NewViewOverdue;
+        if (primary is { } other && now < _goneUntil[other.Index])
+            return SuspicionCause.PrimaryGone;
+        if (primary is { } quiet && now >= SilenceDue(quiet))
+            return SuspicionCause.PrimarySilent;
+        if (now >= ProgressDue)
+            return _viewsWithoutProgress == 0 ? SuspicionCause.NoProgress : SuspicionCause.NewViewOverdue;
         return WasBusySince(TermEnds, now) ? SuspicionCause.TermEnded : SuspicionCause.None;
     }
 
     /// <summary>When the next time-out expires. Nothing expires unless this replica waits.</summary>
     public Instant NextDue(ReplicaId primary, Instant now)
     {
-        return _waitingSince == Instant.Never ? Instant.Never : Instant.Min(Future(SilenceDue(primary)), Instant.Min(Future(ProgressDue), Future(TermEnds)));
+        return _waitingSince == Instant.Never
+            ? Instant.Never
+            : Instant.Min(Future(SilenceDue(primary)), Instant.Min(Future(ProgressDue), Future(TermEnds)));
 
         Instant Future(Instant due) => due > now ? due : Instant.Never;
     }
 
     private Instant SilenceDue(ReplicaId primary) =>
-        Instant.Max(Instant.Max(_heardAt[primary.Index], _listeningSince).Plus(BackOff(options.SilenceTimeout)), _waitingSince.Plus(Grace));
+        Instant.Max(
+            Instant.Max(_heardAt[primary.Index], _listeningSince).Plus(BackOff(options.SilenceTimeout)),
+            _waitingSince.Plus(Grace)
+        );
 
-    /// <summary>Returns true if the view works, was busy at <paramref name="time"/> or later, and has not fallen idle.</summary>
-    private bool WasBusySince(Instant time, Instant now) => _viewsWithoutProgress == 0 && _busyAt >= time && now < _busyAt.Plus(options.RequestTimeout);
+    /// <summary>
+    /// Returns true if the view works, was busy at <paramref name="time"/> or later, and has not fallen idle.
+    /// </summary>
+    private bool WasBusySince(Instant time, Instant now) =>
+        _viewsWithoutProgress == 0 && _busyAt >= time && now < _busyAt.Plus(options.RequestTimeout);
 
     private TimeSpan BackOff(TimeSpan timeout)
     {
-        var limit = timeout > options.ViewChangeTimeoutMax ? timeout : options.ViewChangeTimeoutMax;
-        for (var i = 1; i < _viewsWithoutProgress && timeout < limit; i++) timeout *= 2;
+        var limit = timeout > options.MaxViewChangeTimeout ? timeout : options.MaxViewChangeTimeout;
+        for (var i = 1; i < _viewsWithoutProgress && timeout < limit; i++)
+            timeout *= 2;
         return timeout < limit ? timeout : limit;
     }
 }

@@ -2,8 +2,10 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Identifies a cluster by 16 bytes of a digest of its membership. Everything signed includes it, so no signature is valid in
-/// another cluster.</summary>
+/// <summary>
+/// Identifies a cluster by 16 bytes of a digest of its membership. Everything signed includes it, so no signature is
+/// valid in another cluster.
+/// </summary>
 /// <param name="Value">The 16 bytes, read big-endian.</param>
 public readonly record struct ClusterId(UInt128 Value)
 {

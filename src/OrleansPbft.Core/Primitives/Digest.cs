@@ -39,7 +39,9 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
     }
 
     /// <summary>Writes the 32 bytes.</summary>
-    /// <exception cref="ArgumentOutOfRangeException"><paramref name="destination"/> is shorter than 32 bytes.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// <paramref name="destination"/> is shorter than 32 bytes.
+    /// </exception>
     internal void CopyTo(Span<byte> destination)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(destination.Length, Bytes);
@@ -62,19 +64,32 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
     public int CompareTo(Digest other)
     {
         var order = _a.CompareTo(other._a);
-        if (order == 0) order = _b.CompareTo(other._b);
-        if (order == 0) order = _c.CompareTo(other._c);
+        if (order == 0)
+            order = _b.CompareTo(other._b);
+        if (order == 0)
+            order = _c.CompareTo(other._c);
         return order != 0 ? order : _d.CompareTo(other._d);
     }
 
-    /// <summary>Returns the hexadecimal digit at <paramref name="index"/>, from the left. A radix-16 trie branches on it.</summary>
+    /// <summary>
+    /// Returns the hexadecimal digit at <paramref name="index"/>, from the left. A radix-16 trie branches on it.
+    /// </summary>
     internal int Nibble(int index)
     {
-        var word = (index / 16) switch { 0 => _a, 1 => _b, 2 => _c, _ => _d };
+        var word = (index / 16) switch
+        {
+            0 => _a,
+            1 => _b,
+            2 => _c,
+            _ => _d,
+        };
         return (int)(word >> (60 - (4 * (index % 16)))) & 0xF;
     }
 
-    /// <summary>Keeps the first <paramref name="nibbles"/> hexadecimal digits and sets the rest to zero: a place in a radix-16 trie.</summary>
+    /// <summary>
+    /// Keeps the first <paramref name="nibbles"/> hexadecimal digits and sets the rest to zero: a place in a radix-16
+    /// trie.
+    /// </summary>
     internal Digest Prefix(int nibbles) =>
         new(_a & Mask(nibbles), _b & Mask(nibbles - 16), _c & Mask(nibbles - 32), _d & Mask(nibbles - 48));
 
@@ -91,7 +106,10 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
         };
     }
 
-    private static ulong Mask(int nibbles) => nibbles <= 0 ? 0 : nibbles >= 16 ? ulong.MaxValue : ulong.MaxValue << (64 - (4 * nibbles));
+    private static ulong Mask(int nibbles) =>
+        nibbles <= 0 ? 0
+        : nibbles >= 16 ? ulong.MaxValue
+        : ulong.MaxValue << (64 - (4 * nibbles));
 
     /// <summary>Whether all 32 bytes are equal.</summary>
     public static bool operator ==(Digest left, Digest right) => left.Equals(right);

@@ -1,7 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>Identifies a request, however often it arrives: it is executed at most once.</summary>
-/// <remarks>The client is part of the id. So a stranger cannot block somebody's request by naming the same session.</remarks>
+/// <remarks>
+/// The client is part of the id. So a stranger cannot block somebody's request by naming the same session.
+/// </remarks>
 /// <param name="Client">Whose key signed it.</param>
 /// <param name="Session">The session.</param>
 /// <param name="Number">Its number in the session, 1 or more.</param>

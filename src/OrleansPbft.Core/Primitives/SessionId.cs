@@ -1,7 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>Names a session among those of its client. The client chooses it (ADR 0044).</summary>
-/// <param name="Value">The expiry in seconds since 1970 (32 bits), then 31 random bits, because programs may share a key.</param>
+/// <param name="Value">
+/// The expiry in seconds since 1970 (32 bits), then 31 random bits, because programs may share a key.
+/// </param>
 internal readonly record struct SessionId(long Value)
 {
     private const int RandomBits = 31;
@@ -15,7 +17,10 @@ internal readonly record struct SessionId(long Value)
 
     /// <summary>Makes an id. The expiry is rounded down to a second.</summary>
     public static SessionId Create(Instant expiry, int random) =>
-        new((Math.Clamp(expiry.Microseconds / MicrosecondsPerSecond, 1, uint.MaxValue) << RandomBits) | (uint)(random & int.MaxValue));
+        new(
+            (Math.Clamp(expiry.Microseconds / MicrosecondsPerSecond, 1, uint.MaxValue) << RandomBits)
+                | (uint)(random & int.MaxValue)
+        );
 
     /// <inheritdoc/>
     public override string ToString() => $"s{Value & int.MaxValue:x}";

@@ -2,22 +2,25 @@ namespace OrleansPbft.Core;
 
 /// <summary>n, and every threshold that follows from it. No other type calculates with numbers of votes.</summary>
 /// <remarks>
-/// The thresholds work for any n, not only for 3f + 1. Two quorums share at least f + 1 replicas, so at least one correct one, and f silent replicas
-/// never prevent a quorum.
+/// The thresholds work for any n, not only for 3f + 1. Two quorums share at least f + 1 replicas, so at least one
+/// correct one, and f silent replicas never prevent a quorum.
 /// </remarks>
 public sealed class ClusterSize
 {
     /// <summary>The most replicas one cluster can have: votes are sets of 64 bits.</summary>
-    internal const int ReplicasMax = 64;
+    internal const int MaxReplicas = 64;
 
     /// <summary>Describes a cluster of <paramref name="replicas"/> replicas.</summary>
     /// <exception cref="ArgumentOutOfRangeException">Not 1 and not 4 .. 64.</exception>
     public ClusterSize(int replicas)
     {
-        if (replicas != 1 && replicas is < 4 or > ReplicasMax)
+        if (replicas != 1 && replicas is < 4 or > MaxReplicas)
         {
             throw new ArgumentOutOfRangeException(
-                nameof(replicas), replicas, $"A cluster has 4 to {ReplicasMax} replicas, or 1 for development.");
+                nameof(replicas),
+                replicas,
+                $"A cluster has 4 to {MaxReplicas} replicas, or 1 for development."
+            );
         }
 
         Replicas = replicas;
@@ -38,7 +41,9 @@ public sealed class ClusterSize
     /// <summary>f + 1: at least one of that many replicas is correct.</summary>
     public int WeakQuorum { get; }
 
-    /// <summary>q - 1: a slot is prepared with the primary's PRE-PREPARE and PREPAREs of this many distinct backups.</summary>
+    /// <summary>
+    /// q - 1: a slot is prepared with the primary's PRE-PREPARE and PREPAREs of this many distinct backups.
+    /// </summary>
     internal int PreparesNeeded => Quorum - 1;
 
     /// <summary>The primary of <paramref name="view"/>: v mod n.</summary>

@@ -2,7 +2,9 @@ using System.Numerics;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A set of replicas as 64 bits. Votes are counted with it, because a replica that is added twice counts once.</summary>
+/// <summary>
+/// A set of replicas as 64 bits. Votes are counted with it, because a replica that is added twice counts once.
+/// </summary>
 /// <param name="Bits">Bit i is replica i.</param>
 public readonly record struct ReplicaSet(ulong Bits)
 {
@@ -35,7 +37,8 @@ public readonly record struct ReplicaSet(ulong Bits)
     {
         var indexes = new int[Count];
         var next = 0;
-        foreach (var replica in this) indexes[next++] = replica.Index;
+        foreach (var replica in this)
+            indexes[next++] = replica.Index;
         return indexes;
     }
 
@@ -53,7 +56,8 @@ public readonly record struct ReplicaSet(ulong Bits)
         /// <summary>Moves to the next member.</summary>
         public bool MoveNext()
         {
-            if (_rest == 0) return false;
+            if (_rest == 0)
+                return false;
             Current = new(BitOperations.TrailingZeroCount(_rest));
             _rest &= _rest - 1;
             return true;

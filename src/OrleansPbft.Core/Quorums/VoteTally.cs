@@ -13,7 +13,9 @@ internal enum VoteOutcome
     Equivocation,
 }
 
-/// <summary>Holds one vote of each replica for a digest. Whatever a peer sends, it never grows beyond n votes.</summary>
+/// <summary>
+/// Holds one vote of each replica for a digest. Whatever a peer sends, it never grows beyond n votes.
+/// </summary>
 /// <remarks>Every phase of every sequence number has its own tally. No allocation after construction.</remarks>
 internal sealed class VoteTally(int replicas)
 {
@@ -47,20 +49,25 @@ internal sealed class VoteTally(int replicas)
         var matching = ReplicaSet.Empty;
         foreach (var voter in Voters)
         {
-            if (_digests[voter.Index] == digest) matching = matching.With(voter);
+            if (_digests[voter.Index] == digest)
+                matching = matching.With(voter);
         }
 
         return matching;
     }
 
-    /// <summary>The digest that at least <paramref name="needed"/> replicas voted for; null when there is none.</summary>
+    /// <summary>
+    /// The digest that at least <paramref name="needed"/> replicas voted for; null when there is none.
+    /// </summary>
     /// <param name="needed">A quorum, so that there can be only one such digest.</param>
     public Digest? Agreed(int needed)
     {
-        if (Voters.Count < needed) return null;
+        if (Voters.Count < needed)
+            return null;
         foreach (var voter in Voters)
         {
-            if (For(_digests[voter.Index]).Count >= needed) return _digests[voter.Index];
+            if (For(_digests[voter.Index]).Count >= needed)
+                return _digests[voter.Index];
         }
 
         return null;

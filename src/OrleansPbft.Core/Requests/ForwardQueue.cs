@@ -9,22 +9,28 @@ internal sealed class ForwardQueue(TimeSpan repeatAfter)
     private readonly LinkedList<PendingRequest> _forwarded = []; // the oldest first
 
     /// <summary>From when on <see cref="Next"/> has a request.</summary>
-    public Instant NextDue => _turns.Count > 0 ? new(long.MinValue) : _forwarded.First?.Value.ForwardedAt.Plus(repeatAfter) ?? Instant.Never;
+    public Instant NextDue =>
+        _turns.Count > 0 ? new(long.MinValue) : _forwarded.First?.Value.ForwardedAt.Plus(repeatAfter) ?? Instant.Never;
 
     /// <summary>Puts a request behind the others of its client.</summary>
     public void Enqueue(PendingRequest pending)
     {
         Remove(pending);
         var client = pending.Request.Id.Client;
-        if (!_byClient.TryGetValue(client, out var turn)) _byClient.Add(client, turn = _turns.AddLast(new LinkedList<PendingRequest>()));
+        if (!_byClient.TryGetValue(client, out var turn))
+            _byClient.Add(client, turn = _turns.AddLast(new LinkedList<PendingRequest>()));
         turn.Value.AddLast(pending.ForwardNode);
     }
 
-    /// <summary>The request whose turn it is, or null. Call <see cref="MarkForwarded"/> or <see cref="Remove"/> next.</summary>
+    /// <summary>
+    /// The request whose turn it is, or null. Call <see cref="MarkForwarded"/> or <see cref="Remove"/> next.
+    /// </summary>
     public PendingRequest? Next(Instant now)
     {
-        while (_forwarded.First?.Value is { } oldest && oldest.ForwardedAt.Plus(repeatAfter) <= now) Enqueue(oldest);
-        if (_turns.First is not { } turn) return null;
+        while (_forwarded.First?.Value is { } oldest && oldest.ForwardedAt.Plus(repeatAfter) <= now)
+            Enqueue(oldest);
+        if (_turns.First is not { } turn)
+            return null;
         _turns.RemoveFirst();
         _turns.AddLast(turn);
         return turn.Value.First!.Value;
@@ -39,8 +45,10 @@ internal sealed class ForwardQueue(TimeSpan repeatAfter)
 
     public void Remove(PendingRequest pending)
     {
-        if (pending.ForwardNode.List is not { } list) return;
+        if (pending.ForwardNode.List is not { } list)
+            return;
         list.Remove(pending.ForwardNode);
-        if (list != _forwarded && list.Count == 0 && _byClient.Remove(pending.Request.Id.Client, out var turn)) _turns.Remove(turn);
+        if (list != _forwarded && list.Count == 0 && _byClient.Remove(pending.Request.Id.Client, out var turn))
+            _turns.Remove(turn);
     }
 }

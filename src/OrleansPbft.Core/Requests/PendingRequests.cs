@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The requests that a replica has received and not executed. Clients share its capacity fairly (ADR 0015).</summary>
+/// <summary>
+/// The requests that a replica has received and not executed. Clients share its capacity fairly (ADR 0015).
+/// </summary>
 internal sealed class PendingRequests(ProtocolOptions options)
 {
     private readonly Dictionary<RequestId, PendingRequest> _byId = [];
@@ -12,35 +14,44 @@ internal sealed class PendingRequests(ProtocolOptions options)
     public bool Contains(RequestId id) => _byId.ContainsKey(id);
 
     /// <summary>Returns true when there is room for one more request of a client.</summary>
-    /// <remarks>A client may have as many requests waiting as there are free places, and the same holds for a session
-    /// within its client's share. So one client that floods gets half of the capacity, and two get a third each.</remarks>
+    /// <remarks>
+    /// A client may have as many requests waiting as there are free places, and the same holds for a session within its
+    /// client's share. So one client that floods gets half of the capacity, and two get a third each.
+    /// </remarks>
     public bool HasRoom(RequestId id, int bytes)
     {
-        var places = options.PendingMax - Count;
-        var room = options.PendingBytesMax - _bytes;
-        if (places < 1 || room < bytes) return false;
-        if (!_byClient.TryGetValue(id.Client, out var client)) return true;
-        if (client.Requests.Count >= places || client.Bytes + bytes > room) return false;
+        var places = options.MaxPendingRequests - Count;
+        var room = options.MaxPendingBytes - _bytes;
+        if (places < 1 || room < bytes)
+            return false;
+        if (!_byClient.TryGetValue(id.Client, out var client))
+            return true;
+        if (client.Requests.Count >= places || client.Bytes + bytes > room)
+            return false;
 
         var ofSession = client.Sessions.GetValueOrDefault(id.Session);
         return ofSession == 0 || ofSession < places - client.Requests.Count;
     }
 
-    /// <summary>Finds the request to evict for a client's first one: the newest of the client that has the most.</summary>
+    /// <summary>
+    /// Finds the request to evict for a client's first one: the newest of the client that has the most.
+    /// </summary>
     /// <returns>Null if the client has something waiting, or nobody has more than it asks for.</returns>
     public Request? FindEvictionCandidate(RequestId id, int bytes)
     {
-        if (_byClient.ContainsKey(id.Client)) return null;
-        var lacksPlaces = Count >= options.PendingMax;
-        var largest = _byClient.Values
-            .Where(client => lacksPlaces ? client.Requests.Count > 1 : client.Bytes > bytes)
+        if (_byClient.ContainsKey(id.Client))
+            return null;
+        var lacksPlaces = Count >= options.MaxPendingRequests;
+        var largest = _byClient
+            .Values.Where(client => lacksPlaces ? client.Requests.Count > 1 : client.Bytes > bytes)
             .MaxBy(client => (lacksPlaces ? client.Requests.Count : client.Bytes, client.Requests.Last!.Value.Arrived));
         return largest?.Requests.Last!.Value.Request;
     }
 
     public PendingRequest Add(Request request, Instant now)
     {
-        if (!_byClient.TryGetValue(request.Id.Client, out var client)) _byClient.Add(request.Id.Client, client = new());
+        if (!_byClient.TryGetValue(request.Id.Client, out var client))
+            _byClient.Add(request.Id.Client, client = new());
         client.Sessions[request.Id.Session] = client.Sessions.GetValueOrDefault(request.Id.Session) + 1;
         var pending = new PendingRequest(request, now);
         _byId.Add(request.Id, pending);
@@ -53,13 +64,16 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// <summary>Removes a request and returns it. Returns null if it did not wait.</summary>
     public PendingRequest? Remove(RequestId id)
     {
-        if (!_byId.Remove(id, out var pending)) return null;
+        if (!_byId.Remove(id, out var pending))
+            return null;
         var client = _byClient[id.Client];
         client.Requests.Remove(pending.ClientNode);
         _bytes -= pending.Request.Envelope.Length;
         client.Bytes -= pending.Request.Envelope.Length;
-        if (--client.Sessions[id.Session] == 0) client.Sessions.Remove(id.Session);
-        if (client.Requests.Count == 0) _byClient.Remove(id.Client);
+        if (--client.Sessions[id.Session] == 0)
+            client.Sessions.Remove(id.Session);
+        if (client.Requests.Count == 0)
+            _byClient.Remove(id.Client);
         return pending;
     }
 

@@ -5,7 +5,9 @@ namespace OrleansPbft.Core;
 /// forwards them at a limited rate, for clients that cannot reach the primary.</remarks>
 internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(context)
 {
-    /// <summary>How many small requests a backup forwards in a <see cref="ForwardPeriod"/>. The primary must verify each.</summary>
+    /// <summary>
+    /// How many small requests a backup forwards in a <see cref="ForwardPeriod"/>. The primary must verify each.
+    /// </summary>
     public const int ForwardBurst = 64;
 
     public static readonly TimeSpan ForwardPeriod = TimeSpan.FromMilliseconds(250);
@@ -17,7 +19,10 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
 
     public int Count => _pending.Count;
 
-    public override Instant NextDue => !MayForward ? Instant.Never : IsPrimary ? _queue.NextDue : Instant.Max(_queue.NextDue, _nextForwardAt);
+    public override Instant NextDue =>
+        !MayForward ? Instant.Never
+        : IsPrimary ? _queue.NextDue
+        : Instant.Max(_queue.NextDue, _nextForwardAt);
 
     public override bool HasOpenWork => Count > 0;
 
@@ -28,15 +33,22 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
     /// once sent, and must not be able to fill their connections.</remarks>
     public void OnRequest(Request request, ReplicaId? forwardedBy)
     {
-        if (Replica.IsDiverged) return;
-        if (request.Id.Number < 1 || request.Operations.Length > Options.OperationsMax || request.Operations.IsEmpty)
+        if (Replica.IsDiverged)
+            return;
+        if (
+            request.Id.Number < 1
+            || request.Operations.Length > Options.MaxOperationsPerRequest
+            || request.Operations.IsEmpty
+        )
         {
             Ignore(IgnoreReason.OutOfLimits);
         }
         else if (Replica.FindReply(request) is { } reply)
         {
-            if (forwardedBy is { } peer) Ignore(IgnoreReason.Duplicate, peer);
-            else ResendCachedReply(reply);
+            if (forwardedBy is { } peer)
+                Ignore(IgnoreReason.Duplicate, peer);
+            else
+                ResendCachedReply(reply);
         }
         else if (_pending.Contains(request.Id))
         {
@@ -45,7 +57,8 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
         else if (TryMakeRoom(request))
         {
             _queue.Enqueue(_pending.Add(request, Now));
-            if (forwardedBy is null) Redirect(request);
+            if (forwardedBy is null)
+                Redirect(request);
         }
         else if (forwardedBy is null)
         {
@@ -58,18 +71,21 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
         for (var i = 0; i < executed.Batch.Requests.Length && Count > 0; i++)
         {
             var id = executed.Batch.Requests[i].Id;
-            if (!executed.Deferred.Contains(id)) Remove(id);
+            if (!executed.Deferred.Contains(id))
+                Remove(id);
         }
     }
 
     /// <summary>Sends all requests to the new primary, except those that its view has proposed already.</summary>
     public void OnPrimaryChanged()
     {
-        if (Count == 0) return;
+        if (Count == 0)
+            return;
         HashSet<RequestId> proposed = [];
         for (var n = SequenceNumber.Max(Replica.LastExecuted, LowWatermark).Next; n <= Replica.HighestOpen; n = n.Next)
         {
-            if (Replica.FindSlot(n)?.Proposal is { } proposal) proposed.UnionWith(proposal.Batch.Requests.Select(static request => request.Id));
+            if (Replica.FindSlot(n)?.Proposal is { } proposal)
+                proposed.UnionWith(proposal.Batch.Requests.Select(static request => request.Id));
         }
 
         foreach (var pending in _pending.ToArray())
@@ -89,14 +105,16 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
     /// <summary>Answers the requests that were executed in a fetched state.</summary>
     public void RemoveSettled()
     {
-        foreach (var pending in _pending.ToArray()) RemoveIfSettled(pending.Request);
+        foreach (var pending in _pending.ToArray())
+            RemoveIfSettled(pending.Request);
     }
 
     public override void Poll()
     {
         while (NextDue <= Now && _queue.Next(Now) is { Request: var request } pending)
         {
-            if (Replica.IsStateDurable && RemoveIfSettled(request)) continue;
+            if (Replica.IsStateDurable && RemoveIfSettled(request))
+                continue;
             _queue.MarkForwarded(pending, Now);
             if (IsPrimary)
             {
@@ -106,19 +124,25 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
 
             // A token bucket. A large request counts as several small ones.
             var cost = Math.Min(ForwardBurst, ((RequestQueue.BytesOf(request) - 1) / RequestQueue.TurnBytes) + 1);
-            _nextForwardAt = Instant.Max(_nextForwardAt, Now.Plus(-ForwardPeriod)).Plus(ForwardPeriod * cost / ForwardBurst);
+            _nextForwardAt = Instant
+                .Max(_nextForwardAt, Now.Plus(-ForwardPeriod))
+                .Plus(ForwardPeriod * cost / ForwardBurst);
             Emit(Effect.Relay(Primary, request));
         }
     }
 
-    /// <summary>Removes a request that no future batch will execute, and answers it. The primary is not to blame for it.</summary>
+    /// <summary>
+    /// Removes a request that no future batch will execute, and answers it. The primary is not to blame for it.
+    /// </summary>
     /// <remarks>Its session may have expired, or its client may have been removed from the access list.</remarks>
     private bool RemoveIfSettled(Request request)
     {
         var reply = Replica.FindReply(request);
-        if (reply is null && Replica.IsAllowed(request.Id.Client)) return false;
+        if (reply is null && Replica.IsAllowed(request.Id.Client))
+            return false;
         Evict(request.Id);
-        if (reply is not null) Send(reply);
+        if (reply is not null)
+            Send(reply);
         return true;
     }
 
@@ -126,7 +150,8 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
     {
         while (!_pending.HasRoom(request.Id, request.Envelope.Length))
         {
-            if (_pending.FindEvictionCandidate(request.Id, request.Envelope.Length) is not { } victim) return false;
+            if (_pending.FindEvictionCandidate(request.Id, request.Envelope.Length) is not { } victim)
+                return false;
             RefuseBusy(victim);
             Evict(victim.Id);
         }
@@ -142,10 +167,13 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
 
     private void Remove(RequestId id)
     {
-        if (_pending.Remove(id) is { } pending) _queue.Remove(pending);
+        if (_pending.Remove(id) is { } pending)
+            _queue.Remove(pending);
     }
 
-    /// <summary>Answers from the cache. A short request can fetch a large result, so large results are limited as reads are.</summary>
+    /// <summary>
+    /// Answers from the cache. A short request can fetch a large result, so large results are limited as reads are.
+    /// </summary>
     /// <remarks>A client's first one in a period is always sent, because it has no other way to that result.</remarks>
     private void ResendCachedReply(Reply reply)
     {
@@ -165,7 +193,8 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
 
     private void Redirect(Request request)
     {
-        if (Replica.IsActive && !IsPrimary) SendHint(request, ReplyStatus.NotPrimary, default);
+        if (Replica.IsActive && !IsPrimary)
+            SendHint(request, ReplyStatus.NotPrimary, default);
     }
 
     private void RefuseBusy(Request request)
@@ -179,6 +208,7 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
 
     private void Send(Reply reply)
     {
-        if (CanReply) Emit(Effect.Answer(reply));
+        if (CanReply)
+            Emit(Effect.Answer(reply));
     }
 }

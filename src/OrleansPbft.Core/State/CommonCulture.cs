@@ -2,8 +2,10 @@ using System.Globalization;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Runs a service under the invariant culture until it is disposed: what the service formats or compares must not depend on the
-/// host's settings.</summary>
+/// <summary>
+/// Runs a service under the invariant culture until it is disposed: what the service formats or compares must not
+/// depend on the host's settings.
+/// </summary>
 internal readonly ref struct CommonCulture : IDisposable
 {
     private readonly CultureInfo _culture;
@@ -23,7 +25,9 @@ internal readonly ref struct CommonCulture : IDisposable
     private static void Set(CultureInfo culture, CultureInfo uiCulture)
     {
         // Setting a culture allocates, even if nothing changes.
-        if (!ReferenceEquals(CultureInfo.CurrentCulture, culture)) CultureInfo.CurrentCulture = culture;
-        if (!ReferenceEquals(CultureInfo.CurrentUICulture, uiCulture)) CultureInfo.CurrentUICulture = uiCulture;
+        if (!ReferenceEquals(CultureInfo.CurrentCulture, culture))
+            CultureInfo.CurrentCulture = culture;
+        if (!ReferenceEquals(CultureInfo.CurrentUICulture, uiCulture))
+            CultureInfo.CurrentUICulture = uiCulture;
     }
 }

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>A service whose state says which clients may use the cluster. What others ask is not executed, at any replica.</summary>
+/// <summary>
+/// A service whose state says which clients may use the cluster. What others ask is not executed, at any replica.
+/// </summary>
 internal interface IClientList
 {
     /// <summary>The name under which a cluster has it, behind the services of the application.</summary>
@@ -9,13 +11,14 @@ internal interface IClientList
     /// <summary>What <see cref="IsName"/> allows, for people.</summary>
     const string NameRule = "1 to 64 letters, digits, dots, dashes and underscores";
 
-    private const int NameLengthMax = 64;
+    private const int MaxNameLength = 64;
 
     /// <summary>True if a client may have this name.</summary>
     static bool IsName(string name)
     {
         ArgumentNullException.ThrowIfNull(name);
-        return name.Length is > 0 and <= NameLengthMax && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_');
+        return name.Length is > 0 and <= MaxNameLength
+            && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_');
     }
 
     /// <summary>Names all services of a cluster.</summary>

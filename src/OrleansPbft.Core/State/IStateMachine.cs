@@ -2,28 +2,42 @@ using System.Buffers;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The service to replicate. One thread at a time calls it, in the order that all correct replicas share.</summary>
+/// <summary>
+/// The service to replicate. One thread at a time calls it, in the order that all correct replicas share.
+/// </summary>
 public interface IStateMachine
 {
-    /// <summary>The name of the service and of its version of the operation format. It is part of the configuration that all replicas must share.</summary>
+    /// <summary>
+    /// The name of the service and of its version of the operation format. It is part of the configuration that all
+    /// replicas must share.
+    /// </summary>
     string Name { get; }
 
-    /// <summary>The whole state, with everything applied so far: the service's own tree, updated when this is read.</summary>
-    /// <remarks>Equal states must have equal roots. The cost should depend only on what changed since the last time.</remarks>
+    /// <summary>
+    /// The whole state, with everything applied so far: the service's own tree, updated when this is read.
+    /// </summary>
+    /// <remarks>
+    /// Equal states must have equal roots. The cost should depend only on what changed since the last time.
+    /// </remarks>
     StateTree State { get; }
 
     /// <summary>The root of <see cref="State"/>.</summary>
     internal Digest Root => State.Root;
 
-    /// <summary>Applies one ordered operation and writes its result. It must be deterministic: only state, operation and context
-    /// may influence it.</summary>
-    /// <exception cref="OperationRejectedException">The operation is malformed or not allowed. The state must be unchanged.</exception>
+    /// <summary>
+    /// Applies one ordered operation and writes its result. It must be deterministic: only state, operation and context
+    /// may influence it.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">
+    /// The operation is malformed or not allowed. The state must be unchanged.
+    /// </exception>
     /// <remarks>
-    /// <para>If this throws, the state must not have changed. Every replica then returns the same error. Only running out of memory or stack
-    /// stops the replica, because that may not happen to the others. So limit what an operation can make the service allocate.</para>
-    /// <para>A result may take the bytes that earlier results left of <see cref="ProtocolOptions.ResultBytesMax"/>. The service may ask for a buffer
-    /// of up to four times that option. Anything larger is answered as too large. Writing the result then throws, so change the state after that, or undo
-    /// the change: clients send such an operation again if it shared its request with other calls.</para>
+    /// <para>If this throws, the state must not have changed. Every replica then returns the same error. Only running
+    /// out of memory or stack stops the replica, because that may not happen to the others. So limit what an operation
+    /// can make the service allocate.</para> <para>A result may take the bytes that earlier results left of
+    /// <see cref="ProtocolOptions.MaxResultBytes"/>. The service may ask for a buffer of up to four times that option.
+    /// Anything larger is answered as too large. Writing the result then throws, so change the state after that, or
+    /// undo the change: clients send such an operation again if it shared its request with other calls.</para>
     /// </remarks>
     void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result);
 
@@ -31,13 +45,15 @@ public interface IStateMachine
     /// <exception cref="OperationRejectedException">The operation is malformed or not read-only.</exception>
     void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result);
 
-    /// <summary>Replaces the whole state by <paramref name="state"/>. From then on the tree belongs to the service.</summary>
+    /// <summary>
+    /// Replaces the whole state by <paramref name="state"/>. From then on the tree belongs to the service.
+    /// </summary>
     /// <returns>False if this is no state of this service. Nothing has changed then.</returns>
     bool Restore(StateTree state);
 
-    /// <summary>Forgets every cached digest, so that the next <see cref="State"/> is computed from the bytes as they are now.</summary>
+    /// <summary>
+    /// Forgets every cached digest, so that the next <see cref="State"/> is computed from the bytes as they are now.
+    /// </summary>
     /// <remarks>A service that fills its tree anew each time need not implement this.</remarks>
-    void Rehash()
-    {
-    }
+    void Rehash() { }
 }

@@ -4,8 +4,8 @@ namespace OrleansPbft.Core;
 
 /// <summary>A node of a <see cref="MerkleMap"/>: a bucket of a few leaves, or sixteen children.</summary>
 /// <remarks>
-/// Maps share nodes. Only the map that owns a node may change it; any other map copies the node first. So a snapshot stays as it was. Caching a
-/// digest in a shared node is safe, because it follows from the node's content.
+/// Maps share nodes. Only the map that owns a node may change it; any other map copies the node first. So a snapshot
+/// stays as it was. Caching a digest in a shared node is safe, because it follows from the node's content.
 /// </remarks>
 internal sealed class MerkleNode(object owner)
 {
@@ -36,7 +36,8 @@ internal sealed class MerkleNode(object owner)
     /// <summary>Returns this node if <paramref name="map"/> owns it, otherwise a copy that the map owns.</summary>
     public MerkleNode OwnedBy(object map)
     {
-        if (ReferenceEquals(owner, map)) return this;
+        if (ReferenceEquals(owner, map))
+            return this;
         return new(map)
         {
             Count = Count,
@@ -48,18 +49,22 @@ internal sealed class MerkleNode(object owner)
         };
     }
 
-    /// <summary>The digest of what <see cref="WritePreimage(Span{byte})"/> writes. Adds to <paramref name="computed"/> how many
-    /// digests were not cached.</summary>
+    /// <summary>
+    /// The digest of what <see cref="WritePreimage(Span{byte})"/> writes. Adds to <paramref name="computed"/> how many
+    /// digests were not cached.
+    /// </summary>
     public Digest ComputeHash(ref long computed)
     {
-        if (IsHashed) return _hash;
+        if (IsHashed)
+            return _hash;
 
         foreach (var child in Children ?? [])
         {
-            if (child is not null) child.ComputeHash(ref computed);
+            if (child is not null)
+                child.ComputeHash(ref computed);
         }
 
-        Span<byte> preimage = stackalloc byte[1 + (MerkleMap.BucketEntriesMax * PairBytes)];
+        Span<byte> preimage = stackalloc byte[1 + (MerkleMap.MaxBucketEntries * PairBytes)];
         Span<byte> hash = stackalloc byte[Digest.Bytes];
         SHA256.HashData(preimage[..WritePreimage(preimage)], hash);
         computed++;
@@ -67,10 +72,14 @@ internal sealed class MerkleNode(object owner)
         return _hash = new(hash);
     }
 
-    /// <summary>Writes the bytes that the node's digest covers: the digests of its children or leaves. The children's digests must be cached.</summary>
+    /// <summary>
+    /// Writes the bytes that the node's digest covers: the digests of its children or leaves. The children's digests
+    /// must be cached.
+    /// </summary>
     public int WritePreimage(Span<byte> destination)
     {
-        if (Children is null) return WritePreimage(Bucket, destination);
+        if (Children is null)
+            return WritePreimage(Bucket, destination);
 
         destination[0] = InnerTag;
         var length = 1;
@@ -120,7 +129,8 @@ internal sealed class MerkleNode(object owner)
         }
 
         at = ~at;
-        if (Count == _bucket.Length) Array.Resize(ref _bucket, Math.Min(Math.Max(1, 2 * Count), MerkleMap.BucketEntriesMax + 1));
+        if (Count == _bucket.Length)
+            Array.Resize(ref _bucket, Math.Min(Math.Max(1, 2 * Count), MerkleMap.MaxBucketEntries + 1));
         _bucket.AsSpan(at, Count - at).CopyTo(_bucket.AsSpan(at + 1));
         _bucket[at] = leaf;
         Count++;
@@ -143,13 +153,15 @@ internal sealed class MerkleNode(object owner)
         foreach (var leaf in leaves)
         {
             var child = Children[leaf.KeyDigest.Nibble(depth)] ??= new(owner);
-            child.SetInBucket(~child.Count, leaf); // leaves come in ascending order, so each goes to the end of its bucket
+            // Leaves come in ascending order, so each goes to the end of its bucket.
+            child.SetInBucket(~child.Count, leaf);
         }
 
         _bucket = [];
         foreach (var child in Children)
         {
-            if (child?.Count > MerkleMap.BucketEntriesMax) child.Split(depth + 1);
+            if (child?.Count > MerkleMap.MaxBucketEntries)
+                child.Split(depth + 1);
         }
     }
 
@@ -171,10 +183,14 @@ internal sealed class MerkleNode(object owner)
             return;
         }
 
-        foreach (var child in Children) child?.Gather(leaves);
+        foreach (var child in Children)
+            child?.Gather(leaves);
     }
 
-    /// <summary>Returns the index of the leaf of <paramref name="key"/> in the bucket, or the complement of the index where it belongs.</summary>
+    /// <summary>
+    /// Returns the index of the leaf of <paramref name="key"/> in the bucket, or the complement of the index where it
+    /// belongs.
+    /// </summary>
     public int Find(in Digest key)
     {
         var (low, high) = (0, Count - 1);
@@ -182,9 +198,12 @@ internal sealed class MerkleNode(object owner)
         {
             var middle = (low + high) / 2;
             var order = _bucket[middle].KeyDigest.CompareTo(key);
-            if (order == 0) return middle;
-            if (order < 0) low = middle + 1;
-            else high = middle - 1;
+            if (order == 0)
+                return middle;
+            if (order < 0)
+                low = middle + 1;
+            else
+                high = middle - 1;
         }
 
         return ~low;

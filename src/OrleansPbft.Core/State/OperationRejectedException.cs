@@ -1,24 +1,21 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Thrown by a service to refuse an operation that is malformed or not allowed. Every replica returns the message as the result.</summary>
+/// <summary>
+/// Thrown by a service to refuse an operation that is malformed or not allowed. Every replica returns the message as
+/// the result.
+/// </summary>
 /// <remarks>The message may depend only on state and operation, because f + 1 replicas must agree on it.</remarks>
 public sealed class OperationRejectedException : Exception
 {
     /// <summary>Refuses without a reason.</summary>
     public OperationRejectedException()
-        : base("The operation was rejected.")
-    {
-    }
+        : base("The operation was rejected.") { }
 
     /// <summary>Refuses with a reason for the client.</summary>
     public OperationRejectedException(string message)
-        : base(message)
-    {
-    }
+        : base(message) { }
 
     /// <summary>Refuses with a reason for the client.</summary>
     public OperationRejectedException(string message, Exception innerException)
-        : base(message, innerException)
-    {
-    }
+        : base(message, innerException) { }
 }

@@ -4,44 +4,57 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The canonical encoding of a bundle's results: count (u32) ‖ count × (status (u8) ‖ length (u32) ‖ bytes), little-endian.</summary>
+/// <summary>
+/// The canonical encoding of a bundle's results: count (u32) ‖ count × (status (u8) ‖ length (u32) ‖ bytes),
+/// little-endian.
+/// </summary>
 internal static class OperationResults
 {
     internal const int HeaderBytes = sizeof(uint);
     internal const int ResultHeaderBytes = sizeof(byte) + sizeof(uint);
 
-    /// <summary>The fewest bytes for the results of <paramref name="operations"/> operations: none of them has any data.</summary>
-    public static int BytesMin(int operations) => HeaderBytes + (operations * ResultHeaderBytes);
+    /// <summary>
+    /// The fewest bytes for the results of <paramref name="operations"/> operations: none of them has any data.
+    /// </summary>
+    public static int MinBytes(int operations) => HeaderBytes + (operations * ResultHeaderBytes);
 
     /// <summary>Reads results. Returns false if the bytes are not canonical.</summary>
     public static bool TryRead(ReadOnlyMemory<byte> encoding, out ImmutableArray<OperationResult> results)
     {
         results = [];
         var span = encoding.Span;
-        if (span.Length < HeaderBytes) return false;
+        if (span.Length < HeaderBytes)
+            return false;
 
         var count = BinaryPrimitives.ReadUInt32LittleEndian(span);
-        if (count > (uint)(span.Length - HeaderBytes) / ResultHeaderBytes) return false;
+        if (count > (uint)(span.Length - HeaderBytes) / ResultHeaderBytes)
+            return false;
 
         var read = ImmutableArray.CreateBuilder<OperationResult>((int)count);
         var at = HeaderBytes;
         for (var i = 0; i < count; i++)
         {
-            if (span.Length - at < ResultHeaderBytes) return false;
+            if (span.Length - at < ResultHeaderBytes)
+                return false;
             var status = (OperationStatus)span[at];
             var length = BinaryPrimitives.ReadUInt32LittleEndian(span[(at + 1)..]);
             at += ResultHeaderBytes;
-            if (status > OperationStatus.ResultTooLarge || length > (uint)(span.Length - at)) return false;
+            if (status > OperationStatus.ResultTooLarge || length > (uint)(span.Length - at))
+                return false;
             read.Add(new(status, encoding.Slice(at, (int)length)));
             at += (int)length;
         }
 
-        if (at != span.Length) return false;
+        if (at != span.Length)
+            return false;
         results = read.MoveToImmutable();
         return true;
     }
 
-    /// <summary>Finds the first operation of whose results more than <paramref name="faulty"/> differ from the rest. So liars can neither hide it nor name another one.</summary>
+    /// <summary>
+    /// Finds the first operation of whose results more than <paramref name="faulty"/> differ from the rest. So liars
+    /// can neither hide it nor name another one.
+    /// </summary>
     /// <param name="encodings">What each replica answered to the same request.</param>
     /// <param name="faulty">f.</param>
     public static int FindDispute(ReadOnlyMemory<byte>[] encodings, int faulty)
@@ -49,37 +62,52 @@ internal static class OperationResults
         var readable = encodings.Select(static one => TryRead(one, out var results) ? results : []).ToArray();
         for (var i = 0; i < readable.Max(static one => one.Length); i++)
         {
-            var most = readable.Where(one => i < one.Length).GroupBy(one => one[i].ToString(), StringComparer.Ordinal).Max(static same => same.Count());
-            if (readable.Length - most > faulty) return i;
+            var most = readable
+                .Where(one => i < one.Length)
+                .GroupBy(one => one[i].ToString(), StringComparer.Ordinal)
+                .Max(static same => same.Count());
+            if (readable.Length - most > faulty)
+                return i;
         }
 
         return 0; // each operation has few differences, but the replies as a whole have more
     }
 
-    /// <summary>Finds the first operation with different results in two encodings. Null if they are equal, or one is not canonical.</summary>
+    /// <summary>
+    /// Finds the first operation with different results in two encodings. Null if they are equal, or one is not
+    /// canonical.
+    /// </summary>
     public static int? FindDifference(ReadOnlyMemory<byte> left, ReadOnlyMemory<byte> right)
     {
-        if (left.Span.SequenceEqual(right.Span) || !TryRead(left, out var ours) || !TryRead(right, out var theirs)) return null;
+        if (left.Span.SequenceEqual(right.Span) || !TryRead(left, out var ours) || !TryRead(right, out var theirs))
+            return null;
         var at = 0;
-        while (at < Math.Min(ours.Length, theirs.Length) - 1 && ours[at].Status == theirs[at].Status && ours[at].Data.Span.SequenceEqual(theirs[at].Data.Span)) at++;
+        while (
+            at < Math.Min(ours.Length, theirs.Length) - 1
+            && ours[at].Status == theirs[at].Status
+            && ours[at].Data.Span.SequenceEqual(theirs[at].Data.Span)
+        )
+            at++;
         return at;
     }
 }
 
 /// <summary>Builds the results of one request in one reused buffer, up to a size limit.</summary>
-/// <remarks>A service must see nothing here that differs between replicas. So it gets as much room as it asks for, the room is cleared, and only the
-/// bytes it wrote decide whether a result fits.</remarks>
+/// <remarks>
+/// A service must see nothing here that differs between replicas. So it gets as much room as it asks for, the room is
+/// cleared, and only the bytes it wrote decide whether a result fits.
+/// </remarks>
 internal sealed class OperationResultsBuilder : IBufferWriter<byte>
 {
-    private const int RoomMin = 1024;
-    private const int MisfitsMax = 4;
+    private const int MinRoom = 1024;
+    private const int MaxMisfits = 4;
 
-    private byte[] _buffer = new byte[RoomMin];
+    private byte[] _buffer = new byte[MinRoom];
     private int _length;
     private int _resultStart;
     private int _limit;
     private int _room; // room that the service was given and has not used
-    private int _roomMax;
+    private int _maxRoom;
     private bool _isShared; // by several operations
 
     /// <summary>How many results did not fit.</summary>
@@ -89,16 +117,21 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     public int Failures { get; private set; }
 
     /// <summary>True when so many results did not fit that no further operation is run.</summary>
-    /// <remarks>A service makes a whole result before it is found to be too large. Without this limit, a small request for a thousand large results
-    /// would cost every replica a sixth of a second.</remarks>
-    public bool IsFull => Misfits == MisfitsMax;
+    /// <remarks>
+    /// A service makes a whole result before it is found to be too large. Without this limit, a small request for a
+    /// thousand large results would cost every replica a sixth of a second.
+    /// </remarks>
+    public bool IsFull => Misfits == MaxMisfits;
 
-    /// <summary>Starts the results of <paramref name="operations"/> operations, which may take <paramref name="bytesMax"/> bytes in total.</summary>
-    public void Start(int operations, int bytesMax)
+    /// <summary>
+    /// Starts the results of <paramref name="operations"/> operations, which may take <paramref name="maxBytes"/> bytes
+    /// in total.
+    /// </summary>
+    public void Start(int operations, int maxBytes)
     {
         // Keep room for the headers of the results still to come, so that each can at least say that it failed.
-        _limit = bytesMax - ((operations - 1) * OperationResults.ResultHeaderBytes);
-        _roomMax = Math.Max(64 << 10, 4 * bytesMax); // text writers ask for three times what they write
+        _limit = maxBytes - ((operations - 1) * OperationResults.ResultHeaderBytes);
+        _maxRoom = Math.Max(64 << 10, 4 * maxBytes); // text writers ask for three times what they write
         _length = 0;
         _isShared = operations > 1;
         Misfits = Failures = 0;
@@ -121,18 +154,25 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     {
         _buffer[_resultStart] = (byte)status;
         BinaryPrimitives.WriteUInt32LittleEndian(
-            _buffer.AsSpan(_resultStart + 1), (uint)(_length - _resultStart - OperationResults.ResultHeaderBytes));
+            _buffer.AsSpan(_resultStart + 1),
+            (uint)(_length - _resultStart - OperationResults.ResultHeaderBytes)
+        );
         _limit += OperationResults.ResultHeaderBytes;
     }
 
-    /// <summary>Ends the result with <paramref name="reason"/> in place of what was written. A reason that is too long for any request is left out.</summary>
+    /// <summary>
+    /// Ends the result with <paramref name="reason"/> in place of what was written. A reason that is too long for any
+    /// request is left out.
+    /// </summary>
     public void EndResult(OperationStatus status, ReadOnlySpan<byte> reason)
     {
-        if (status is OperationStatus.Rejected or OperationStatus.Failed) Failures++;
+        if (status is OperationStatus.Rejected or OperationStatus.Failed)
+            Failures++;
         _length = _resultStart + OperationResults.ResultHeaderBytes;
         if (reason.Length > _limit - _length)
         {
-            if (_isShared) status = OperationStatus.ResultTooLarge; // by itself it may have room for its reason
+            if (_isShared)
+                status = OperationStatus.ResultTooLarge; // by itself it may have room for its reason
             reason = default;
         }
 
@@ -157,7 +197,8 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(count, _room);
-        if (count > _limit - _length) throw new ResultTooLargeException();
+        if (count > _limit - _length)
+            throw new ResultTooLargeException();
         _length += count;
         _room -= count;
     }
@@ -165,8 +206,9 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     /// <inheritdoc/>
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
-        if (sizeHint > _roomMax) throw new ResultTooLargeException(); // no result that fits needs that much
-        _room = Math.Max(sizeHint, RoomMin);
+        if (sizeHint > _maxRoom)
+            throw new ResultTooLargeException(); // no result that fits needs that much
+        _room = Math.Max(sizeHint, MinRoom);
         Reserve(_room);
         var memory = _buffer.AsMemory(_length, _room);
         memory.Span.Clear(); // it may hold earlier results, and a service could answer with them by advancing over them
@@ -178,9 +220,12 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
 
     private void Reserve(int bytes)
     {
-        if (bytes > _buffer.Length - _length) Array.Resize(ref _buffer, Math.Max(_length + bytes, Math.Min(2 * _buffer.Length, _limit)));
+        if (bytes > _buffer.Length - _length)
+            Array.Resize(ref _buffer, Math.Max(_length + bytes, Math.Min(2 * _buffer.Length, _limit)));
     }
 }
 
-/// <summary>The request has no room left for an operation: for its result, or for its steps. The core makes a status of it.</summary>
+/// <summary>
+/// The request has no room left for an operation: for its result, or for its steps. The core makes a status of it.
+/// </summary>
 internal sealed class ResultTooLargeException() : Exception("The result is larger than a result may be.");

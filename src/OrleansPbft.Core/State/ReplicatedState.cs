@@ -8,8 +8,14 @@ namespace OrleansPbft.Core;
 /// <param name="failure">The exception.</param>
 internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exception failure);
 
-/// <summary>Everything that replicas must agree on: the services, the sessions with their replies, and the agreed time. Executes batches.</summary>
-/// <remarks>One replica owns it and calls it in its own steps, so execution is part of the state machine (ADR 0001). Not thread-safe.</remarks>
+/// <summary>
+/// Everything that replicas must agree on: the services, the sessions with their replies, and the agreed time. Executes
+/// batches.
+/// </summary>
+/// <remarks>
+/// One replica owns it and calls it in its own steps, so execution is part of the state machine (ADR 0001). Not
+/// thread-safe.
+/// </remarks>
 internal sealed class ReplicatedState
 {
     private readonly ProtocolOptions _options;
@@ -20,22 +26,30 @@ internal sealed class ReplicatedState
     private readonly Dictionary<ClientId, long> _workInBatch = [];
     private readonly HashSet<RequestId> _deferred = []; // in the last batch
     private readonly OperationResultsBuilder _results = new();
-    private readonly OperationResultsBuilder _readResults = new(); // separate, so that no read can influence what is executed
+
+    // Separate, so that no read can influence what is executed.
+    private readonly OperationResultsBuilder _readResults = new();
 
     /// <summary>Starts empty, before the first batch.</summary>
     /// <param name="options">n, and the limits.</param>
     /// <param name="cluster">The id of the cluster.</param>
-    /// <param name="services">The services, in the same order at every replica. <see cref="ServiceAddress"/> says how operations find theirs.</param>
+    /// <param name="services">
+    /// The services, in the same order at every replica. <see cref="ServiceAddress"/> says how operations find theirs.
+    /// </param>
     public ReplicatedState(ProtocolOptions options, ClusterId cluster, params IStateMachine[] services)
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(services);
-        if (services.Length is 0 or > ServiceAddress.ServicesMax) throw new ArgumentException($"A cluster has 1 to {ServiceAddress.ServicesMax} services.", nameof(services));
+        if (services.Length is 0 or > ServiceAddress.MaxServices)
+            throw new ArgumentException($"A cluster has 1 to {ServiceAddress.MaxServices} services.", nameof(services));
         foreach (var service in services)
         {
-            if (service.Name.Length == 0 || Encoding.UTF8.GetByteCount(service.Name) > StateHeader.NameBytesMax)
+            if (service.Name.Length == 0 || Encoding.UTF8.GetByteCount(service.Name) > StateHeader.MaxNameBytes)
             {
-                throw new ArgumentException($"The service's name, \"{service.Name}\", must have 1 to {StateHeader.NameBytesMax} bytes in UTF-8.", nameof(services));
+                throw new ArgumentException(
+                    $"The service's name, \"{service.Name}\", must have 1 to {StateHeader.MaxNameBytes} bytes in UTF-8.",
+                    nameof(services)
+                );
             }
         }
 
@@ -62,19 +76,27 @@ internal sealed class ReplicatedState
     /// <summary>The services, in the order of the cluster.</summary>
     public IReadOnlyList<IStateMachine> Services => _services;
 
-    /// <summary>Computes the digest of service states, sessions, agreed time and configuration. The cost depends on what changed
-    /// since the last time.</summary>
+    /// <summary>
+    /// Computes the digest of service states, sessions, agreed time and configuration. The cost depends on what changed
+    /// since the last time.
+    /// </summary>
     public Digest ComputeDigest() => ComputeHeader().ComputeDigest(Configuration, LastExecuted);
 
     /// <summary>Returns the state as it is now, for others to fetch. Call it at a checkpoint.</summary>
-    /// <remarks>The snapshot shares whatever does not change later. So it costs what changed since the last one, and what changes next.</remarks>
+    /// <remarks>
+    /// The snapshot shares whatever does not change later. So it costs what changed since the last one, and what
+    /// changes next.
+    /// </remarks>
     public StateSnapshot TakeSnapshot() => new(LastExecuted, ComputeDigest(), ComputeHeader(), ForkTrees());
 
-    /// <summary>Replaces the state by the one that <paramref name="download"/> fetched: service, sessions, agreed time and last executed at once.</summary>
+    /// <summary>
+    /// Replaces the state by the one that <paramref name="download"/> fetched: service, sessions, agreed time and last
+    /// executed at once.
+    /// </summary>
     /// <returns>
-    /// True if it did. Otherwise nothing changed. Everything is digested once more first. If a part that was taken from the local state turns out to
-    /// be damaged, the download is no longer complete, and wants that part as well. If a complete download cannot be restored, this
-    /// service or these options cannot have such a state.
+    /// True if it did. Otherwise nothing changed. Everything is digested once more first. If a part that was taken from
+    /// the local state turns out to be damaged, the download is no longer complete, and wants that part as well. If a
+    /// complete download cannot be restored, this service or these options cannot have such a state.
     /// </returns>
     public bool Restore(StateDownload download)
     {
@@ -82,16 +104,25 @@ internal sealed class ReplicatedState
         return download.Verify(out var header) && Become(header, download.Trees, download.Sequence, download.Digest);
     }
 
-    /// <summary>Restores a snapshot of this cluster. Returns false, and changes nothing, if it does not match its digest.</summary>
+    /// <summary>
+    /// Restores a snapshot of this cluster. Returns false, and changes nothing, if it does not match its digest.
+    /// </summary>
     internal bool RestoreSnapshot(StateSnapshot snapshot) =>
-        snapshot.Header.ComputeDigest(Configuration, snapshot.Sequence) == snapshot.Digest && Become(snapshot.Header, snapshot.Trees, snapshot.Sequence, snapshot.Digest);
+        snapshot.Header.ComputeDigest(Configuration, snapshot.Sequence) == snapshot.Digest
+        && Become(snapshot.Header, snapshot.Trees, snapshot.Sequence, snapshot.Digest);
 
-    /// <summary>Forgets every cached digest, so that the next one is computed from the bytes as they are now. Costs the whole state.</summary>
-    /// <remarks>A replica whose digest differs from its peers' calls this before it compares. Damaged memory would otherwise show
-    /// the digest it once had.</remarks>
+    /// <summary>
+    /// Forgets every cached digest, so that the next one is computed from the bytes as they are now. Costs the whole
+    /// state.
+    /// </summary>
+    /// <remarks>
+    /// A replica whose digest differs from its peers' calls this before it compares. Damaged memory would otherwise
+    /// show the digest it once had.
+    /// </remarks>
     public void Rehash()
     {
-        foreach (var service in _services) service.Rehash();
+        foreach (var service in _services)
+            service.Rehash();
         _sessions.Rehash();
     }
 
@@ -106,32 +137,45 @@ internal sealed class ReplicatedState
     internal StateHeader ComputeHeader() => HeaderOf(LastTimestamp, _sessions);
 
     /// <summary>Forks the trees as they are now, in the order of the header.</summary>
-    internal StateTree[] ForkTrees() => [_sessions.State.Fork(), .. _services.Select(static service => service.State.Fork())];
+    internal StateTree[] ForkTrees() =>
+        [_sessions.State.Fork(), .. _services.Select(static service => service.State.Fork())];
 
-    /// <summary>Returns the reply to a request that was executed or never will be. Null if it may still be executed.</summary>
+    /// <summary>
+    /// Returns the reply to a request that was executed or never will be. Null if it may still be executed.
+    /// </summary>
     /// <remarks>Every answer given here stays true, even at a replica that lags behind.</remarks>
     internal Reply? Answer(Request request, View view, ReplicaId self)
     {
         var session = _sessions.Find(request.Id);
         switch (session?.StateOf(request.Id.Number))
         {
-            case RequestState.Executed: return ReplyOf(request, session.ReplyOf(request.Id.Number), view, self);
-            case RequestState.BelowWindow: return Reply.Refuse(request, view, ReplyStatus.BelowWindow, default, self);
+            case RequestState.Executed:
+                return ReplyOf(request, session.ReplyOf(request.Id.Number), view, self);
+            case RequestState.BelowWindow:
+                return Reply.Refuse(request, view, ReplyStatus.BelowWindow, default, self);
         }
 
         var expiry = request.Id.Session.Expiry;
-        if (expiry > LastTimestamp) return null;
-        var status = session is null && expiry <= _sessions.RemovedUpTo ? ReplyStatus.SessionUnknown : ReplyStatus.SessionExpired;
+        if (expiry > LastTimestamp)
+            return null;
+        var status =
+            session is null && expiry <= _sessions.RemovedUpTo
+                ? ReplyStatus.SessionUnknown
+                : ReplyStatus.SessionExpired;
         return Reply.Refuse(request, view, status, TimeHint.Encode(LastTimestamp, _options), self);
     }
 
     /// <summary>True if the client may use the cluster now.</summary>
     internal bool Allows(ClientId client) => _clients?.Allows(client) != false;
 
-    /// <summary>Requests of the last batch whose client had caused enough work there. They have to be ordered again.</summary>
+    /// <summary>
+    /// Requests of the last batch whose client had caused enough work there. They have to be ordered again.
+    /// </summary>
     internal IReadOnlySet<RequestId> Deferred => _deferred;
 
-    /// <summary>Executes the batch at n = last executed + 1, each request at most once, and replies to all that are not put off.</summary>
+    /// <summary>
+    /// Executes the batch at n = last executed + 1, each request at most once, and replies to all that are not put off.
+    /// </summary>
     internal void Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
     {
         if (sequence != LastExecuted.Next)
@@ -142,7 +186,8 @@ internal sealed class ReplicatedState
         LastExecuted = sequence;
         _workInBatch.Clear();
         _deferred.Clear();
-        if (batch.Requests.IsEmpty) return;
+        if (batch.Requests.IsEmpty)
+            return;
         using var culture = CommonCulture.Enter();
 
         // The primary's clock may stand still or go back. The agreed time never does.
@@ -153,61 +198,98 @@ internal sealed class ReplicatedState
         var position = 0;
         foreach (var request in batch.Requests)
         {
-            if (Execute(sequence, batch, request, position, view, self) is { } reply) outbox.AddExecuted(reply);
-            else _deferred.Add(request.Id);
+            if (Execute(sequence, batch, request, position, view, self) is { } reply)
+                outbox.AddExecuted(reply);
+            else
+                _deferred.Add(request.Id);
             position += request.Operations.Length;
         }
     }
 
-    /// <summary>Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/>.</summary>
+    /// <summary>
+    /// Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/>.
+    /// </summary>
     /// <param name="read">The read.</param>
     /// <param name="work">What it cost.</param>
     internal byte[] Query(Read read, out long work)
     {
         using var culture = CommonCulture.Enter();
         Begin(_readResults, read.Operations.Length);
-        foreach (var operation in read.Operations) Run(operation.Span, default, _readResults, isRead: true);
+        foreach (var operation in read.Operations)
+            Run(operation.Span, default, _readResults, isRead: true);
         return End(_readResults, out work);
     }
 
     private void Begin(OperationResultsBuilder results, int operations)
     {
-        results.Start(operations, _options.ResultBytesMax);
-        foreach (var service in _counted) service.BeginRequest();
+        results.Start(operations, _options.MaxResultBytes);
+        foreach (var service in _counted)
+            service.BeginRequest();
     }
 
-    /// <summary>Returns the results, and the <see cref="Work"/> that they took. One that did not fit counts as one of the largest size.</summary>
+    /// <summary>
+    /// Returns the results, and the <see cref="Work"/> that they took. One that did not fit counts as one of the
+    /// largest size.
+    /// </summary>
     private byte[] End(OperationResultsBuilder results, out long work)
     {
         var bytes = results.ToArray();
-        work = bytes.Length + ((long)results.Misfits * _options.ResultBytesMax) + ((long)results.Failures * Work.OfFailure);
-        foreach (var service in _counted) work += service.Steps;
+        work =
+            bytes.Length
+            + ((long)results.Misfits * _options.MaxResultBytes)
+            + ((long)results.Failures * Work.OfFailure);
+        foreach (var service in _counted)
+            work += service.Steps;
         return bytes;
     }
 
     /// <summary>Returns the reply, or null if the request is put off.</summary>
-    private Reply? Execute(SequenceNumber sequence, Batch batch, Request request, int position, View view, ReplicaId self)
+    private Reply? Execute(
+        SequenceNumber sequence,
+        Batch batch,
+        Request request,
+        int position,
+        View view,
+        ReplicaId self
+    )
     {
-        if (Answer(request, view, self) is { } known) return known;
-        if (!Allows(request.Id.Client)) return Reply.Refuse(request, view, ReplyStatus.NotListed, default, self);
+        if (Answer(request, view, self) is { } known)
+            return known;
+        if (!Allows(request.Id.Client))
+            return Reply.Refuse(request, view, ReplyStatus.NotListed, default, self);
         if (request.Id.Session.Expiry > LastTimestamp.Plus(_options.MaxSessionLifetime))
         {
-            return Reply.Refuse(request, view, ReplyStatus.ExpiryTooFar, TimeHint.Encode(LastTimestamp, _options), self);
+            return Reply.Refuse(
+                request,
+                view,
+                ReplyStatus.ExpiryTooFar,
+                TimeHint.Encode(LastTimestamp, _options),
+                self
+            );
         }
 
         var session = _sessions.Find(request.Id);
-        if (request.Id.Number - (session?.Highest ?? 0) > _options.SessionWindow) return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
+        if (request.Id.Number - (session?.Highest ?? 0) > _options.SessionWindow)
+            return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
 
-        // Only its own client's work can put a request off. Otherwise a faulty primary could censor it by what it puts before it.
+        // Only its own client's work can put a request off. Otherwise a faulty primary could censor it by what it puts
+        // before it.
         var before = _workInBatch.GetValueOrDefault(request.Id.Client);
-        if (before >= _options.ClientWorkMax) return null;
+        if (before >= _options.MaxClientWork)
+            return null;
         session ??= _sessions.TryOpen(request.Id);
-        if (session is null) return Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
+        if (session is null)
+            return Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
 
         Begin(_results, request.Operations.Length);
         foreach (var operation in request.Operations)
         {
-            Run(operation.Span, new(request.Id.Client, LastTimestamp, sequence, position, SeedOf(batch.Digest, position)), _results, isRead: false);
+            Run(
+                operation.Span,
+                new(request.Id.Client, LastTimestamp, sequence, position, SeedOf(batch.Digest, position)),
+                _results,
+                isRead: false
+            );
             position++;
         }
 
@@ -220,10 +302,14 @@ internal sealed class ReplicatedState
 
     private bool Become(in StateHeader header, StateTree[] trees, SequenceNumber sequence, in Digest digest)
     {
-        if (!header.HasTreesOf(ComputeHeader()) || SessionTable.From(trees[0].Fork(), _options) is not { } sessions) return false;
+        if (!header.HasTreesOf(ComputeHeader()) || SessionTable.From(trees[0].Fork(), _options) is not { } sessions)
+            return false;
 
         var before = ForkTrees();
-        if (!RestoreServices(trees) || HeaderOf(header.Timestamp, sessions).ComputeDigest(Configuration, sequence) != digest)
+        if (
+            !RestoreServices(trees)
+            || HeaderOf(header.Timestamp, sessions).ComputeDigest(Configuration, sequence) != digest
+        )
         {
             RestoreServices(before);
             return false;
@@ -235,22 +321,36 @@ internal sealed class ReplicatedState
         return true;
     }
 
-    /// <summary>Gives each service its tree; the first one is that of the sessions. False if a service refuses its tree.</summary>
+    /// <summary>
+    /// Gives each service its tree; the first one is that of the sessions. False if a service refuses its tree.
+    /// </summary>
     private bool RestoreServices(StateTree[] trees)
     {
         for (var i = 0; i < _services.Length; i++)
         {
-            if (!_services[i].Restore(trees[i + 1].Fork())) return false;
+            if (!_services[i].Restore(trees[i + 1].Fork()))
+                return false;
         }
 
         return true;
     }
 
     private StateHeader HeaderOf(Instant timestamp, SessionTable sessions) =>
-        new(timestamp, [StateHeader.Tree.Of(name: "", sessions.State), .. _services.Select(static service => StateHeader.Tree.Of(service.Name, service.State))]);
+        new(
+            timestamp,
+            [
+                StateHeader.Tree.Of(name: "", sessions.State),
+                .. _services.Select(static service => StateHeader.Tree.Of(service.Name, service.State)),
+            ]
+        );
 
     /// <summary>Runs one operation and adds its result.</summary>
-    private void Run(ReadOnlySpan<byte> operation, in OperationContext context, OperationResultsBuilder results, bool isRead)
+    private void Run(
+        ReadOnlySpan<byte> operation,
+        in OperationContext context,
+        OperationResultsBuilder results,
+        bool isRead
+    )
     {
         results.StartResult();
         if (results.IsFull)
@@ -262,8 +362,10 @@ internal sealed class ReplicatedState
         try
         {
             var service = _services[ServiceAddress.Take(ref operation, _services.Length)];
-            if (isRead) service.Query(operation, results);
-            else service.Apply(operation, context, results);
+            if (isRead)
+                service.Query(operation, results);
+            else
+                service.Apply(operation, context, results);
             results.EndResult(OperationStatus.Done);
         }
         catch (OperationRejectedException rejection)
@@ -277,29 +379,45 @@ internal sealed class ReplicatedState
         }
         catch (Exception failure) when (isRead || !IsOfThisMachine(failure))
         {
-            // Every replica runs the same code on the same state, so every replica gets here. The exception's text may differ between runtimes, so
-            // the result holds none of it.
+            // Every replica runs the same code on the same state, so every replica gets here. The exception's text may
+            // differ between runtimes, so the result holds none of it.
             OnOperationFailed?.Invoke(operation, failure);
             results.EndResult(OperationStatus.Failed, default);
         }
     }
 
-    /// <summary>Returns true when this machine ran out of memory or stack, even if another exception wraps that. The others may not have.</summary>
-    /// <remarks>Such a replica must stop: it would execute differently from the others. A read changes nothing, so it stops nobody. .NET also throws an
-    /// OutOfMemoryException for a text or an array that is longer than any may be. That happens at every replica.</remarks>
+    /// <summary>
+    /// Returns true when this machine ran out of memory or stack, even if another exception wraps that. The others may
+    /// not have.
+    /// </summary>
+    /// <remarks>
+    /// Such a replica must stop: it would execute differently from the others. A read changes nothing, so it stops
+    /// nobody. .NET also throws an OutOfMemoryException for a text or an array that is longer than any may be. That
+    /// happens at every replica.
+    /// </remarks>
     internal static bool IsOfThisMachine(Exception failure)
     {
         for (var cause = failure; cause is not null; cause = cause.InnerException)
         {
-            var isTooLong = cause is OutOfMemoryException && cause.Message.Contains("exceeded supported range", StringComparison.Ordinal);
-            if (!isTooLong && cause is (OutOfMemoryException or InsufficientExecutionStackException)) return true;
+            var isTooLong =
+                cause is OutOfMemoryException
+                && cause.Message.Contains("exceeded supported range", StringComparison.Ordinal);
+            if (!isTooLong && cause is (OutOfMemoryException or InsufficientExecutionStackException))
+                return true;
         }
 
         return false;
     }
 
     private static Reply ReplyOf(Request request, CachedReply cached, View view, ReplicaId self) =>
-        new(view, request.Id, cached.Sequence, cached.Results is null ? ReplyStatus.ResultDropped : ReplyStatus.Executed, cached.Results, self)
+        new(
+            view,
+            request.Id,
+            cached.Sequence,
+            cached.Results is null ? ReplyStatus.ResultDropped : ReplyStatus.Executed,
+            cached.Results,
+            self
+        )
         {
             RequestDigest = cached.Request,
             KeyEpoch = request.KeyEpoch,
@@ -318,11 +436,13 @@ internal sealed class ReplicatedState
 
     private static Digest DigestOf(ProtocolOptions options, ClusterId cluster)
     {
-        // Settings that change how a batch executes must be equal everywhere. A replica with other settings is noticed at the first checkpoint.
+        // Settings that change how a batch executes must be equal everywhere. A replica with other settings is noticed
+        // at the first checkpoint.
         var text = string.Create(
             System.Globalization.CultureInfo.InvariantCulture,
-            $"OrleansPbft/1 configuration\0{cluster}\0{options.Cluster.Replicas}\0{options.CheckpointInterval}\0{options.SessionsMax}"
-            + $"\0{options.SessionWindow}\0{options.SessionReplyBytesMax}\0{options.ResultBytesMax}");
+            $"OrleansPbft/1 configuration\0{cluster}\0{options.Cluster.Replicas}\0{options.CheckpointInterval}\0{options.MaxSessions}"
+                + $"\0{options.SessionWindow}\0{options.MaxSessionReplyBytes}\0{options.MaxResultBytes}"
+        );
         return Digest.Of(Encoding.UTF8.GetBytes(text));
     }
 }

@@ -1,13 +1,16 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Says for which service of a cluster an operation is: its first byte is 0x80 plus the place of the service. If the cluster has only one service, there is
-/// no such byte (ADR 0027).</summary>
+/// <summary>
+/// Says for which service of a cluster an operation is: its first byte is 0x80 plus the place of the service. If the
+/// cluster has only one service, there is no such byte (ADR 0027).
+/// </summary>
 internal static class ServiceAddress
 {
     /// <summary>The most services of a cluster.</summary>
-    public const int ServicesMax = StateHeader.TreesMax - 1; // one tree is that of the sessions
+    public const int MaxServices = StateHeader.MaxTrees - 1; // one tree is that of the sessions
 
-    private const byte First = 0x80; // no operation of the services here begins with it, so a forgotten address is noticed
+    // No operation of the services here begins with it, so a forgotten address is noticed.
+    private const byte First = 0x80;
 
     /// <summary>Addresses an operation to a service.</summary>
     /// <param name="operation">The operation, as the service reads it.</param>
@@ -23,9 +26,13 @@ internal static class ServiceAddress
     /// <exception cref="OperationRejectedException">There is no such service.</exception>
     internal static int Take(ref ReadOnlySpan<byte> operation, int services)
     {
-        if (services == 1) return 0;
+        if (services == 1)
+            return 0;
         var service = operation.IsEmpty ? -1 : operation[0] - First;
-        if (service < 0 || service >= services) throw new OperationRejectedException($"The operation does not begin with the number of one of the cluster's {services} services.");
+        if (service < 0 || service >= services)
+            throw new OperationRejectedException(
+                $"The operation does not begin with the number of one of the cluster's {services} services."
+            );
         operation = operation[1..];
         return service;
     }

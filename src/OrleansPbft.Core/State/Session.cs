@@ -49,7 +49,9 @@ internal sealed class Session(SessionId id, ClientId client, int window)
 
     public ClientId Client => client;
 
-    /// <summary>The highest number executed. The window is the W numbers up to it. One request can move it up by at most W.</summary>
+    /// <summary>
+    /// The highest number executed. The window is the W numbers up to it. One request can move it up by at most W.
+    /// </summary>
     public long Highest { get; private set; }
 
     /// <summary>The size of the results that it keeps.</summary>
@@ -57,40 +59,50 @@ internal sealed class Session(SessionId id, ClientId client, int window)
 
     public RequestState StateOf(long number)
     {
-        if (number <= Highest - _replies.Length) return RequestState.BelowWindow;
+        if (number <= Highest - _replies.Length)
+            return RequestState.BelowWindow;
         return _replies[number % _replies.Length]?.Number == number ? RequestState.Executed : RequestState.New;
     }
 
     /// <summary>The reply kept for an executed number.</summary>
     public CachedReply ReplyOf(long number) => _replies[number % _replies.Length]!;
 
-    /// <summary>Notes that a request was executed, and keeps its results. Drops the oldest results beyond <paramref name="bytesMax"/>.</summary>
-    public void Record(CachedReply reply, int bytesMax)
+    /// <summary>
+    /// Notes that a request was executed, and keeps its results. Drops the oldest results beyond
+    /// <paramref name="maxBytes"/>.
+    /// </summary>
+    public void Record(CachedReply reply, int maxBytes)
     {
         var number = reply.Number;
         if (number > Highest)
         {
             // Forget the numbers that leave the window at once: what is kept must depend only on what was executed.
             var from = Math.Max(Highest + 1, number - _replies.Length + 1);
-            for (var skipped = from; skipped <= number; skipped++) Forget(skipped % _replies.Length);
+            for (var skipped = from; skipped <= number; skipped++)
+                Forget(skipped % _replies.Length);
             Highest = number;
         }
 
         _replies[number % _replies.Length] = reply;
         ResultBytes += reply.Results!.Length;
-        DropResults(bytesMax);
+        DropResults(maxBytes);
     }
 
     /// <summary>Returns the session as it is now, digested, in a form that never changes.</summary>
-    /// <remarks>Results are digested here, not when they are kept, because many are replaced before anyone needs their digest.</remarks>
+    /// <remarks>
+    /// Results are digested here, not when they are kept, because many are replaced before anyone needs their digest.
+    /// </remarks>
     public SessionImage ToImage()
     {
         var count = 0;
-        foreach (var reply in _replies) count += reply is null ? 0 : 1;
+        foreach (var reply in _replies)
+            count += reply is null ? 0 : 1;
         var kept = new CachedReply[count];
         for (var number = Highest; count > 0; number--)
         {
-            if (_replies[number % _replies.Length] is { } reply) kept[--count] = reply; // every kept reply is in the window, see Record
+            // Every kept reply is in the window, see Record.
+            if (_replies[number % _replies.Length] is { } reply)
+                kept[--count] = reply;
         }
 
         return new(Id, Client, Highest, kept);
@@ -109,10 +121,13 @@ internal sealed class Session(SessionId id, ClientId client, int window)
         return session;
     }
 
-    /// <summary>Forgets the cached digests, so that the next image is digested from the results as they are now.</summary>
+    /// <summary>
+    /// Forgets the cached digests, so that the next image is digested from the results as they are now.
+    /// </summary>
     public void ForgetDigests()
     {
-        foreach (ref var reply in _replies.AsSpan()) reply = reply?.WithoutDigest();
+        foreach (ref var reply in _replies.AsSpan())
+            reply = reply?.WithoutDigest();
     }
 
     private void Forget(long index)
@@ -121,13 +136,21 @@ internal sealed class Session(SessionId id, ClientId client, int window)
         _replies[index] = null;
     }
 
-    /// <summary>Drops results from the lowest number on, also that of a request that was executed late. So a client can rely on the newest being kept.</summary>
-    public void DropResults(int bytesMax)
+    /// <summary>
+    /// Drops results from the lowest number on, also that of a request that was executed late. So a client can rely on
+    /// the newest being kept.
+    /// </summary>
+    public void DropResults(int maxBytes)
     {
-        for (var number = Math.Max(1, Highest - _replies.Length + 1); ResultBytes > bytesMax && number <= Highest; number++)
+        for (
+            var number = Math.Max(1, Highest - _replies.Length + 1);
+            ResultBytes > maxBytes && number <= Highest;
+            number++
+        )
         {
             ref var kept = ref _replies[number % _replies.Length];
-            if (kept?.Number != number || kept.Results is not { } results) continue;
+            if (kept?.Number != number || kept.Results is not { } results)
+                continue;
             ResultBytes -= results.Length;
             kept = kept.WithoutResults();
         }

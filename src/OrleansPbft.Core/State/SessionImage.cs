@@ -3,20 +3,26 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A session as it was when its digest was taken, with the results it keeps. It is the session's leaf in the state's tree.</summary>
+/// <summary>
+/// A session as it was when its digest was taken, with the results it keeps. It is the session's leaf in the state's
+/// tree.
+/// </summary>
 /// <remarks>
-/// The key is the client's id and the session's id. The value's digest covers the digests of the results, not the results themselves. So when a
-/// session executes one more request, the other results need not be hashed again.
+/// The key is the client's id and the session's id. The value's digest covers the digests of the results, not the
+/// results themselves. So when a session executes one more request, the other results need not be hashed again.
 /// </remarks>
 internal sealed class SessionImage : StateLeaf
 {
     private const int HeaderBytes = ClientId.Bytes + (2 * sizeof(long)) + sizeof(uint);
-    private const int KeptBytesMin = (2 * sizeof(long)) + Digest.Bytes + sizeof(byte);
-    private const int DigestedBytes = KeptBytesMin + Digest.Bytes;
+    private const int MinKeptBytes = (2 * sizeof(long)) + Digest.Bytes + sizeof(byte);
+    private const int DigestedBytes = MinKeptBytes + Digest.Bytes;
 
     private readonly CachedReply[] _kept;
 
-    /// <summary>Makes the image of a session. <paramref name="kept"/> is in the order of the numbers, and must not change any more.</summary>
+    /// <summary>
+    /// Makes the image of a session. <paramref name="kept"/> is in the order of the numbers, and must not change any
+    /// more.
+    /// </summary>
     public SessionImage(SessionId id, ClientId client, long highest, CachedReply[] kept)
         : base(KeyOf(client, id), DigestOf(id, client, highest, kept))
     {
@@ -25,7 +31,8 @@ internal sealed class SessionImage : StateLeaf
         Highest = highest;
         _kept = kept;
         var bytes = HeaderBytes;
-        foreach (var reply in kept) bytes += KeptBytesMin + (reply.Results is { } results ? sizeof(uint) + results.Length : 0);
+        foreach (var reply in kept)
+            bytes += MinKeptBytes + (reply.Results is { } results ? sizeof(uint) + results.Length : 0);
         EncodedBytes = bytes;
     }
 
@@ -41,8 +48,10 @@ internal sealed class SessionImage : StateLeaf
     internal override int EncodedBytes { get; }
 
     /// <summary>The most bytes that the image of a session takes in a chunk.</summary>
-    public static int EncodedBytesMax(ProtocolOptions options) =>
-        HeaderBytes + (options.SessionWindow * (KeptBytesMin + sizeof(uint))) + Math.Max(options.SessionReplyBytesMax, options.ResultBytesMax);
+    public static int MaxEncodedBytes(ProtocolOptions options) =>
+        HeaderBytes
+        + (options.SessionWindow * (MinKeptBytes + sizeof(uint)))
+        + Math.Max(options.MaxSessionReplyBytes, options.MaxResultBytes);
 
     /// <summary>The digest of a session's key.</summary>
     public static Digest KeyOf(ClientId client, SessionId id)
@@ -54,18 +63,29 @@ internal sealed class SessionImage : StateLeaf
         return Digest.Of(key);
     }
 
-    /// <summary>Reads what <see cref="Write"/> writes, and copies the bytes. Null if they are no session with this window.</summary>
+    /// <summary>
+    /// Reads what <see cref="Write"/> writes, and copies the bytes. Null if they are no session with this window.
+    /// </summary>
     public static SessionImage? Read(ref WireReader reader, int window)
     {
-        if (!reader.TryReadInt64(out var id) || id < 1 || !reader.TryReadIdentifier(out var client)) return null;
-        if (!reader.TryReadInt64(out var highest) || highest < 1 || !reader.TryReadLength(out var count) || count > window) return null;
-        if (count > reader.Remaining / KeptBytesMin) return null;
+        if (!reader.TryReadInt64(out var id) || id < 1 || !reader.TryReadIdentifier(out var client))
+            return null;
+        if (
+            !reader.TryReadInt64(out var highest)
+            || highest < 1
+            || !reader.TryReadLength(out var count)
+            || count > window
+        )
+            return null;
+        if (count > reader.Remaining / MinKeptBytes)
+            return null;
 
         var kept = new CachedReply[count];
         var before = Math.Max(0, highest - window);
         for (var i = 0; i < kept.Length; i++)
         {
-            if (ReadKept(ref reader) is not { } reply || reply.Number <= before || reply.Number > highest) return null;
+            if (ReadKept(ref reader) is not { } reply || reply.Number <= before || reply.Number > highest)
+                return null;
             kept[i] = reply;
             before = reply.Number;
         }
@@ -85,7 +105,8 @@ internal sealed class SessionImage : StateLeaf
             writer.WriteInt64(reply.Sequence.Value);
             writer.WriteDigest(reply.Request);
             writer.WriteByte(reply.Results is null ? (byte)0 : (byte)1);
-            if (reply.Results is not { } results) continue;
+            if (reply.Results is not { } results)
+                continue;
             writer.WriteLength(results.Length);
             writer.WriteBytes(results);
         }
@@ -96,10 +117,14 @@ internal sealed class SessionImage : StateLeaf
 
     private static CachedReply? ReadKept(ref WireReader reader)
     {
-        if (!reader.TryReadInt64(out var number) || !reader.TryReadInt64(out var sequence) || sequence < 1) return null;
-        if (!reader.TryReadDigest(out var request) || !reader.TryReadByte(out var hasResults) || hasResults > 1) return null;
-        if (hasResults == 0) return new(number, new(sequence), request, results: null);
-        if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out var results)) return null;
+        if (!reader.TryReadInt64(out var number) || !reader.TryReadInt64(out var sequence) || sequence < 1)
+            return null;
+        if (!reader.TryReadDigest(out var request) || !reader.TryReadByte(out var hasResults) || hasResults > 1)
+            return null;
+        if (hasResults == 0)
+            return new(number, new(sequence), request, results: null);
+        if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out var results))
+            return null;
         return new(number, new(sequence), request, results.ToArray());
     }
 

@@ -2,7 +2,9 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>All sessions, as part of the replicated state. They make each request execute at most once (ADR 0044).</summary>
+/// <summary>
+/// All sessions, as part of the replicated state. They make each request execute at most once (ADR 0044).
+/// </summary>
 /// <remarks>
 /// A session begins with its first executed request. Nothing executes in it after its expiry, and it is never removed
 /// before that, so a replay can neither execute twice nor evict anything. An expired session is remembered for a while
@@ -13,8 +15,9 @@ internal sealed class SessionTable(ProtocolOptions options)
     /// <summary>The results of all sessions together may take as much as those of this many full ones.</summary>
     private const int FullSessions = 1024;
 
-    private static readonly Comparer<Session> ByExpiry =
-        Comparer<Session>.Create(static (left, right) => (left.Id.Value, left.Client.Value).CompareTo((right.Id.Value, right.Client.Value)));
+    private static readonly Comparer<Session> ByExpiry = Comparer<Session>.Create(
+        static (left, right) => (left.Id.Value, left.Client.Value).CompareTo((right.Id.Value, right.Client.Value))
+    );
 
     private readonly Dictionary<(ClientId, SessionId), Session> _sessions = [];
     private readonly SortedSet<Session> _live = new(ByExpiry);
@@ -26,15 +29,20 @@ internal sealed class SessionTable(ProtocolOptions options)
 
     public int Count => _sessions.Count;
 
-    /// <summary>The latest expiry of a removed session. A later session that is not in the table has never existed.</summary>
+    /// <summary>
+    /// The latest expiry of a removed session. A later session that is not in the table has never existed.
+    /// </summary>
     public Instant RemovedUpTo { get; private set; }
 
-    /// <summary>All sessions as a tree, with <see cref="RemovedUpTo"/> as its header. The cost depends on what changed.</summary>
+    /// <summary>
+    /// All sessions as a tree, with <see cref="RemovedUpTo"/> as its header. The cost depends on what changed.
+    /// </summary>
     public StateTree State
     {
         get
         {
-            foreach (var session in _changed) _tree.Map.Set(session.ToImage());
+            foreach (var session in _changed)
+                _tree.Map.Set(session.ToImage());
             _changed.Clear();
             Span<byte> header = stackalloc byte[sizeof(long)];
             BinaryPrimitives.WriteInt64LittleEndian(header, RemovedUpTo.Microseconds);
@@ -43,37 +51,58 @@ internal sealed class SessionTable(ProtocolOptions options)
         }
     }
 
-    /// <summary>Restores the table from its <see cref="State"/>, and takes over the tree. Null if that is no valid table.</summary>
+    /// <summary>
+    /// Restores the table from its <see cref="State"/>, and takes over the tree. Null if that is no valid table.
+    /// </summary>
     public static SessionTable? From(StateTree tree, ProtocolOptions options)
     {
-        if (tree.Header.Length != sizeof(long) || tree.Count > options.SessionsMax) return null;
-        var table = new SessionTable(options) { _tree = tree, RemovedUpTo = new(BinaryPrimitives.ReadInt64LittleEndian(tree.Header)) };
-        foreach (var image in tree.Map.LeavesAt(0, default).Cast<SessionImage>()) table.Add(Session.From(image, options.SessionWindow));
+        if (tree.Header.Length != sizeof(long) || tree.Count > options.MaxSessions)
+            return null;
+        var table = new SessionTable(options)
+        {
+            _tree = tree,
+            RemovedUpTo = new(BinaryPrimitives.ReadInt64LittleEndian(tree.Header)),
+        };
+        foreach (var image in tree.Map.LeavesAt(0, default).Cast<SessionImage>())
+            table.Add(Session.From(image, options.SessionWindow));
         return table;
     }
 
     public Session? Find(RequestId id) => _sessions.GetValueOrDefault((id.Client, id.Session));
 
     /// <summary>Moves on to the agreed time of the next batch. Call it before <see cref="TryOpen"/>.</summary>
-    /// <remarks>Some expired sessions stay however old they are, so that no outage takes the outcomes with it.</remarks>
+    /// <remarks>
+    /// Some expired sessions stay however old they are, so that no outage takes the outcomes with it.
+    /// </remarks>
     public void Expire(Instant time)
     {
         while (_live.Min is { } session && session.Id.Expiry <= time)
         {
             _live.Remove(session);
             _expired.Add(session);
-            if (--_liveByClient[session.Client] == 0) _liveByClient.Remove(session.Client);
+            if (--_liveByClient[session.Client] == 0)
+                _liveByClient.Remove(session.Client);
         }
 
         var retention = options.MaxSessionLifetime / 2;
-        while (Count > options.SessionsMax / 32 && _expired.Min is { } oldest && oldest.Id.Expiry.Plus(retention) <= time) Remove(oldest);
+        while (
+            Count > options.MaxSessions / 32 && _expired.Min is { } oldest && oldest.Id.Expiry.Plus(retention) <= time
+        )
+            Remove(oldest);
     }
 
-    /// <summary>Opens a session. Returns null if live sessions fill the table, or a quarter of it are this client's.</summary>
+    /// <summary>
+    /// Opens a session. Returns null if live sessions fill the table, or a quarter of it are this client's.
+    /// </summary>
     public Session? TryOpen(RequestId id)
     {
-        if (_live.Count >= options.SessionsMax || _liveByClient.GetValueOrDefault(id.Client) >= (options.SessionsMax + 3) / 4) return null;
-        if (Count >= options.SessionsMax) Remove(_expired.Min!);
+        if (
+            _live.Count >= options.MaxSessions
+            || _liveByClient.GetValueOrDefault(id.Client) >= (options.MaxSessions + 3) / 4
+        )
+            return null;
+        if (Count >= options.MaxSessions)
+            Remove(_expired.Min!);
         return Add(new(id.Session, id.Client, options.SessionWindow));
     }
 
@@ -81,18 +110,22 @@ internal sealed class SessionTable(ProtocolOptions options)
     public void Record(Session session, CachedReply reply)
     {
         _resultBytes -= session.ResultBytes;
-        session.Record(reply, options.SessionReplyBytesMax);
+        session.Record(reply, options.MaxSessionReplyBytes);
         _resultBytes += session.ResultBytes;
         _changed.Add(session);
-        if (_resultBytes > (long)FullSessions * options.SessionReplyBytesMax) DropLargeResults();
+        if (_resultBytes > (long)FullSessions * options.MaxSessionReplyBytes)
+            DropLargeResults();
     }
 
-    /// <summary>Forgets every cached digest, so that the next <see cref="State"/> is computed from the sessions as they are.</summary>
+    /// <summary>
+    /// Forgets every cached digest, so that the next <see cref="State"/> is computed from the sessions as they are.
+    /// </summary>
     public void Rehash()
     {
         _tree = new();
         _changed.UnionWith(_sessions.Values);
-        foreach (var session in _changed) session.ForgetDigests();
+        foreach (var session in _changed)
+            session.ForgetDigests();
     }
 
     private Session Add(Session session)
@@ -114,12 +147,19 @@ internal sealed class SessionTable(ProtocolOptions options)
         RemovedUpTo = Instant.Max(RemovedUpTo, expired.Id.Expiry);
     }
 
-    /// <summary>Frees a quarter of the room for results, from the oldest sessions on. Small results always stay.</summary>
+    /// <summary>
+    /// Frees a quarter of the room for results, from the oldest sessions on. Small results always stay.
+    /// </summary>
     private void DropLargeResults()
     {
-        var limit = (long)FullSessions * options.SessionReplyBytesMax;
-        var small = (int)Math.Min(int.MaxValue, limit / 2 / options.SessionsMax);
-        foreach (var session in _expired.Concat(_live).Where(one => one.ResultBytes > small).TakeWhile(_ => _resultBytes > limit / 4 * 3))
+        var limit = (long)FullSessions * options.MaxSessionReplyBytes;
+        var small = (int)Math.Min(int.MaxValue, limit / 2 / options.MaxSessions);
+        foreach (
+            var session in _expired
+                .Concat(_live)
+                .Where(one => one.ResultBytes > small)
+                .TakeWhile(_ => _resultBytes > limit / 4 * 3)
+        )
         {
             _resultBytes -= session.ResultBytes;
             session.DropResults(small);

@@ -3,18 +3,22 @@ using System.Text;
 
 namespace OrleansPbft.Core;
 
-/// <summary>What the state's digest covers besides configuration and sequence number: the agreed time, and each tree with its name (ADR 0020).</summary>
+/// <summary>
+/// What the state's digest covers besides configuration and sequence number: the agreed time, and each tree with its
+/// name (ADR 0020).
+/// </summary>
 /// <remarks>
-/// The first tree holds the sessions and has no name. The others belong to the services and have their names. A chunk names a tree by its index here, from 1.
-/// Encoded: time (i64) ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ root of its entries (32 bytes) ‖ length (u16) ‖ header). This is
-/// the first chunk of every transfer.
+/// The first tree holds the sessions and has no name. The others belong to the services and have their names. A chunk
+/// names a tree by its index here, from 1. Encoded: time (i64) ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ root of its
+/// entries (32 bytes) ‖ length (u16) ‖ header). This is the first chunk of every transfer.
 /// </remarks>
 internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<StateHeader.Tree> Trees)
 {
     /// <summary>The most trees that a state has, and the most bytes of a service's name.</summary>
-    public const int TreesMax = 64, NameBytesMax = 64;
+    public const int MaxTrees = 64,
+        MaxNameBytes = 64;
 
-    private const int TreeBytesMin = sizeof(byte) + Digest.Bytes + sizeof(ushort);
+    private const int MinTreeBytes = sizeof(byte) + Digest.Bytes + sizeof(ushort);
 
     /// <summary>What the header says of one tree.</summary>
     internal readonly record struct Tree(string Name, Digest Root, ImmutableArray<byte> Header)
@@ -50,17 +54,35 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
     {
         header = default;
         var reader = new WireReader(bytes);
-        if (!reader.TryReadInt64(out var timestamp) || timestamp < 0 || !reader.TryReadByte(out var count) || count is 0 or > TreesMax) return false;
+        if (
+            !reader.TryReadInt64(out var timestamp)
+            || timestamp < 0
+            || !reader.TryReadByte(out var count)
+            || count is 0 or > MaxTrees
+        )
+            return false;
         var trees = ImmutableArray.CreateBuilder<Tree>(count);
         for (var i = 0; i < count; i++)
         {
-            if (!reader.TryReadByte(out var nameBytes) || nameBytes > NameBytesMax || !reader.TryReadBytes(nameBytes, out var name)) return false;
-            if (!reader.TryReadDigest(out var root) || !reader.TryReadUInt16(out var length) || length > StateTree.HeaderBytesMax) return false;
-            if (!reader.TryReadBytes(length, out var own)) return false;
+            if (
+                !reader.TryReadByte(out var nameBytes)
+                || nameBytes > MaxNameBytes
+                || !reader.TryReadBytes(nameBytes, out var name)
+            )
+                return false;
+            if (
+                !reader.TryReadDigest(out var root)
+                || !reader.TryReadUInt16(out var length)
+                || length > StateTree.MaxHeaderBytes
+            )
+                return false;
+            if (!reader.TryReadBytes(length, out var own))
+                return false;
             trees.Add(new(Encoding.UTF8.GetString(name.Span), root, [.. own.Span]));
         }
 
-        if (reader.Remaining != 0) return false;
+        if (reader.Remaining != 0)
+            return false;
         header = new(new(timestamp), trees.MoveToImmutable());
         return true;
     }
@@ -68,19 +90,28 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
     /// <summary>Returns true when <paramref name="other"/> has trees of the same names, whatever is in them.</summary>
     public bool HasTreesOf(in StateHeader other)
     {
-        if (Trees.Length != other.Trees.Length) return false;
+        if (Trees.Length != other.Trees.Length)
+            return false;
         for (var i = 0; i < Trees.Length; i++)
         {
-            if (Trees[i].Name != other.Trees[i].Name) return false;
+            if (Trees[i].Name != other.Trees[i].Name)
+                return false;
         }
 
         return true;
     }
 
     /// <summary>Returns the same header with the current roots of <paramref name="trees"/>.</summary>
-    public StateHeader WithRootsOf(StateTree[] trees) => this with { Trees = [.. Trees.Select((tree, i) => tree with { Root = trees[i].Map.Root })] };
+    public StateHeader WithRootsOf(StateTree[] trees) =>
+        this with
+        {
+            Trees = [.. Trees.Select((tree, i) => tree with { Root = trees[i].Map.Root })],
+        };
 
-    private int EncodedBytes => sizeof(long) + sizeof(byte) + Trees.Sum(static tree => TreeBytesMin + Encoding.UTF8.GetByteCount(tree.Name) + tree.Header.Length);
+    private int EncodedBytes =>
+        sizeof(long)
+        + sizeof(byte)
+        + Trees.Sum(static tree => MinTreeBytes + Encoding.UTF8.GetByteCount(tree.Name) + tree.Header.Length);
 
     private void Write(ref WireWriter writer)
     {

@@ -24,6 +24,10 @@ public abstract class StateLeaf
     /// <summary>Returns the same content with digests computed from the bytes as they are now.</summary>
     internal abstract StateLeaf Rehashed();
 
-    /// <summary>Returns false when the memory that holds it was damaged: its bytes are no longer those that its digests were taken of.</summary>
-    internal bool IsIntact() => Rehashed() is var actual && actual.KeyDigest == KeyDigest && actual.ValueDigest == ValueDigest;
+    /// <summary>
+    /// Returns false when the memory that holds it was damaged: its bytes are no longer those that its digests were
+    /// taken of.
+    /// </summary>
+    internal bool IsIntact() =>
+        Rehashed() is var actual && actual.KeyDigest == KeyDigest && actual.ValueDigest == ValueDigest;
 }

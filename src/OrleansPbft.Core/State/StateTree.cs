@@ -3,39 +3,43 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A service's whole state as the core understands it: a short header, and entries in an incremental Merkle tree.</summary>
+/// <summary>
+/// A service's whole state as the core understands it: a short header, and entries in an incremental Merkle tree.
+/// </summary>
 /// <remarks>
-/// A service keeps one and updates it when asked for it. Forks share what they have in common, so a snapshot costs only what changes after it. Trees
-/// with equal content have equal roots, whatever the order of changes. Not thread-safe.
+/// A service keeps one and updates it when asked for it. Forks share what they have in common, so a snapshot costs only
+/// what changes after it. Trees with equal content have equal roots, whatever the order of changes. Not thread-safe.
 /// </remarks>
 [Experimental("PBFT901")]
 public sealed class StateTree
 {
     /// <summary>The most bytes a header takes.</summary>
-    public const int HeaderBytesMax = 1024;
+    public const int MaxHeaderBytes = 1024;
 
     private ImmutableArray<byte> _header;
 
     /// <summary>Starts empty.</summary>
     public StateTree()
-        : this([], new())
-    {
-    }
+        : this([], new()) { }
 
     private StateTree(ImmutableArray<byte> header, MerkleMap map) => (_header, Map) = (header, map);
 
-    /// <summary>The part of the state that is not in entries, such as counters. At most <see cref="HeaderBytesMax"/> bytes.</summary>
+    /// <summary>
+    /// The part of the state that is not in entries, such as counters. At most <see cref="MaxHeaderBytes"/> bytes.
+    /// </summary>
     public ReadOnlySpan<byte> Header => _header.AsSpan();
 
     /// <summary>How many entries there are.</summary>
     public int Count => Map.Count;
 
-    /// <summary>The root over all entries and the header. The cost depends on what changed since the last time.</summary>
+    /// <summary>
+    /// The root over all entries and the header. The cost depends on what changed since the last time.
+    /// </summary>
     public Digest Root
     {
         get
         {
-            Span<byte> bytes = stackalloc byte[Digest.Bytes + HeaderBytesMax];
+            Span<byte> bytes = stackalloc byte[Digest.Bytes + MaxHeaderBytes];
             Map.Root.CopyTo(bytes);
             Header.CopyTo(bytes[Digest.Bytes..]);
             return Digest.Of(bytes[..(Digest.Bytes + Header.Length)]);
@@ -50,11 +54,16 @@ public sealed class StateTree
     internal ImmutableArray<byte> HeaderBytes => _header;
 
     /// <summary>Sets the header; the bytes are copied.</summary>
-    /// <exception cref="ArgumentException">It has more than <see cref="HeaderBytesMax"/> bytes.</exception>
+    /// <exception cref="ArgumentException">It has more than <see cref="MaxHeaderBytes"/> bytes.</exception>
     public void SetHeader(ReadOnlySpan<byte> header)
     {
-        if (header.Length > HeaderBytesMax) throw new ArgumentException($"A header of {header.Length} bytes is too large; {HeaderBytesMax} is the most.", nameof(header));
-        if (!header.SequenceEqual(Header)) _header = [.. header];
+        if (header.Length > MaxHeaderBytes)
+            throw new ArgumentException(
+                $"A header of {header.Length} bytes is too large; {MaxHeaderBytes} is the most.",
+                nameof(header)
+            );
+        if (!header.SequenceEqual(Header))
+            _header = [.. header];
     }
 
     /// <summary>Sets the entry at its key.</summary>
@@ -65,8 +74,9 @@ public sealed class StateTree
     }
 
     /// <summary>Sets an entry without a version; key and value are copied.</summary>
-    /// <exception cref="ArgumentException">It is larger than <see cref="StateEntry.BytesMax"/>.</exception>
-    public void Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) => Map.Set(new StateEntry([.. key], version: 0, [.. value]));
+    /// <exception cref="ArgumentException">It is larger than <see cref="StateEntry.MaxBytes"/>.</exception>
+    public void Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) =>
+        Map.Set(new StateEntry([.. key], version: 0, [.. value]));
 
     /// <summary>Removes the entry at <paramref name="key"/>. Returns false if there is none.</summary>
     public bool Remove(ReadOnlySpan<byte> key) => Map.Remove(Digest.Of(key));
@@ -83,11 +93,14 @@ public sealed class StateTree
     /// <summary>Returns a tree with the same content. Later changes to one do not affect the other.</summary>
     public StateTree Fork() => new(_header, Map.Fork());
 
-    /// <summary>Returns a tree with the same content, digested from the bytes as they are now. Costs the whole state.</summary>
+    /// <summary>
+    /// Returns a tree with the same content, digested from the bytes as they are now. Costs the whole state.
+    /// </summary>
     internal StateTree Rehashed()
     {
         var map = new MerkleMap();
-        foreach (var leaf in Map.LeavesAt(0, default)) map.Set(leaf.IsIntact() ? leaf : leaf.Rehashed());
+        foreach (var leaf in Map.LeavesAt(0, default))
+            map.Set(leaf.IsIntact() ? leaf : leaf.Rehashed());
         return new(_header, map);
     }
 }

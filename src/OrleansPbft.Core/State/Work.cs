@@ -1,11 +1,17 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What running operations costs, counted in the same way at every replica. A byte of a result is one unit, and so is a step of a grain.</summary>
+/// <summary>
+/// What running operations costs, counted in the same way at every replica. A byte of a result is one unit, and so is a
+/// step of a grain.
+/// </summary>
 internal static class Work
 {
     /// <summary>What an operation costs if it is rejected or fails. That takes exceptions, which are slow.</summary>
     public const int OfFailure = 16 << 10;
 
-    /// <summary>Once a client's requests in a batch have cost this much, its other requests in that batch are put off to a later one.</summary>
+    /// <summary>
+    /// Once a client's requests in a batch have cost this much, its other requests in that batch are put off to a later
+    /// one.
+    /// </summary>
     public const int OfClientInBatch = 4 << 20;
 }

@@ -9,7 +9,10 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
 
     private readonly Quota<ReplicaId> _served = new(context.Options, MaxServed);
     private readonly Fetch?[] _outstanding = new Fetch?[context.Options.Cluster.Replicas];
-    private readonly TimeSpan[] _timeouts = [.. Enumerable.Repeat(context.Options.StatusInterval, context.Options.Cluster.Replicas)];
+    private readonly TimeSpan[] _timeouts =
+    [
+        .. Enumerable.Repeat(context.Options.StatusInterval, context.Options.Cluster.Replicas),
+    ];
     private SequenceNumber _overdueUpTo; // batches up to here should have arrived by now
     private SequenceNumber _proposedUpTo; // as the primary's last STATUS says
     private int _nextPeer;
@@ -19,24 +22,35 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
         get
         {
             var due = Instant.Never;
-            foreach (var fetch in _outstanding) due = Instant.Min(due, fetch?.Due ?? Instant.Never);
+            foreach (var fetch in _outstanding)
+                due = Instant.Min(due, fetch?.Due ?? Instant.Never);
             return due;
         }
     }
 
-    /// <summary>Notes how far the primary has proposed. Links keep their order, so what is missing now was lost.</summary>
+    /// <summary>
+    /// Notes how far the primary has proposed. Links keep their order, so what is missing now was lost.
+    /// </summary>
     public void OnStatus(Status peer)
     {
-        if (peer.Sender == Primary && peer.View == Replica.View) _proposedUpTo = peer.HighestOpen;
+        if (peer.Sender == Primary && peer.View == Replica.View)
+            _proposedUpTo = peer.HighestOpen;
     }
 
-    /// <summary>Fetches what the votes name from now on, including the votes that peers are about to send again.</summary>
+    /// <summary>
+    /// Fetches what the votes name from now on, including the votes that peers are about to send again.
+    /// </summary>
     public void OnStalled() =>
-        _overdueUpTo = SequenceNumber.Max(Replica.HighestOpen, SequenceNumber.Max(Replica.LastExecuted, LowWatermark).Plus(Synchronizer.MaxResentSlots));
+        _overdueUpTo = SequenceNumber.Max(
+            Replica.HighestOpen,
+            SequenceNumber.Max(Replica.LastExecuted, LowWatermark).Plus(Synchronizer.MaxResentSlots)
+        );
 
     public void OnViewEntered() => _overdueUpTo = _proposedUpTo = SequenceNumber.Zero;
 
-    /// <summary>Serves a batch. If it is the current proposal, the peer gets the primary's signature too, and can vote for it.</summary>
+    /// <summary>
+    /// Serves a batch. If it is the current proposal, the peer gets the primary's signature too, and can vote for it.
+    /// </summary>
     public void OnFetchBatch(FetchBatch fetch)
     {
         var slot = Replica.FindSlot(fetch.Sequence);
@@ -51,23 +65,39 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
         }
         else
         {
-            var proposal = slot is { Reproposed: null, Proposal: { } own } && own.Digest == batch.Digest && own.Sender != fetch.Sender ? own : null;
-            if (proposal is { Envelope.IsEmpty: false }) Emit(Effect.Relay(fetch.Sender, proposal));
-            else if (proposal?.Sender == Self) Emit(Effect.Send(fetch.Sender, proposal)); // from before a restart, so the host signs it again
-            else Emit(Effect.Send(fetch.Sender, new FetchedBatch(fetch.Sequence, batch, Self)));
+            var proposal =
+                slot is { Reproposed: null, Proposal: { } own }
+                && own.Digest == batch.Digest
+                && own.Sender != fetch.Sender
+                    ? own
+                    : null;
+            if (proposal is { Envelope.IsEmpty: false })
+                Emit(Effect.Relay(fetch.Sender, proposal));
+            // From before a restart, so the host signs it again.
+            else if (proposal?.Sender == Self)
+                Emit(Effect.Send(fetch.Sender, proposal));
+            else
+                Emit(Effect.Send(fetch.Sender, new FetchedBatch(fetch.Sequence, batch, Self)));
         }
     }
 
     public override void Poll()
     {
-        for (var i = 0; i < _outstanding.Length; i++) Complete(i);
+        for (var i = 0; i < _outstanding.Length; i++)
+            Complete(i);
         var last = SequenceNumber.Max(_overdueUpTo, _proposedUpTo);
-        if (Replica.MissingBatches.Count == 0 && last <= Replica.LastExecuted) return;
+        if (Replica.MissingBatches.Count == 0 && last <= Replica.LastExecuted)
+            return;
 
         for (var (i, first) = (0, _nextPeer); i < _outstanding.Length; i++)
         {
             var peer = new ReplicaId((first + i) % _outstanding.Length);
-            if (peer == Self || _outstanding[peer.Index] is not null || FindMissing(peer, last) is not var (sequence, digest)) continue;
+            if (
+                peer == Self
+                || _outstanding[peer.Index] is not null
+                || FindMissing(peer, last) is not var (sequence, digest)
+            )
+                continue;
             _outstanding[peer.Index] = new(sequence, digest, Now, Now.Plus(_timeouts[peer.Index]));
             _nextPeer = peer.Index + 1;
             Report(ProtocolEventKind.BatchFetched, sequence, digest, peer);
@@ -75,14 +105,22 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
         }
     }
 
-    /// <summary>Ends a peer's request if the batch is here or the time is over. The time-out follows how long answers take.</summary>
-    /// <remarks>It falls slowly, because the next batch may be larger, and this one may have come from another peer.</remarks>
+    /// <summary>
+    /// Ends a peer's request if the batch is here or the time is over. The time-out follows how long answers take.
+    /// </summary>
+    /// <remarks>
+    /// It falls slowly, because the next batch may be larger, and this one may have come from another peer.
+    /// </remarks>
     private void Complete(int peer)
     {
-        if (_outstanding[peer] is not { } fetch || (Now < fetch.Due && Lacks(fetch.Sequence, fetch.Digest))) return;
+        if (_outstanding[peer] is not { } fetch || (Now < fetch.Due && Lacks(fetch.Sequence, fetch.Digest)))
+            return;
         _outstanding[peer] = null;
         var timeout = TimeSpan.FromTicks(Math.Max(2 * Now.Since(fetch.SentAt).Ticks, _timeouts[peer].Ticks / 4 * 3));
-        _timeouts[peer] = timeout > Options.RequestTimeout ? Options.RequestTimeout : timeout < Options.StatusInterval ? Options.StatusInterval : timeout;
+        _timeouts[peer] =
+            timeout > Options.RequestTimeout ? Options.RequestTimeout
+            : timeout < Options.StatusInterval ? Options.StatusInterval
+            : timeout;
     }
 
     /// <summary>Finds the first batch that this replica lacks and <paramref name="peer"/> says it has.</summary>
@@ -90,34 +128,49 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     {
         foreach (var (sequence, digest, holders) in Replica.MissingBatches)
         {
-            if (holders.Contains(peer) && Lacks(sequence, digest) && !IsRequested(sequence, peer)) return (sequence, digest);
+            if (holders.Contains(peer) && Lacks(sequence, digest) && !IsRequested(sequence, peer))
+                return (sequence, digest);
         }
 
         var end = LowWatermark.Plus(2L * Options.LogWindow);
-        for (var n = SequenceNumber.Max(Replica.LastExecuted, LowWatermark).Next; Replica.IsActive && n <= last && n <= end; n = n.Next)
+        for (
+            var n = SequenceNumber.Max(Replica.LastExecuted, LowWatermark).Next;
+            Replica.IsActive && n <= last && n <= end;
+            n = n.Next
+        )
         {
             var slot = Replica.FindSlot(n);
             var digest =
-                slot is { Committed: not null } ? (Digest?)null :
-                peer == Primary && n <= _proposedUpTo && Lacks(n, FetchBatch.AnyProposal) ? FetchBatch.AnyProposal :
-                n <= _overdueUpTo ? slot?.Commits.Find(peer) ?? slot?.Prepares.Find(peer) : null;
-            if (digest is { } wanted && Lacks(n, wanted) && !IsRequested(n, peer)) return (n, wanted);
+                slot is { Committed: not null } ? (Digest?)null
+                : peer == Primary && n <= _proposedUpTo && Lacks(n, FetchBatch.AnyProposal) ? FetchBatch.AnyProposal
+                : n <= _overdueUpTo ? slot?.Commits.Find(peer) ?? slot?.Prepares.Find(peer)
+                : null;
+            if (digest is { } wanted && Lacks(n, wanted) && !IsRequested(n, peer))
+                return (n, wanted);
         }
 
         return null;
     }
 
     private bool Lacks(SequenceNumber sequence, Digest digest) =>
-        sequence > LowWatermark && Replica.FindSlot(sequence) is var slot
-        && (digest == FetchBatch.AnyProposal ? slot is null or { Proposal: null, Buffered: null, Reproposed: null } : slot?.FindBatch(digest) is null);
+        sequence > LowWatermark
+        && Replica.FindSlot(sequence) is var slot
+        && (
+            digest == FetchBatch.AnyProposal
+                ? slot is null or { Proposal: null, Buffered: null, Reproposed: null }
+                : slot?.FindBatch(digest) is null
+        );
 
-    /// <summary>Returns true if some peer was asked lately. After that a second one may be, because the first may be faulty.</summary>
+    /// <summary>
+    /// Returns true if some peer was asked lately. After that a second one may be, because the first may be faulty.
+    /// </summary>
     /// <remarks>The wait is the time-out of the second peer, which the first cannot stretch.</remarks>
     private bool IsRequested(SequenceNumber sequence, ReplicaId second)
     {
         foreach (var fetch in _outstanding)
         {
-            if (fetch?.Sequence == sequence && Now < fetch.SentAt.Plus(_timeouts[second.Index])) return true;
+            if (fetch?.Sequence == sequence && Now < fetch.SentAt.Plus(_timeouts[second.Index]))
+                return true;
         }
 
         return false;

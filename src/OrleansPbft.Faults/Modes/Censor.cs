@@ -2,8 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Faults.Modes;
 
-/// <summary><see cref="FaultMode.Censor"/>: its machines never see the client's requests and reads. Batches of other primaries stay complete, because
-/// nobody can vote for half a batch.</summary>
+/// <summary>
+/// <see cref="FaultMode.Censor"/>: its machines never see the client's requests and reads. Batches of other primaries
+/// stay complete, because nobody can vote for half a batch.
+/// </summary>
 internal sealed class Censor(BehaviourContext context, ClientId client) : Behaviour(context)
 {
     public override bool Takes(in Input input)
@@ -14,7 +16,8 @@ internal sealed class Censor(BehaviourContext context, ClientId client) : Behavi
             InputKind.Read => input.Read.Client == client,
             _ => false,
         };
-        if (!isTheirs) return true;
+        if (!isTheirs)
+            return true;
         Act();
         return false;
     }

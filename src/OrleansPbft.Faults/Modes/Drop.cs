@@ -5,7 +5,8 @@ internal sealed class Drop(BehaviourContext context, double rate) : Behaviour(co
 {
     protected override ReadOnlyMemory<byte>? OnLeaving(ReadOnlyMemory<byte> envelope)
     {
-        if (!Context.Random.Happens(rate)) return envelope;
+        if (!Context.Random.Happens(rate))
+            return envelope;
         Act();
         return null;
     }

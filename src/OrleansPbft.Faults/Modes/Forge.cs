@@ -8,22 +8,36 @@ internal sealed class Forge(BehaviourContext context) : Behaviour(context)
     protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
     {
         base.Distort(to, effect, envelopes);
-        if (!effect.IsVote || Context.Cluster.Replicas == 1) return;
+        if (!effect.IsVote || Context.Cluster.Replicas == 1)
+            return;
         foreach (var peer in to)
         {
-            if (!Context.Random.Chance(SomePerMille)) continue;
+            if (!Context.Random.Chance(SomePerMille))
+                continue;
             Act();
-            Post(peer, Context.Seals.Forge(effect.Vote with { Sender = Victim(), Digest = Falsehood.Of(effect.Vote.Digest) }), envelopes);
+            Post(
+                peer,
+                Context.Seals.Forge(effect.Vote with { Sender = Victim(), Digest = Falsehood.Of(effect.Vote.Digest) }),
+                envelopes
+            );
         }
     }
 
     protected override void AddReplies(ReadOnlySpan<Reply> told, ICollection<ClientEnvelope> envelopes)
     {
-        if (Context.Cluster.Replicas == 1) return;
+        if (Context.Cluster.Replicas == 1)
+            return;
         foreach (var reply in told)
         {
             Act();
-            var forged = new Reply(reply.View, reply.Request, reply.Sequence, reply.Status, Falsehood.Of(reply.Results), Victim())
+            var forged = new Reply(
+                reply.View,
+                reply.Request,
+                reply.Sequence,
+                reply.Status,
+                Falsehood.Of(reply.Results),
+                Victim()
+            )
             {
                 RequestDigest = reply.RequestDigest,
             };
@@ -31,5 +45,6 @@ internal sealed class Forge(BehaviourContext context) : Behaviour(context)
         }
     }
 
-    private ReplicaId Victim() => new((Context.Self.Index + Context.Random.Between(1, Context.Cluster.Replicas - 1)) % Context.Cluster.Replicas);
+    private ReplicaId Victim() =>
+        new((Context.Self.Index + Context.Random.Between(1, Context.Cluster.Replicas - 1)) % Context.Cluster.Replicas);
 }

@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Faults.Modes;
 
-/// <summary><see cref="FaultMode.Lie"/>: each peer gets its own lie, or the truth, or both. Each client gets its own wrong result.</summary>
+/// <summary>
+/// <see cref="FaultMode.Lie"/>: each peer gets its own lie, or the truth, or both. Each client gets its own wrong
+/// result.
+/// </summary>
 internal sealed class Lie(BehaviourContext context) : Behaviour(context)
 {
     private const int ResultVariants = 255;
@@ -21,8 +24,10 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
         {
             // The peers that are lied to change with every number, so that no quorum always agrees with the liar.
             var side = (DistanceTo(peer) + number) % 3;
-            if (side != 0) Post(peer, truth ??= Context.Seals.Seal(effect), envelopes);
-            if (side == 1) continue;
+            if (side != 0)
+                Post(peer, truth ??= Context.Seals.Seal(effect), envelopes);
+            if (side == 1)
+                continue;
             Act();
             Post(peer, SealLie(effect, peer), envelopes);
         }
@@ -45,7 +50,8 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
     /// <summary>The sequence number or view of a message. Null for a message in which this mode does not lie.</summary>
     private static long? NumberOf(in Effect effect)
     {
-        if (effect.IsVote) return effect.Vote.Sequence.Value;
+        if (effect.IsVote)
+            return effect.Vote.Sequence.Value;
         return effect.Message switch
         {
             Checkpoint checkpoint => checkpoint.Sequence.Value,
@@ -56,14 +62,17 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
 
     private byte[] SealLie(in Effect effect, ReplicaId peer)
     {
-        if (effect.IsVote) return Context.Seals.Seal(effect.Vote with { Digest = Falsehood.Of(effect.Vote.Digest, peer.Index) });
+        if (effect.IsVote)
+            return Context.Seals.Seal(effect.Vote with { Digest = Falsehood.Of(effect.Vote.Digest, peer.Index) });
         return effect.Message is Checkpoint checkpoint
             ? Context.Seals.Seal(checkpoint with { Digest = Falsehood.Of(checkpoint.Digest, peer.Index) })
             : Context.Seals.Seal(Twist((ViewChange)effect.Message, peer));
     }
 
-    /// <summary>Makes a VIEW-CHANGE with a false log. To every second peer the replica claims that it never prepared anything, to the others
-    /// something wrong.</summary>
+    /// <summary>
+    /// Makes a VIEW-CHANGE with a false log. To every second peer the replica claims that it never prepared anything,
+    /// to the others something wrong.
+    /// </summary>
     private ViewChange Twist(ViewChange truth, ReplicaId peer)
     {
         var forgets = DistanceTo(peer) % 2 == 0;
@@ -72,12 +81,16 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
             truth.Certificate,
             forgets ? [] : Twist(truth.Prepared, peer),
             forgets ? [] : Twist(truth.PrePrepared, peer),
-            truth.Sender);
+            truth.Sender
+        );
     }
 
     private static ImmutableArray<LogEntry> Twist(ImmutableArray<LogEntry> truth, ReplicaId peer) =>
-    [
-        .. truth.Select(entry => entry with { Digest = Falsehood.Of(entry.Digest, peer.Index) })
-            .OrderBy(static entry => entry.Sequence).ThenBy(static entry => entry.Digest), // the wire format requires this order
-    ];
+        [
+            .. truth
+                .Select(entry => entry with { Digest = Falsehood.Of(entry.Digest, peer.Index) })
+                // The wire format requires this order.
+                .OrderBy(static entry => entry.Sequence)
+                .ThenBy(static entry => entry.Digest),
+        ];
 }

@@ -2,11 +2,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Faults.Modes;
 
-/// <summary><see cref="FaultMode.Replay"/>: keeps some of what it sent and received, and sends it again now and then.</summary>
+/// <summary>
+/// <see cref="FaultMode.Replay"/>: keeps some of what it sent and received, and sends it again now and then.
+/// </summary>
 internal sealed class Replay(BehaviourContext context) : Behaviour(context)
 {
-    private const int OldMax = 256;
-    private const int OldBytesMax = 64 << 10; // so at most 16 MiB in total
+    private const int MaxOld = 256;
+    private const int MaxOldBytes = 64 << 10; // so at most 16 MiB in total
 
     private readonly List<ReadOnlyMemory<byte>> _old = [];
     private readonly List<ClientEnvelope> _oldReplies = [];
@@ -20,7 +22,8 @@ internal sealed class Replay(BehaviourContext context) : Behaviour(context)
         foreach (var peer in to)
         {
             Post(peer, honest, envelopes);
-            if (!Context.Random.Chance(SomePerMille)) continue;
+            if (!Context.Random.Chance(SomePerMille))
+                continue;
             Act();
             Post(peer, _old[Context.Random.Between(0, _old.Count - 1)], envelopes);
         }
@@ -34,13 +37,17 @@ internal sealed class Replay(BehaviourContext context) : Behaviour(context)
             envelopes.Add(_oldReplies[Context.Random.Between(0, _oldReplies.Count - 1)]);
         }
 
-        foreach (var reply in envelopes.ToArray()) Remember(_oldReplies, reply, reply.Bytes.Length);
+        foreach (var reply in envelopes.ToArray())
+            Remember(_oldReplies, reply, reply.Bytes.Length);
     }
 
     private void Remember<T>(List<T> old, T envelope, int bytes)
     {
-        if (bytes > OldBytesMax) return;
-        if (old.Count < OldMax) old.Add(envelope);
-        else if (Context.Random.Chance(100)) old[Context.Random.Between(0, OldMax - 1)] = envelope;
+        if (bytes > MaxOldBytes)
+            return;
+        if (old.Count < MaxOld)
+            old.Add(envelope);
+        else if (Context.Random.Chance(100))
+            old[Context.Random.Between(0, MaxOld - 1)] = envelope;
     }
 }

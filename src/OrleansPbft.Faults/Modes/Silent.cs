@@ -7,7 +7,11 @@ internal class Silent(BehaviourContext context) : Behaviour(context)
 {
     protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes) => Act();
 
-    protected override void DistortRelay(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes) => Act();
+    protected override void DistortRelay(
+        ReplicaId to,
+        ReadOnlyMemory<byte> envelope,
+        ICollection<PeerEnvelope> envelopes
+    ) => Act();
 
     protected override Reply? Distort(Reply reply)
     {

@@ -5,7 +5,8 @@ namespace OrleansPbft.Faults.Modes;
 /// <summary><see cref="FaultMode.Wrong"/>: wrong or invalid results, and wrong digests of the state.</summary>
 internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
 {
-    private static readonly byte[] Nonsense = [.. Enumerable.Repeat((byte)0xFF, 16)]; // announces more results than there are bytes
+    // Announces more results than there are bytes.
+    private static readonly byte[] Nonsense = [.. Enumerable.Repeat((byte)0xFF, 16)];
 
     protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
     {
@@ -17,7 +18,8 @@ internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
 
         Act();
         var wrong = Context.Seals.Seal(checkpoint with { Digest = Falsehood.Of(checkpoint.Digest) });
-        foreach (var peer in to) Post(peer, wrong, envelopes);
+        foreach (var peer in to)
+            Post(peer, wrong, envelopes);
     }
 
     protected override Reply? Distort(Reply reply)
@@ -39,7 +41,7 @@ internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
         return Context.Random.Between(0, 4) switch
         {
             0 => reply.At(reply.Executed.Plus(1), reply.Prepared.Plus(1)), // claims to have executed more than it has
-            1 => reply.At(new(WireLimits.NumberMax), new(WireLimits.NumberMax)),
+            1 => reply.At(new(WireLimits.MaxNumber), new(WireLimits.MaxNumber)),
             2 => reply.At(reply.Executed, SequenceNumber.Zero),
             3 => reply.With(Nonsense),
             _ => reply.With(Falsehood.Of(reply.Results)),

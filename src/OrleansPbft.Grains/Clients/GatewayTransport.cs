@@ -4,16 +4,19 @@ using OrleansPbft.Grains.Silos;
 
 namespace OrleansPbft.Grains.Clients;
 
-/// <summary>Reaches the replicas through any silo of an Orleans cluster, for a program with an Orleans client. If a silo does not answer at once, the next call goes elsewhere, and
-/// whatever waits is sent again.</summary>
+/// <summary>
+/// Reaches the replicas through any silo of an Orleans cluster, for a program with an Orleans client. If a silo does
+/// not answer at once, the next call goes elsewhere, and whatever waits is sent again.
+/// </summary>
 internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, TimeProvider time) : IClusterTransport
 {
-    // A silo answers within a tenth of a second, also if there is nothing to tell. One that is far away or busy is given more time.
-    private static readonly TimeSpan PatienceMin = 2.2 * GatewayMailboxes.Mailbox.WaitMax;
-    private static readonly TimeSpan PatienceMax = TimeSpan.FromSeconds(8);
+    // A silo answers within a tenth of a second, also if there is nothing to tell. One that is far away or busy is
+    // given more time.
+    private static readonly TimeSpan MinPatience = 2.2 * GatewayMailboxes.Mailbox.MaxWait;
+    private static readonly TimeSpan MaxPatience = TimeSpan.FromSeconds(8);
 
     // How often the pause after an error doubles, from 22 ms to 3 s.
-    private const int DoublingsMax = 7;
+    private const int MaxDoublings = 7;
 
     private int _gateway;
 
@@ -46,7 +49,7 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
     private async Task PollAsync(ClientId client, GuardedReceiver receiver, CancellationToken ended)
     {
         var listener = Guid.NewGuid();
-        var (patience, failures) = (PatienceMin, 0);
+        var (patience, failures) = (MinPatience, 0);
         while (!ended.IsCancellationRequested)
         {
             var gateway = Volatile.Read(ref _gateway);
@@ -56,7 +59,8 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
                 var replies = await Gateway.Receive(client.Value, listener).WaitAsync(patience, time, ended);
                 patience = Limited(Math.Max(2 * time.GetElapsedTime(began).Ticks, patience.Ticks * 7 / 8));
                 failures = 0;
-                foreach (var reply in replies) receiver.OnEnvelope(reply);
+                foreach (var reply in replies)
+                    receiver.OnEnvelope(reply);
             }
             catch (OperationCanceledException) when (ended.IsCancellationRequested)
             {
@@ -65,14 +69,18 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
             catch (Exception failure) // whatever it is, another silo may answer
             {
                 Interlocked.CompareExchange(ref _gateway, gateway + 1, gateway);
-                if (failure is TimeoutException) patience = Limited(2 * patience.Ticks);
-                else await Task.Delay(PatienceMin / 10 * (1 << Math.Min(failures++, DoublingsMax)), time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                if (!ended.IsCancellationRequested) receiver.OnConnected(all);
+                if (failure is TimeoutException)
+                    patience = Limited(2 * patience.Ticks);
+                else
+                    await Task.Delay(MinPatience / 10 * (1 << Math.Min(failures++, MaxDoublings)), time, ended)
+                        .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (!ended.IsCancellationRequested)
+                    receiver.OnConnected(all);
             }
         }
     }
 
-    private static TimeSpan Limited(long ticks) => new(Math.Clamp(ticks, PatienceMin.Ticks, PatienceMax.Ticks));
+    private static TimeSpan Limited(long ticks) => new(Math.Clamp(ticks, MinPatience.Ticks, MaxPatience.Ticks));
 
     private sealed class Attachment(CancellationTokenSource ended) : IDisposable
     {

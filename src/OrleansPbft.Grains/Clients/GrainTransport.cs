@@ -4,12 +4,17 @@ using OrleansPbft.Grains.Network;
 
 namespace OrleansPbft.Grains.Clients;
 
-/// <summary>Connects one client with the replicas of this process: by grain calls, and through the router for replies. It opens replies in order, but not on the
-/// threads that bring them.</summary>
-internal sealed class GrainTransport(ReplicaGrains replicas, ReplyRouter replies) : IClusterTransport, IReplySink, IThreadPoolWorkItem
+/// <summary>
+/// Connects one client with the replicas of this process: by grain calls, and through the router for replies. It opens
+/// replies in order, but not on the threads that bring them.
+/// </summary>
+internal sealed class GrainTransport(ReplicaGrains replicas, ReplyRouter replies)
+    : IClusterTransport,
+        IReplySink,
+        IThreadPoolWorkItem
 {
     // If more replies than this wait, new ones are dropped, and the client asks again.
-    private const int RepliesMax = 16_384;
+    private const int MaxReplies = 16_384;
 
     private readonly Lock _gate = new();
     private Queue<Envelope> _received = []; // guarded by _gate
@@ -24,8 +29,10 @@ internal sealed class GrainTransport(ReplicaGrains replicas, ReplyRouter replies
 
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
-        if (_receiver is not null) replies.Register(_client, this); // again, because the router may have forgotten it
-        foreach (var replica in to) replicas.Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
+        if (_receiver is not null)
+            replies.Register(_client, this); // again, because the router may have forgotten it
+        foreach (var replica in to)
+            replicas.Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
         return true;
     }
 
@@ -42,9 +49,11 @@ internal sealed class GrainTransport(ReplicaGrains replicas, ReplyRouter replies
     {
         lock (_gate)
         {
-            if (_received.Count >= RepliesMax) return;
+            if (_received.Count >= MaxReplies)
+                return;
             _received.Enqueue(reply);
-            if (_scheduled) return;
+            if (_scheduled)
+                return;
             _scheduled = true;
         }
 
@@ -64,8 +73,10 @@ internal sealed class GrainTransport(ReplicaGrains replicas, ReplyRouter replies
             (_received, _opening) = (_opening, _received);
         }
 
-        while (_opening.TryDequeue(out var reply)) _receiver?.OnEnvelope(reply.Bytes);
-        ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: true); // looks for more later, so that other work gets a turn
+        while (_opening.TryDequeue(out var reply))
+            _receiver?.OnEnvelope(reply.Bytes);
+        // Looks for more later, so that other work gets a turn.
+        ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: true);
     }
 
     private void Detach()

@@ -19,13 +19,19 @@ public static class PbftClientGrainExtensions
     {
         public IPbftClient For(string service) => new ClientOfGrain(grain, service);
 
-        public Task<BundleOutcome> SubmitAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken)
+        public Task<BundleOutcome> SubmitAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        )
         {
             ArgumentNullException.ThrowIfNull(operations);
             return grain.Submit(service, [.. operations], Spans.CallersTraceParent()).WaitAsync(cancellationToken);
         }
 
-        public Task<BundleOutcome> QueryAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken)
+        public Task<BundleOutcome> QueryAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        )
         {
             ArgumentNullException.ThrowIfNull(operations);
             return grain.Query(service, [.. operations], Spans.CallersTraceParent()).WaitAsync(cancellationToken);

@@ -7,8 +7,8 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Grains.Clients;
 
-// Grains return types of the client library, which does not know Orleans. Within a process Orleans passes these objects on as they are.
-// The surrogates here carry them to another process.
+// Grains return types of the client library, which does not know Orleans. Within a process Orleans passes these objects
+// on as they are. The surrogates here carry them to another process.
 
 /// <summary>Carries a document as JSON.</summary>
 [GenerateSerializer]
@@ -21,20 +21,25 @@ internal struct DocumentSurrogate
 
 [RegisterConverter]
 internal sealed class DocumentConverter
-    : IConverter<ReplicaStatusDocument, DocumentSurrogate>, IConverter<FaultDocument, DocumentSurrogate>, IConverter<TraceDocument, DocumentSurrogate>
+    : IConverter<ReplicaStatusDocument, DocumentSurrogate>,
+        IConverter<FaultDocument, DocumentSurrogate>,
+        IConverter<TraceDocument, DocumentSurrogate>
 {
     public DocumentSurrogate ConvertToSurrogate(in ReplicaStatusDocument value) =>
         new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, StatusJson.Default.ReplicaStatusDocument) };
 
-    public DocumentSurrogate ConvertToSurrogate(in FaultDocument value) => new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, FaultJson.Default.FaultDocument) };
+    public DocumentSurrogate ConvertToSurrogate(in FaultDocument value) =>
+        new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, FaultJson.Default.FaultDocument) };
 
-    public DocumentSurrogate ConvertToSurrogate(in TraceDocument value) => new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, TraceJson.Default.TraceDocument) };
+    public DocumentSurrogate ConvertToSurrogate(in TraceDocument value) =>
+        new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, TraceJson.Default.TraceDocument) };
 
     TraceDocument IConverter<TraceDocument, DocumentSurrogate>.ConvertFromSurrogate(in DocumentSurrogate surrogate) =>
         JsonSerializer.Deserialize(surrogate.Json, TraceJson.Default.TraceDocument)!;
 
-    ReplicaStatusDocument IConverter<ReplicaStatusDocument, DocumentSurrogate>.ConvertFromSurrogate(in DocumentSurrogate surrogate) =>
-        JsonSerializer.Deserialize(surrogate.Json, StatusJson.Default.ReplicaStatusDocument)!;
+    ReplicaStatusDocument IConverter<ReplicaStatusDocument, DocumentSurrogate>.ConvertFromSurrogate(
+        in DocumentSurrogate surrogate
+    ) => JsonSerializer.Deserialize(surrogate.Json, StatusJson.Default.ReplicaStatusDocument)!;
 
     FaultDocument IConverter<FaultDocument, DocumentSurrogate>.ConvertFromSurrogate(in DocumentSurrogate surrogate) =>
         JsonSerializer.Deserialize(surrogate.Json, FaultJson.Default.FaultDocument)!;
@@ -76,20 +81,26 @@ internal struct OutcomeSurrogate
 [RegisterConverter]
 internal sealed class OutcomeConverter : IConverter<BundleOutcome, OutcomeSurrogate>
 {
-    public OutcomeSurrogate ConvertToSurrogate(in BundleOutcome value) => new()
-    {
-        Statuses = [.. value.Results.Select(static result => result.Status)],
-        Results = [.. value.Results.Select(static result => result.Data)],
-        View = value.View.Number,
-        Sequence = value.Sequence.Value,
-        Replicas = value.Replicas.Bits,
-        Path = value.Path,
-    };
+    public OutcomeSurrogate ConvertToSurrogate(in BundleOutcome value) =>
+        new()
+        {
+            Statuses = [.. value.Results.Select(static result => result.Status)],
+            Results = [.. value.Results.Select(static result => result.Data)],
+            View = value.View.Number,
+            Sequence = value.Sequence.Value,
+            Replicas = value.Replicas.Bits,
+            Path = value.Path,
+        };
 
     public BundleOutcome ConvertFromSurrogate(in OutcomeSurrogate surrogate)
     {
-        var results = surrogate.Statuses.Zip(surrogate.Results, static (status, data) => new OperationResult(status, data));
-        return new([.. results], new(surrogate.View), new(surrogate.Sequence), new(surrogate.Replicas)) { Path = surrogate.Path };
+        var results = surrogate.Statuses.Zip(surrogate.Results, static (status, data) =>
+            new OperationResult(status, data)
+        );
+        return new([.. results], new(surrogate.View), new(surrogate.Sequence), new(surrogate.Replicas))
+        {
+            Path = surrogate.Path,
+        };
     }
 }
 
@@ -127,27 +138,34 @@ internal struct FailureSurrogate
 internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer)
     : GeneralizedReferenceTypeSurrogateCodec<PbftException, FailureSurrogate>(serializer)
 {
-    public override void ConvertToSurrogate(PbftException value, ref FailureSurrogate surrogate) => surrogate = new()
-    {
-        Code = value.Code,
-        Message = value.Message,
-        MayHaveExecuted = value.MayHaveExecuted,
-        RetryAfter = value is PbftBusyException busy ? busy.RetryAfter : default,
-        Sequence = value is PbftResultDroppedException dropped ? dropped.Sequence.Value : default,
-        Status = value is PbftOperationException operation ? operation.Status : default,
-        HttpStatus = (value as PbftRefusedException)?.Status,
-    };
+    public override void ConvertToSurrogate(PbftException value, ref FailureSurrogate surrogate) =>
+        surrogate = new()
+        {
+            Code = value.Code,
+            Message = value.Message,
+            MayHaveExecuted = value.MayHaveExecuted,
+            RetryAfter = value is PbftBusyException busy ? busy.RetryAfter : default,
+            Sequence = value is PbftResultDroppedException dropped ? dropped.Sequence.Value : default,
+            Status = value is PbftOperationException operation ? operation.Status : default,
+            HttpStatus = (value as PbftRefusedException)?.Status,
+        };
 
-    public override PbftException ConvertFromSurrogate(ref FailureSurrogate surrogate) => surrogate.Code switch
-    {
-        var code when surrogate.HttpStatus is { } status => new PbftRefusedException(status, code, surrogate.Message), // a silo may give any code
-        "busy" => new PbftBusyException(surrogate.Message, surrogate.RetryAfter, surrogate.MayHaveExecuted),
-        "no-quorum" => new PbftTimeoutException(surrogate.Message, surrogate.MayHaveExecuted),
-        "session-lost" => new PbftSessionLostException(surrogate.Message),
-        "result-dropped" => new PbftResultDroppedException(new(surrogate.Sequence)),
-        "faulty-cluster" => new PbftFaultyClusterException(surrogate.Message),
-        "not-listed" => new PbftNotListedException(surrogate.Message, surrogate.MayHaveExecuted),
-        "rejected" or "failed" => new PbftOperationException(surrogate.Status, surrogate.Message),
-        _ => new PbftConnectionException(surrogate.Message, surrogate.MayHaveExecuted),
-    };
+    public override PbftException ConvertFromSurrogate(ref FailureSurrogate surrogate) =>
+        surrogate.Code switch
+        {
+            // A silo may give any code.
+            var code when surrogate.HttpStatus is { } status => new PbftRefusedException(
+                status,
+                code,
+                surrogate.Message
+            ),
+            "busy" => new PbftBusyException(surrogate.Message, surrogate.RetryAfter, surrogate.MayHaveExecuted),
+            "no-quorum" => new PbftTimeoutException(surrogate.Message, surrogate.MayHaveExecuted),
+            "session-lost" => new PbftSessionLostException(surrogate.Message),
+            "result-dropped" => new PbftResultDroppedException(new(surrogate.Sequence)),
+            "faulty-cluster" => new PbftFaultyClusterException(surrogate.Message),
+            "not-listed" => new PbftNotListedException(surrogate.Message, surrogate.MayHaveExecuted),
+            "rejected" or "failed" => new PbftOperationException(surrogate.Status, surrogate.Message),
+            _ => new PbftConnectionException(surrogate.Message, surrogate.MayHaveExecuted),
+        };
 }

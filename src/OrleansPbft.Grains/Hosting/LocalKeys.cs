@@ -6,14 +6,21 @@ using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Grains;
 
-/// <summary>The keys of a local cluster (shape S1) that keeps its state. The first start makes them, beside the journals, and later starts read them.</summary>
+/// <summary>
+/// The keys of a local cluster (shape S1) that keeps its state. The first start makes them, beside the journals, and
+/// later starts read them.
+/// </summary>
 internal static class LocalKeys
 {
     private const string Folder = "keys";
 
     /// <summary>Reads the keys of n replicas, or makes them if there are none.</summary>
-    /// <exception cref="JournalMismatchException">The keys belong to a cluster of another size, or are missing although there are journals.</exception>
-    /// <exception cref="JournalAccessException">A key cannot be read or written, its file holds no key, or others than its owner can open it.</exception>
+    /// <exception cref="JournalMismatchException">
+    /// The keys belong to a cluster of another size, or are missing although there are journals.
+    /// </exception>
+    /// <exception cref="JournalAccessException">
+    /// A key cannot be read or written, its file holds no key, or others than its owner can open it.
+    /// </exception>
     public static ImmutableArray<KeyPair> LoadOrCreate(string journalDirectory, int replicas)
     {
         try
@@ -26,7 +33,9 @@ internal static class LocalKeys
         }
     }
 
-    /// <summary>Reads the key of the silo's own client, or makes it. The keys of the replicas must be there already.</summary>
+    /// <summary>
+    /// Reads the key of the silo's own client, or makes it. The keys of the replicas must be there already.
+    /// </summary>
     public static KeyPair LoadOrCreateClient(string journalDirectory)
     {
         var path = Path.Combine(journalDirectory, Folder, "client.pem");
@@ -49,7 +58,9 @@ internal static class LocalKeys
         {
             if (Enumerable.Range(0, replicas).Any(replica => HasJournal(journalDirectory, replica)))
             {
-                throw new JournalMismatchException($"{journalDirectory} has journals, but their keys in {folder} are missing. Put that folder back. Nothing was changed.");
+                throw new JournalMismatchException(
+                    $"{journalDirectory} has journals, but their keys in {folder} are missing. Put that folder back. Nothing was changed."
+                );
             }
 
             Create(folder, replicas);
@@ -60,20 +71,24 @@ internal static class LocalKeys
         {
             throw new JournalMismatchException(
                 $"{folder} has the keys of {found} replicas, but Replicas is {replicas}. The size of a cluster cannot change. Set Replicas back, or give a new cluster "
-                + "another JournalDirectory.");
+                    + "another JournalDirectory."
+            );
         }
 
         return [.. Enumerable.Range(0, replicas).Select(i => KeyFile.Load(PathOf(folder, i)))];
     }
 
     private static bool HasJournal(string journalDirectory, int replica) =>
-        ConfigFolder.JournalOf(journalDirectory, replica) is var path && Directory.Exists(path) && Directory.EnumerateFiles(path, "*.segment").Any();
+        ConfigFolder.JournalOf(journalDirectory, replica) is var path
+        && Directory.Exists(path)
+        && Directory.EnumerateFiles(path, "*.segment").Any();
 
     /// <summary>Makes all keys or none. The folder gets its name only when it is complete.</summary>
     private static void Create(string folder, int replicas)
     {
         var unfinished = folder + ".new";
-        if (Directory.Exists(unfinished)) Directory.Delete(unfinished, recursive: true);
+        if (Directory.Exists(unfinished))
+            Directory.Delete(unfinished, recursive: true);
         Directory.CreateDirectory(unfinished);
         for (var i = 0; i < replicas; i++)
         {
@@ -81,7 +96,8 @@ internal static class LocalKeys
             KeyFile.Save(PathOf(unfinished, i), key);
         }
 
-        for (var i = 0; i < replicas; i++) new FoundingMark(ConfigFolder.JournalOf(Path.GetDirectoryName(folder)!, i)).Create();
+        for (var i = 0; i < replicas; i++)
+            new FoundingMark(ConfigFolder.JournalOf(Path.GetDirectoryName(folder)!, i)).Create();
         new DirectoryStorage(unfinished).FlushDirectory(); // the keys must be on disk before any journal is
         Directory.Move(unfinished, folder);
         new DirectoryStorage(Path.GetDirectoryName(folder)!).FlushDirectory();

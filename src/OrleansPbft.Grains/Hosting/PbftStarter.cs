@@ -6,23 +6,40 @@ using OrleansPbft.Hosting;
 
 namespace OrleansPbft.Grains;
 
-/// <summary>Activates this process's replicas and leaders as soon as the silo runs. The cluster is then ready when the host is, and need not wait for a
-/// first request.</summary>
-/// <remarks>It depends on the machines, which open their journals. So a problem with a journal stops the start, and does not appear later in a grain.</remarks>
+/// <summary>
+/// Activates this process's replicas and leaders as soon as the silo runs. The cluster is then ready when the host is,
+/// and need not wait for a first request.
+/// </summary>
+/// <remarks>
+/// It depends on the machines, which open their journals. So a problem with a journal stops the start, and does not
+/// appear later in a grain.
+/// </remarks>
 internal sealed class PbftStarter(
-    PbftCluster cluster, MachineHosts machines, FinalCheckpoint final, IGrainFactory grains, IOptions<PbftOptions> options, IHostEnvironment environment,
-    ILogger<PbftStarter> log)
-    : IHostedLifecycleService
+    PbftCluster cluster,
+    MachineHosts machines,
+    FinalCheckpoint final,
+    IGrainFactory grains,
+    IOptions<PbftOptions> options,
+    IHostEnvironment environment,
+    ILogger<PbftStarter> log
+) : IHostedLifecycleService
 {
-    /// <summary>How long a primary goes on after it has resigned. It helps to begin the next view, and passes on the requests of clients that have yet to hear of it.</summary>
+    /// <summary>
+    /// How long a primary goes on after it has resigned. It helps to begin the next view, and passes on the requests of
+    /// clients that have yet to hear of it.
+    /// </summary>
     private static readonly TimeSpan HandOver = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>How long a silo stays in its Orleans cluster after it has sent its clients away. Once it leaves, the silos that they move to are busy with that.</summary>
+    /// <summary>
+    /// How long a silo stays in its Orleans cluster after it has sent its clients away. Once it leaves, the silos that
+    /// they move to are busy with that.
+    /// </summary>
     private static readonly TimeSpan MoveOver = TimeSpan.FromMilliseconds(250);
 
     public Task StartingAsync(CancellationToken cancellationToken)
     {
-        if (!cluster.IsLocal) Rehearsal.Run();
+        if (!cluster.IsLocal)
+            Rehearsal.Run();
         return Task.CompletedTask;
     }
 
@@ -33,7 +50,8 @@ internal sealed class PbftStarter(
     /// <summary>Has a primary resign, so that its peers need not find out that it is gone.</summary>
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
-        if (cluster.IsLocal || cluster.Hosted is not [var own] || machines.Replica(own.Index).Primary != own) return;
+        if (cluster.IsLocal || cluster.Hosted is not [var own] || machines.Replica(own.Index).Primary != own)
+            return;
         machines.Replica(own.Index).Resign();
         await Task.Delay(HandOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
@@ -49,18 +67,28 @@ internal sealed class PbftStarter(
 
         await Task.WhenAll(started).WaitAsync(cancellationToken);
         log.ClusterStarted(cluster.Id, cluster.Options.Cluster, cluster.Service, options.Value.Durability);
-        if (options.Value.FaultInjection.Enabled && !environment.IsDevelopment()) log.FaultsEnabled();
-        if (options.Value.FaultInjection.ClockOffset is var offset && offset != TimeSpan.Zero) log.ClockIsOff(offset);
+        if (options.Value.FaultInjection.Enabled && !environment.IsDevelopment())
+            log.FaultsEnabled();
+        if (options.Value.FaultInjection.ClockOffset is var offset && offset != TimeSpan.Zero)
+            log.ClockIsOff(offset);
     }
 
-    /// <summary>Stops the replicas before Orleans stops. Otherwise they would call grains that are gone, and Orleans would log an error for each call.</summary>
-    /// <remarks>A replica whose disk is full does not stop until there is space. The host then gives up after its shutdown time-out, which is not an
-    /// error.</remarks>
+    /// <summary>
+    /// Stops the replicas before Orleans stops. Otherwise they would call grains that are gone, and Orleans would log
+    /// an error for each call.
+    /// </summary>
+    /// <remarks>
+    /// A replica whose disk is full does not stop until there is space. The host then gives up after its shutdown
+    /// time-out, which is not an error.
+    /// </remarks>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
-        if (!cluster.Elsewhere.IsEmpty) await Task.Delay(MoveOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!cluster.Elsewhere.IsEmpty)
+            await Task.Delay(MoveOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await final.SaveAsync(cancellationToken);
-        var ended = cluster.Hosted.SelectMany(replica => new[] { machines.Leader(replica.Index).StopAsync(), machines.Replica(replica.Index).StopAsync() });
+        var ended = cluster.Hosted.SelectMany(replica =>
+            new[] { machines.Leader(replica.Index).StopAsync(), machines.Replica(replica.Index).StopAsync() }
+        );
         await Task.WhenAll(ended).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

@@ -4,9 +4,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Grains.Hosts;
 
-/// <summary>Logs the exceptions of failed operations with their stacks, which their callers do not get. Thread-safe.</summary>
-/// <remarks>Any client can cause failures, and each replica of a local cluster reports the same one. So in each period it logs one exception of a
-/// type from each method, and at most <see cref="MaxPerPeriod"/> in all.</remarks>
+/// <summary>
+/// Logs the exceptions of failed operations with their stacks, which their callers do not get. Thread-safe.
+/// </summary>
+/// <remarks>
+/// Any client can cause failures, and each replica of a local cluster reports the same one. So in each period it logs
+/// one exception of a type from each method, and at most <see cref="MaxPerPeriod"/> in all.
+/// </remarks>
 internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
 {
     /// <summary>How many exceptions are logged in a period.</summary>
@@ -25,7 +29,8 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
     /// <summary>Logs the failure of an operation.</summary>
     public void Report(ReadOnlySpan<byte> operation, Exception failure)
     {
-        if (IsExplained(failure)) return;
+        if (IsExplained(failure))
+            return;
         Report(GrainCall.NameIn(operation) ?? "An operation", failure);
     }
 
@@ -35,20 +40,24 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
     public void Report(string call, Exception failure)
     {
         var cause = failure is OperationRejectedException { InnerException: { } inner } ? inner : failure;
-        if (!TryAdmit(call[(call.LastIndexOf('.') + 1)..], cause.GetType(), out var suppressed)) return;
-        if (call.Length > MaxNameLength) call = $"{call[..(MaxNameLength / 2)]}...{call[^(MaxNameLength / 2)..]}";
+        if (!TryAdmit(call[(call.LastIndexOf('.') + 1)..], cause.GetType(), out var suppressed))
+            return;
+        if (call.Length > MaxNameLength)
+            call = $"{call[..(MaxNameLength / 2)]}...{call[^(MaxNameLength / 2)..]}";
         try
         {
             log.OperationFailed(call, suppressed, cause);
         }
-        catch (AggregateException) // the application's exception threw from its Message or ToString, which must not halt the replica
+        // The application's exception threw from its Message or ToString, which must not halt the replica.
+        catch (AggregateException)
         {
             log.FailureNotLogged(call, cause.GetType().Name);
         }
     }
 
     /// <summary>True for a deliberate refusal, whose message tells its caller all there is to know.</summary>
-    private static bool IsExplained(Exception failure) => failure is OperationRejectedException { InnerException: null };
+    private static bool IsExplained(Exception failure) =>
+        failure is OperationRejectedException { InnerException: null };
 
     private bool TryAdmit(string method, Type exception, out long suppressed)
     {

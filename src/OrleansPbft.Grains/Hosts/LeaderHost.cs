@@ -26,7 +26,8 @@ internal sealed class LeaderHost : MachineHost
         ReplicaMetrics metrics,
         FaultSwitch? faults,
         LeaderObserver observer,
-        ILogger<LeaderHost> log)
+        ILogger<LeaderHost> log
+    )
         : base(keys.Replica, clock, faults, observer, log)
     {
         _machine = machine;
@@ -49,13 +50,15 @@ internal sealed class LeaderHost : MachineHost
     {
         get
         {
-            lock (_loop.Stepping) return _machine is { IsClosed: true, Outstanding: 0 };
+            lock (_loop.Stepping)
+                return _machine is { IsClosed: true, Outstanding: 0 };
         }
     }
 
     /// <summary>Gets the status of this leader.</summary>
     public LeaderStatus GetStatus()
     {
-        lock (_loop.Stepping) return new(Id.Index, _machine.Queued, _machine.Outstanding, Rejects.Total, Halted);
+        lock (_loop.Stepping)
+            return new(Id.Index, _machine.Queued, _machine.Outstanding, Rejects.Total, Halted);
     }
 }

@@ -3,8 +3,10 @@ using OrleansPbft.Hosting;
 
 namespace OrleansPbft.Grains.Hosts;
 
-/// <summary>Connects a replica with its own leader, which is always in the same process. It calls the leader directly, and the leader's grain only if
-/// no activation drives the leader.</summary>
+/// <summary>
+/// Connects a replica with its own leader, which is always in the same process. It calls the leader directly, and the
+/// leader's grain only if no activation drives the leader.
+/// </summary>
 internal sealed class LeaderLink(LeaderHost leader, IGrainFactory grains) : ILeaderLink
 {
     public void Order(Request request, string? traceParent)
@@ -21,6 +23,7 @@ internal sealed class LeaderLink(LeaderHost leader, IGrainFactory grains) : ILea
 
     private void Wake()
     {
-        if (!leader.IsDriven) grains.GetGrain<ILeaderGrain>(leader.Id.Index).Wake().Ignore();
+        if (!leader.IsDriven)
+            grains.GetGrain<ILeaderGrain>(leader.Id.Index).Wake().Ignore();
     }
 }

@@ -10,14 +10,17 @@ namespace OrleansPbft.Grains.Hosts;
 
 /// <summary>Holds one machine of one replica, because the machine must outlive the activations of its grain.</summary>
 /// <remarks>
-/// <para>Orleans restarts grains, and for a moment a grain may even have two activations. A second copy of the machine could vote or
-/// propose twice. So the machine is here, once in the process, and an activation must <em>claim</em> it. The newest claim ends the one
-/// before, and waits until the loop of that one has stopped.</para>
-/// <para>The machine's loop runs on the thread pool as long as the claim holds. On the turns of the activation it would wait behind every call to the grain.
-/// This class only waits for what the loop asks for (ADR 0021).</para>
+/// <para>Orleans restarts grains, and for a moment a grain may even have two activations. A second copy of the machine
+/// could vote or propose twice. So the machine is here, once in the process, and an activation must <em>claim</em> it.
+/// The newest claim ends the one before, and waits until the loop of that one has stopped.</para> <para>The machine's
+/// loop runs on the thread pool as long as the claim holds. On the turns of the activation it would wait behind every
+/// call to the grain. This class only waits for what the loop asks for (ADR 0021).</para>
 /// </remarks>
-[SuppressMessage("Design", "CA1001:Types that own disposable fields should be disposable",
-    Justification = "The token source has neither a timer nor a wait handle, so there is nothing to release.")]
+[SuppressMessage(
+    "Design",
+    "CA1001:Types that own disposable fields should be disposable",
+    Justification = "The token source has neither a timer nor a wait handle, so there is nothing to release."
+)]
 internal abstract class MachineHost : ILoopObserver
 {
     private readonly ILogger _log;
@@ -63,7 +66,8 @@ internal abstract class MachineHost : ILoopObserver
     protected abstract MachineLoop Loop { get; }
 
     /// <summary>Takes an envelope. Never waits, never fails.</summary>
-    public void Deliver(in Envelope envelope) => Loop.Deliver(new(envelope.Bytes, envelope.Origin, envelope.TraceParent, envelope.Opened));
+    public void Deliver(in Envelope envelope) =>
+        Loop.Deliver(new(envelope.Bytes, envelope.Origin, envelope.TraceParent, envelope.Opened));
 
     /// <summary>Tells the machine that time has passed.</summary>
     public void Tick() => Loop.Tick();
@@ -82,7 +86,8 @@ internal abstract class MachineHost : ILoopObserver
         {
             before = _claim;
             _claim = claim;
-            if (_isStopped) claim.Fence();
+            if (_isStopped)
+                claim.Fence();
         }
 
         if (before is { IsFenced: false })
@@ -120,8 +125,10 @@ internal abstract class MachineHost : ILoopObserver
 
     public void OnSpaceChanged(string? reason)
     {
-        if (reason is null) _log.RoomAgain(Id, GetType().Name);
-        else _log.OutOfSpace(Id, GetType().Name, reason);
+        if (reason is null)
+            _log.RoomAgain(Id, GetType().Name);
+        else
+            _log.OutOfSpace(Id, GetType().Name, reason);
     }
 
     public void OnHalted(Exception reason)
@@ -133,7 +140,8 @@ internal abstract class MachineHost : ILoopObserver
 
     public void OnStepping(in Arrival arrival) => _observer.OnStepping(arrival);
 
-    public void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects) => _observer.OnStepped(now, arrival, effects);
+    public void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects) =>
+        _observer.OnStepped(now, arrival, effects);
 
     public void OnFlushed(Instant began, Instant ended) => _observer.OnFlushed(began, ended);
 
@@ -141,7 +149,8 @@ internal abstract class MachineHost : ILoopObserver
 
     public void OnSending(Instant now, ReplicaSet to, in Effect effect) => _observer.OnSending(now, to, effect);
 
-    public void OnReplied(Instant now, ReadOnlySpan<Reply> replies, ReplyFate fate) => _observer.OnReplied(now, replies, fate);
+    public void OnReplied(Instant now, ReadOnlySpan<Reply> replies, ReplyFate fate) =>
+        _observer.OnReplied(now, replies, fate);
 
     public virtual void OnDrained() => _observer.OnDrained();
 
@@ -149,26 +158,35 @@ internal abstract class MachineHost : ILoopObserver
     protected void WakeAt(Instant at) => _driving?.WakeIn(at.Since(Clock.Now));
 
     /// <summary>Makes what the loop needs from a silo.</summary>
-    protected LoopContext MakeContext(ProtocolOptions options, IReplicaJournal journal, ReplicaKeys keys, IEnvelopeOpener opener, IPeers peers) => new()
-    {
-        Replica = Id,
-        Options = options,
-        Clock = Clock,
-        Journal = journal,
-        Opener = opener,
-        Outgoing = new OutgoingEnvelopes(keys.Sealer, options.Cluster, keys.Sessions, new PeerSink(Id, peers)),
-        Faults = Faults,
-        Observer = this,
-        WakeAt = WakeAt,
-    };
+    protected LoopContext MakeContext(
+        ProtocolOptions options,
+        IReplicaJournal journal,
+        ReplicaKeys keys,
+        IEnvelopeOpener opener,
+        IPeers peers
+    ) =>
+        new()
+        {
+            Replica = Id,
+            Options = options,
+            Clock = Clock,
+            Journal = journal,
+            Opener = opener,
+            Outgoing = new OutgoingEnvelopes(keys.Sealer, options.Cluster, keys.Sessions, new PeerSink(Id, peers)),
+            Faults = Faults,
+            Observer = this,
+            WakeAt = WakeAt,
+        };
 
     private async Task RunAsync(Claim claim, Claim? before)
     {
         try
         {
             await Task.Yield(); // lets the activation finish before its machine runs
-            if (before is not null) await ReleaseAsync(before);
-            if (claim.IsFenced) return;
+            if (before is not null)
+                await ReleaseAsync(before);
+            if (claim.IsFenced)
+                return;
             _driving = claim;
             Tick(); // the timer of the last activation is gone, so something may be overdue
             await DriveAsync(claim);
@@ -183,7 +201,10 @@ internal abstract class MachineHost : ILoopObserver
         }
     }
 
-    /// <summary>Runs the loop and waits for whatever it asks for. Ends when the machine halts, or when the claim has ended and nothing is half done.</summary>
+    /// <summary>
+    /// Runs the loop and waits for whatever it asks for. Ends when the machine halts, or when the claim has ended and
+    /// nothing is half done.
+    /// </summary>
     private async Task DriveAsync(Claim claim)
     {
         var isFenced = () => claim.IsFenced;
@@ -206,14 +227,16 @@ internal abstract class MachineHost : ILoopObserver
                     await Loop.Outbound.WhenRoomAsync().WaitAsync(_halting.Token);
                     break;
                 case LoopWait.Healing:
-                    if (Faults?.Current is { IsPaused: true } fault) await Task.WhenAny(fault.Over, claim.Fenced).WaitAsync(_halting.Token);
+                    if (Faults?.Current is { IsPaused: true } fault)
+                        await Task.WhenAny(fault.Over, claim.Fenced).WaitAsync(_halting.Token);
                     break;
                 case LoopWait.Turn:
                     await Task.Yield(); // gives others the thread
                     break;
                 case LoopWait.Input:
                     var opened = Loop.Inbound.WhenOpenedAsync();
-                    if (opened.IsCompleted) await Task.Yield(); // gives others the thread
+                    if (opened.IsCompleted)
+                        await Task.Yield(); // gives others the thread
                     await opened;
                     break;
             }
@@ -223,8 +246,9 @@ internal abstract class MachineHost : ILoopObserver
     /// <summary>The right of one activation to drive the machine.</summary>
     internal sealed class Claim(Action<TimeSpan> wakeIn, Action takenOver)
     {
-        // The longest time that a timer is set for. A tick that comes too early does no harm: the loop asks for the next one.
-        private static readonly TimeSpan WakeInMax = TimeSpan.FromHours(1);
+        // The longest time that a timer is set for. A tick that comes too early does no harm: the loop asks for the
+        // next one.
+        private static readonly TimeSpan MaxWakeIn = TimeSpan.FromHours(1);
 
         private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
         private readonly TaskCompletionSource _fencing = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -252,9 +276,13 @@ internal abstract class MachineHost : ILoopObserver
         public void WakeIn(TimeSpan delay)
         {
             // Timers count whole milliseconds. If this rounded down, the tick would come too early.
-            if (_fenced) return;
-            if (delay > WakeInMax) delay = WakeInMax;
-            wakeIn(delay > TimeSpan.Zero ? TimeSpan.FromMilliseconds(Math.Ceiling(delay.TotalMilliseconds)) : TimeSpan.Zero);
+            if (_fenced)
+                return;
+            if (delay > MaxWakeIn)
+                delay = MaxWakeIn;
+            wakeIn(
+                delay > TimeSpan.Zero ? TimeSpan.FromMilliseconds(Math.Ceiling(delay.TotalMilliseconds)) : TimeSpan.Zero
+            );
         }
     }
 }

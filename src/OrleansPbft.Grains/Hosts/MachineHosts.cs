@@ -32,7 +32,8 @@ internal sealed class MachineHosts : IDisposable
         ReplicaMetrics metrics,
         ProtocolHistory history,
         FailureLog failures,
-        ILoggerFactory logs)
+        ILoggerFactory logs
+    )
     {
         var clock = new HostClock(time);
         var sessionOptions = new SessionKeyOptions { Lifetime = options.Value.SessionKeyLifetime };
@@ -45,29 +46,75 @@ internal sealed class MachineHosts : IDisposable
         journals.Open(cluster, new ApplicationProgram(provider, created[cluster.Hosted[0]]));
         foreach (var id in cluster.Hosted)
         {
-            var keys = new ReplicaKeys(cluster.SealerOf(id), cluster.CreateSessions(id, sessionOptions, time), cluster.SealsOf(id));
-            if (keys.Sessions is { } sessions) _sessions.Add(sessions);
+            var keys = new ReplicaKeys(
+                cluster.SealerOf(id),
+                cluster.CreateSessions(id, sessionOptions, time),
+                cluster.SealsOf(id)
+            );
+            if (keys.Sessions is { } sessions)
+                _sessions.Add(sessions);
             var faults = mayFail ? new FaultSwitch(id, new PeerSink(id, peers), time) : null;
             var state = new ReplicatedState(cluster.Options, cluster.Id, created[id]);
             var machine = new Replica(id, cluster.Options, state);
             var journal = journals.Recover(id, machine);
-            state.OnOperationFailed = failures.Report; // not for what was executed again: that was logged the first time
+            // Not for what was executed again: that was logged the first time.
+            state.OnOperationFailed = failures.Report;
             var replicaLog = logs.CreateLogger<ReplicaHost>();
-            var observer = new ReplicaObserver(id, machine, cluster.Id, cluster.Options, history, metrics, clock, replicaLog);
-            if (journal is not NullJournal) observer.OnRecovered(opening, clock.Now);
-            leaders.Add(new(
-                new(id, cluster.Options), keys, cluster.Opener, cluster.Options, clock, journal, peers, metrics, faults, observer.Leader, logs.CreateLogger<LeaderHost>()));
-            replicas.Add(new(
-                machine, keys, cluster.CreateOpener(id, keys.Sessions), cluster.Options, clock, journal, peers, new(leaders[^1], grains), metrics, faults, observer, replicaLog)
-            {
-                OnVoting = () => journals.EndFounding(id),
-            });
+            var observer = new ReplicaObserver(
+                id,
+                machine,
+                cluster.Id,
+                cluster.Options,
+                history,
+                metrics,
+                clock,
+                replicaLog
+            );
+            if (journal is not NullJournal)
+                observer.OnRecovered(opening, clock.Now);
+            leaders.Add(
+                new(
+                    new(id, cluster.Options),
+                    keys,
+                    cluster.Opener,
+                    cluster.Options,
+                    clock,
+                    journal,
+                    peers,
+                    metrics,
+                    faults,
+                    observer.Leader,
+                    logs.CreateLogger<LeaderHost>()
+                )
+            );
+            replicas.Add(
+                new(
+                    machine,
+                    keys,
+                    cluster.CreateOpener(id, keys.Sessions),
+                    cluster.Options,
+                    clock,
+                    journal,
+                    peers,
+                    new(leaders[^1], grains),
+                    metrics,
+                    faults,
+                    observer,
+                    replicaLog
+                )
+                {
+                    OnVoting = () => journals.EndFounding(id),
+                }
+            );
         }
 
         _hosted = cluster.Hosted;
         _replicas = replicas.MoveToImmutable();
         _leaders = leaders.MoveToImmutable();
-        metrics.Observe(() => _replicas.Select(static replica => replica.Gauges), () => _leaders.Select(static leader => (leader.Id.Index, leader.GetStatus().Queued)));
+        metrics.Observe(
+            () => _replicas.Select(static replica => replica.Gauges),
+            () => _leaders.Select(static leader => (leader.Id.Index, leader.GetStatus().Queued))
+        );
     }
 
     /// <summary>Gets the host of replica <paramref name="id"/>.</summary>
@@ -81,14 +128,16 @@ internal sealed class MachineHosts : IDisposable
     /// <summary>Erases all session keys.</summary>
     public void Dispose()
     {
-        foreach (var sessions in _sessions) sessions.Dispose();
+        foreach (var sessions in _sessions)
+            sessions.Dispose();
     }
 
     private int IndexOf(long id)
     {
         for (var i = 0; i < _hosted.Length; i++)
         {
-            if (_hosted[i].Index == id) return i;
+            if (_hosted[i].Index == id)
+                return i;
         }
 
         throw new ArgumentOutOfRangeException(nameof(id), id, $"There is no replica {id} in this process.");

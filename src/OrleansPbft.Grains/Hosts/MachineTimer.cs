@@ -12,7 +12,12 @@ internal static class MachineTimer
         var timer = machine.CreateTimer();
         var claim = machine.TakeOver(delay => timer.Change(delay, Timeout.InfiniteTimeSpan), grain.DeactivateOnIdle);
         _ = claim.Fenced.ContinueWith(
-            static (_, timer) => ((ITimer)timer!).Dispose(), timer, CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+            static (_, timer) => ((ITimer)timer!).Dispose(),
+            timer,
+            CancellationToken.None,
+            TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default
+        );
         return claim;
     }
 }

@@ -19,8 +19,10 @@ internal sealed class RejectCounter(ReplicaMetrics metrics, int replica)
         get
         {
             long total = 0;
-            for (var i = 0; i < _rejects.Length; i++) total += Interlocked.Read(ref _rejects[i]);
-            for (var i = 0; i < _drops.Length; i++) total += Interlocked.Read(ref _drops[i]);
+            for (var i = 0; i < _rejects.Length; i++)
+                total += Interlocked.Read(ref _rejects[i]);
+            for (var i = 0; i < _drops.Length; i++)
+                total += Interlocked.Read(ref _drops[i]);
             return total;
         }
     }
@@ -40,13 +42,16 @@ internal sealed class RejectCounter(ReplicaMetrics metrics, int replica)
     public ImmutableDictionary<string, long> ByReason()
     {
         var counts = ImmutableDictionary.CreateBuilder<string, long>(StringComparer.Ordinal);
-        for (var i = 0; i < _rejects.Length; i++) Add(RejectNames[i], Interlocked.Read(ref _rejects[i]));
-        for (var i = 0; i < _drops.Length; i++) Add(DropNames[i], Interlocked.Read(ref _drops[i]));
+        for (var i = 0; i < _rejects.Length; i++)
+            Add(RejectNames[i], Interlocked.Read(ref _rejects[i]));
+        for (var i = 0; i < _drops.Length; i++)
+            Add(DropNames[i], Interlocked.Read(ref _drops[i]));
         return counts.ToImmutable();
 
         void Add(string reason, long count)
         {
-            if (count > 0) counts.Add(reason, count);
+            if (count > 0)
+                counts.Add(reason, count);
         }
     }
 }

@@ -15,7 +15,7 @@ namespace OrleansPbft.Grains.Hosts;
 /// <summary>Hosts the <see cref="Replica"/> machine, reports its status, and can make it faulty on purpose.</summary>
 internal sealed class ReplicaHost : MachineHost
 {
-    private const int EvidenceMax = 16; // the newest accusations, for the status
+    private const int MaxEvidence = 16; // the newest accusations, for the status
 
     private static readonly string[] IgnoreNames = Enum.GetNames<IgnoreReason>();
 
@@ -26,7 +26,9 @@ internal sealed class ReplicaHost : MachineHost
     private readonly IPeers _peers;
     private readonly ReplicaObserver _observer;
     private readonly long[] _ignored = new long[IgnoreNames.Length];
-    private ImmutableArray<string> _evidence = []; // replaced, never changed, because others read it while the loop runs
+
+    // Replaced, never changed, because others read it while the loop runs.
+    private ImmutableArray<string> _evidence = [];
     private long _accusations;
     private long _refusedBusy;
     private long _view;
@@ -49,7 +51,8 @@ internal sealed class ReplicaHost : MachineHost
         ReplicaMetrics metrics,
         FaultSwitch? faults,
         ReplicaObserver observer,
-        ILogger<ReplicaHost> log)
+        ILogger<ReplicaHost> log
+    )
         : base(keys.Replica, clock, faults, observer, log)
     {
         _machine = machine;
@@ -65,19 +68,23 @@ internal sealed class ReplicaHost : MachineHost
     public override RejectCounter Rejects { get; }
 
     /// <summary>The values of the gauges, as of the last turn of the loop.</summary>
-    public ReplicaGauges Gauges => new(
-        Id.Index,
-        Halted is not null ? ReplicaStatusDocument.Halted : Silent is not null ? ReplicaStatusDocument.OutOfSpace : _condition.ToString(),
-        Volatile.Read(ref _view),
-        Volatile.Read(ref _lastExecuted),
-        Volatile.Read(ref _stableCheckpoint),
-        Volatile.Read(ref _pending),
-        Volatile.Read(ref _inFlight),
-        Volatile.Read(ref _sessionsOpen),
-        _loop.Inbound.Waiting,
-        _loop.Inbound.Backlog,
-        _loop.Outbound.Waiting,
-        _observer.Peers);
+    public ReplicaGauges Gauges =>
+        new(
+            Id.Index,
+            Halted is not null ? ReplicaStatusDocument.Halted
+                : Silent is not null ? ReplicaStatusDocument.OutOfSpace
+                : _condition.ToString(),
+            Volatile.Read(ref _view),
+            Volatile.Read(ref _lastExecuted),
+            Volatile.Read(ref _stableCheckpoint),
+            Volatile.Read(ref _pending),
+            Volatile.Read(ref _inFlight),
+            Volatile.Read(ref _sessionsOpen),
+            _loop.Inbound.Waiting,
+            _loop.Inbound.Backlog,
+            _loop.Outbound.Waiting,
+            _observer.Peers
+        );
 
     protected override MachineLoop Loop => _loop;
 
@@ -91,7 +98,9 @@ internal sealed class ReplicaHost : MachineHost
             return new()
             {
                 Id = Id.Index,
-                State = Silent is not null ? ReplicaStatusDocument.OutOfSpace : snapshot?.Condition.ToString() ?? ReplicaStatusDocument.Halted,
+                State = Silent is not null
+                    ? ReplicaStatusDocument.OutOfSpace
+                    : snapshot?.Condition.ToString() ?? ReplicaStatusDocument.Halted,
                 View = snapshot?.View.Number ?? _view,
                 LastExecuted = snapshot?.LastExecuted.Value ?? _lastExecuted,
                 StableCheckpoint = snapshot?.StableCheckpoint.Value ?? _stableCheckpoint,
@@ -116,7 +125,8 @@ internal sealed class ReplicaHost : MachineHost
     {
         get
         {
-            lock (_loop.Stepping) return _machine.StableState;
+            lock (_loop.Stepping)
+                return _machine.StableState;
         }
     }
 
@@ -142,31 +152,42 @@ internal sealed class ReplicaHost : MachineHost
     public FaultDocument GetFault()
     {
         var fault = Faults?.Current;
-        return new() { Replica = Id.Index, Mode = fault?.Fault?.ToString(), Acts = fault?.Acts ?? 0 };
+        return new()
+        {
+            Replica = Id.Index,
+            Mode = fault?.Fault?.ToString(),
+            Acts = fault?.Acts ?? 0,
+        };
     }
 
     /// <summary>Makes the replica faulty from the next turn of its loop on; null ends the fault.</summary>
     /// <exception cref="InvalidOperationException">Faults are not enabled.</exception>
     public FaultDocument SetFault(Fault? fault)
     {
-        if (Faults is null) throw new InvalidOperationException(FaultInjectionOptions.Disabled);
+        if (Faults is null)
+            throw new InvalidOperationException(FaultInjectionOptions.Disabled);
         Faults.Set(fault is null ? null : Behaviour.Of(fault, MakeFaultContext()), fault);
         _observer.OnFaultSet(fault?.ToString());
-        if (fault is null) Log.Healed(Id);
-        else Log.MadeFaulty(Id, fault);
+        if (fault is null)
+            Log.Healed(Id);
+        else
+            Log.MadeFaulty(Id, fault);
         return GetFault();
     }
 
     public override void OnRejected(int origin, RejectReason reason)
     {
         base.OnRejected(origin, reason);
-        if (origin is not IncomingEnvelope.FromClients) _peers.OnRejected(Id, new(origin), reason);
+        if (origin is not IncomingEnvelope.FromClients)
+            _peers.OnRejected(Id, new(origin), reason);
     }
 
     public override string? OnPerforming(Instant now, in Effect effect)
     {
-        if (effect.Kind == EffectKind.Accuse) OnAccused(effect.Evidence);
-        else if (effect.Kind == EffectKind.Report) OnReported(effect.Event);
+        if (effect.Kind == EffectKind.Accuse)
+            OnAccused(effect.Evidence);
+        else if (effect.Kind == EffectKind.Report)
+            OnReported(effect.Event);
         return base.OnPerforming(now, effect);
     }
 
@@ -189,17 +210,22 @@ internal sealed class ReplicaHost : MachineHost
     private void OnAccused(Evidence evidence)
     {
         _accusations++;
-        _evidence = [.. _evidence.TakeLast(EvidenceMax - 1), evidence.ToString()];
+        _evidence = [.. _evidence.TakeLast(MaxEvidence - 1), evidence.ToString()];
 
-        // A faulty replica may go on for ever, so the log has only the first accusation, the second, the fourth, the eighth and so on.
-        if (System.Numerics.BitOperations.IsPow2(_accusations)) Log.Accused(Id, evidence);
+        // A faulty replica may go on for ever, so the log has only the first accusation, the second, the fourth, the
+        // eighth and so on.
+        if (System.Numerics.BitOperations.IsPow2(_accusations))
+            Log.Accused(Id, evidence);
     }
 
     private void OnReported(in ProtocolEvent what)
     {
-        if (what.Kind == ProtocolEventKind.Ignored) _ignored[(int)what.Amount]++;
-        else if (what.Kind == ProtocolEventKind.RefusedBusy) _refusedBusy++;
-        else if (what.Kind == ProtocolEventKind.RecoveryCompleted) OnVoting();
+        if (what.Kind == ProtocolEventKind.Ignored)
+            _ignored[(int)what.Amount]++;
+        else if (what.Kind == ProtocolEventKind.RefusedBusy)
+            _refusedBusy++;
+        else if (what.Kind == ProtocolEventKind.RecoveryCompleted)
+            OnVoting();
     }
 
     private ImmutableDictionary<string, long> IgnoredByReason()
@@ -207,7 +233,8 @@ internal sealed class ReplicaHost : MachineHost
         var counts = ImmutableDictionary.CreateBuilder<string, long>(StringComparer.Ordinal);
         for (var i = 0; i < _ignored.Length; i++)
         {
-            if (_ignored[i] > 0) counts.Add(IgnoreNames[i], _ignored[i]);
+            if (_ignored[i] > 0)
+                counts.Add(IgnoreNames[i], _ignored[i]);
         }
 
         return counts.ToImmutable();

@@ -5,24 +5,40 @@ using OrleansPbft.Grains.Silos;
 
 namespace OrleansPbft.Grains.Network;
 
-/// <summary>Reaches the replicas by their grains: those of this process directly, and those of other silos through queues.</summary>
+/// <summary>
+/// Reaches the replicas by their grains: those of this process directly, and those of other silos through queues.
+/// </summary>
 internal sealed class ReplicaGrains
 {
-    private readonly IReplicaGrain?[] _replicas = new IReplicaGrain?[ClusterSize.ReplicasMax];
-    private readonly CallQueue<Envelope>?[] _messages = new CallQueue<Envelope>?[ClusterSize.ReplicasMax]; // our replica's messages to those of other silos
-    private readonly CallQueue<Envelope>?[] _requests = new CallQueue<Envelope>?[ClusterSize.ReplicasMax]; // our clients' requests, kept apart so that votes do not wait
-    private readonly CallQueue<ClientReply>?[] _replies = new CallQueue<ClientReply>?[ClusterSize.ReplicasMax]; // our replica's replies to clients of other silos
+    private readonly IReplicaGrain?[] _replicas = new IReplicaGrain?[ClusterSize.MaxReplicas];
+
+    // Our replica's messages to those of other silos.
+    private readonly CallQueue<Envelope>?[] _messages = new CallQueue<Envelope>?[ClusterSize.MaxReplicas];
+
+    // Our clients' requests, kept apart so that votes do not wait.
+    private readonly CallQueue<Envelope>?[] _requests = new CallQueue<Envelope>?[ClusterSize.MaxReplicas];
+
+    // Our replica's replies to clients of other silos.
+    private readonly CallQueue<ClientReply>?[] _replies = new CallQueue<ClientReply>?[ClusterSize.MaxReplicas];
     private readonly PbftCluster _cluster;
     private readonly IGrainFactory _grains;
     private readonly ReplyRouter _here;
     private readonly ReplyRouter? _elsewhere; // who listens at other silos; null if there are none
 
-    internal ReplicaGrains(PbftCluster cluster, IGrainFactory grains, ReplyRouter here, IClusterMembershipService members, TimeProvider time, ILogger<ReplicaGrains> log)
+    internal ReplicaGrains(
+        PbftCluster cluster,
+        IGrainFactory grains,
+        ReplyRouter here,
+        IClusterMembershipService members,
+        TimeProvider time,
+        ILogger<ReplicaGrains> log
+    )
     {
         _cluster = cluster;
         _grains = grains;
         _here = here;
-        if (cluster.Elsewhere.IsEmpty) return;
+        if (cluster.Elsewhere.IsEmpty)
+            return;
         _elsewhere = new();
         var self = cluster.Hosted[0].Index;
         foreach (var other in cluster.Elsewhere)
@@ -34,7 +50,8 @@ internal sealed class ReplicaGrains
 
             async Task<bool> AnswerAsync(ImmutableArray<ClientReply> replies)
             {
-                foreach (var gone in await Reached().Answer(replies)) _elsewhere.Unregister(new(gone), new DistantListener(new(gone), _replies[other.Index]!));
+                foreach (var gone in await Reached().Answer(replies))
+                    _elsewhere.Unregister(new(gone), new DistantListener(new(gone), _replies[other.Index]!));
                 return true;
             }
 
@@ -49,8 +66,10 @@ internal sealed class ReplicaGrains
 
             void Told(Exception? failure)
             {
-                if (failure is null) log.PeerReached(other);
-                else log.PeerNotReached(other, failure.Message);
+                if (failure is null)
+                    log.PeerReached(other);
+                else
+                    log.PeerNotReached(other, failure.Message);
             }
         }
     }
@@ -61,15 +80,22 @@ internal sealed class ReplicaGrains
     public void Deliver(ReplicaId to, in Envelope envelope)
     {
         var others = envelope.Origin == Envelope.FromClients ? _requests : _messages;
-        if (others[to.Index] is { } queue) queue.Add(envelope);
-        else _ = Get(to).Deliver(envelope); // a one-way call, so there is nothing to wait for
+        if (others[to.Index] is { } queue)
+            queue.Add(envelope);
+        else
+            _ = Get(to).Deliver(envelope); // a one-way call, so there is nothing to wait for
     }
 
     /// <summary>Notes that the client who sealed a request listens at the silo of another replica.</summary>
     internal void ListenAt(ReplicaId silo, in Envelope request)
     {
-        if (_replies[silo.Index] is not { } queue) return;
-        if (EnvelopeFrame.TryRead(request.Bytes, _cluster.Opener.Limits, out var frame) != RejectReason.None || !frame.IsFromClient) return;
+        if (_replies[silo.Index] is not { } queue)
+            return;
+        if (
+            EnvelopeFrame.TryRead(request.Bytes, _cluster.Opener.Limits, out var frame) != RejectReason.None
+            || !frame.IsFromClient
+        )
+            return;
         var client = ClientId.Of(frame.ClientKey.Span);
         _elsewhere!.Register(client, new DistantListener(client, queue));
     }
@@ -81,10 +107,14 @@ internal sealed class ReplicaGrains
         _elsewhere?.Route(to, from, envelope);
     }
 
-    /// <summary>Gives another silo's reply to a client that listens here. It goes no further, even if the client listens at other silos too. Returns false if the client does
-    /// not listen here any more.</summary>
-    internal bool Answer(in ClientReply reply) => _here.Route(new(reply.Client), new(reply.Envelope.Origin), reply.Envelope);
+    /// <summary>
+    /// Gives another silo's reply to a client that listens here. It goes no further, even if the client listens at
+    /// other silos too. Returns false if the client does not listen here any more.
+    /// </summary>
+    internal bool Answer(in ClientReply reply) =>
+        _here.Route(new(reply.Client), new(reply.Envelope.Origin), reply.Envelope);
 
     // Two threads may make the reference at the same time. Either one serves.
-    private IReplicaGrain Get(ReplicaId replica) => _replicas[replica.Index] ??= _grains.GetGrain<IReplicaGrain>(replica.Index);
+    private IReplicaGrain Get(ReplicaId replica) =>
+        _replicas[replica.Index] ??= _grains.GetGrain<IReplicaGrain>(replica.Index);
 }

@@ -15,7 +15,10 @@ internal sealed class ReplicaInbox
         _replicas = replicas;
     }
 
-    /// <summary>True if there is room for more messages of a peer. Without room they may be lost, so a transport that can make the peer wait should do so.</summary>
+    /// <summary>
+    /// True if there is room for more messages of a peer. Without room they may be lost, so a transport that can make
+    /// the peer wait should do so.
+    /// </summary>
     /// <param name="to">A replica of this process.</param>
     /// <param name="from">The peer.</param>
     public bool HasRoom(ReplicaId to, ReplicaId from) => _machines.Replica(to.Index).HasRoom(from);
@@ -35,7 +38,9 @@ internal sealed class ReplicaInbox
     {
         // Not through the grain, whose queue a peer could fill. But a call activates it.
         var replica = _machines.Replica(to.Index);
-        if (replica.IsDriven) replica.Deliver(envelope);
-        else _replicas.Deliver(to, envelope);
+        if (replica.IsDriven)
+            replica.Deliver(envelope);
+        else
+            _replicas.Deliver(to, envelope);
     }
 }

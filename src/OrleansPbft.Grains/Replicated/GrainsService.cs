@@ -10,8 +10,10 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Grains.Replicated;
 
-/// <summary>The key with which this silo signs the calls of replicated grains that others make through it. It stays the same when the silo starts again, so that a call
-/// can be repeated.</summary>
+/// <summary>
+/// The key with which this silo signs the calls of replicated grains that others make through it. It stays the same
+/// when the silo starts again, so that a call can be repeated.
+/// </summary>
 internal sealed record CallerKey(KeyPair Keys);
 
 /// <summary>Runs the application's replicated grains, if it has any.</summary>
@@ -24,18 +26,32 @@ internal static class GrainsService
         services.TryAddSingleton(static provider =>
         {
             var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
-            return new CallerKey(options.Durability == Durability.None ? KeyPair.Create() : LocalKeys.LoadOrCreateClient(options.JournalDirectory));
+            return new CallerKey(
+                options.Durability == Durability.None
+                    ? KeyPair.Create()
+                    : LocalKeys.LoadOrCreateClient(options.JournalDirectory)
+            );
         });
-        services.TryAddKeyedSingleton(GrainCall.Service, static (provider, _) => SiloClient.Create(provider, provider.GetRequiredService<CallerKey>().Keys));
-        services.TryAddSingleton(static provider => new GrainClient(provider.GetRequiredKeyedService<SiloClient>(GrainCall.Service)));
+        services.TryAddKeyedSingleton(GrainCall.Service, static (provider, _) =>
+            SiloClient.Create(provider, provider.GetRequiredService<CallerKey>().Keys)
+        );
+        services.TryAddSingleton(static provider => new GrainClient(
+            provider.GetRequiredKeyedService<SiloClient>(GrainCall.Service)
+        ));
         services.TryAddSingleton<IGrainCaller, OrleansCaller>();
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IOutgoingGrainCallFilter, TransactionBoundary>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, GrainsKeeper>());
     }
 
-    /// <summary>Finds the classes as Orleans does: in the program, and in everything that it refers to. It includes those that only have the interface,
-    /// so that they can be refused.</summary>
+    /// <summary>
+    /// Finds the classes as Orleans does: in the program, and in everything that it refers to. It includes those that
+    /// only have the interface, so that they can be refused.
+    /// </summary>
     public static IEnumerable<Type> TypesIn(IServiceProvider provider) =>
-        provider.GetRequiredService<IOptions<TypeManifestOptions>>().Value.InterfaceImplementations
-            .Where(static type => !type.IsAbstract && (type.IsSubclassOf(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain))));
+        provider
+            .GetRequiredService<IOptions<TypeManifestOptions>>()
+            .Value.InterfaceImplementations.Where(static type =>
+                !type.IsAbstract
+                && (type.IsSubclassOf(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain)))
+            );
 }

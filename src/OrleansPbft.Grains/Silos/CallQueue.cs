@@ -2,20 +2,32 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Grains.Silos;
 
-/// <summary>Hands messages to a grain on another silo: in order, many with each call, and the next call when the last one has returned.</summary>
-/// <remarks>One-way calls would lose their order between silos, and nothing would limit how many wait. When too much waits here, the oldest is dropped: the
-/// protocol sends it again, or needs it no more.</remarks>
+/// <summary>
+/// Hands messages to a grain on another silo: in order, many with each call, and the next call when the last one has
+/// returned.
+/// </summary>
+/// <remarks>
+/// One-way calls would lose their order between silos, and nothing would limit how many wait. When too much waits here,
+/// the oldest is dropped: the protocol sends it again, or needs it no more.
+/// </remarks>
 /// <param name="call">Calls the grain. Returns false if it has no room for more just now.</param>
 /// <param name="bytesOf">The size of a message.</param>
-/// <param name="onReached">Told with null when the grain is reached after a failure, else why it is not. Only changes are told.</param>
+/// <param name="onReached">
+/// Told with null when the grain is reached after a failure, else why it is not. Only changes are told.
+/// </param>
 /// <param name="time">The clock.</param>
-internal sealed class CallQueue<T>(Func<ImmutableArray<T>, Task<bool>> call, Func<T, int> bytesOf, Action<Exception?> onReached, TimeProvider time)
+internal sealed class CallQueue<T>(
+    Func<ImmutableArray<T>, Task<bool>> call,
+    Func<T, int> bytesOf,
+    Action<Exception?> onReached,
+    TimeProvider time
+)
 {
     // What may wait, and how much of it leaves with one call.
-    private const int WaitingMax = 16_384;
-    private const long WaitingBytesMax = 16 << 20;
-    private const int CallMax = 256;
-    private const long CallBytesMax = 1 << 20;
+    private const int MaxWaitingCalls = 16_384;
+    private const long MaxWaitingBytes = 16 << 20;
+    private const int MaxCall = 256;
+    private const long MaxCallBytes = 1 << 20;
 
     // How long to wait for an answer, after a failure, and while the grain has no room.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
@@ -36,8 +48,10 @@ internal sealed class CallQueue<T>(Func<ImmutableArray<T>, Task<bool>> call, Fun
         {
             _waiting.Enqueue(message);
             _bytes += bytesOf(message);
-            while (_waiting.Count > WaitingMax || (_bytes > WaitingBytesMax && _waiting.Count > 1)) _bytes -= bytesOf(_waiting.Dequeue());
-            if (_isCalling) return;
+            while (_waiting.Count > MaxWaitingCalls || (_bytes > MaxWaitingBytes && _waiting.Count > 1))
+                _bytes -= bytesOf(_waiting.Dequeue());
+            if (_isCalling)
+                return;
             _isCalling = true;
         }
 
@@ -50,14 +64,17 @@ internal sealed class CallQueue<T>(Func<ImmutableArray<T>, Task<bool>> call, Fun
         {
             try
             {
-                if (!await call(messages).WaitAsync(Patience, time)) await Task.Delay(HoldUp, time);
-                if (!_hasFailed) continue;
+                if (!await call(messages).WaitAsync(Patience, time))
+                    await Task.Delay(HoldUp, time);
+                if (!_hasFailed)
+                    continue;
                 _hasFailed = false;
                 onReached(null);
             }
             catch (Exception failure) // whatever it is, these messages are lost, and the next may arrive
             {
-                if (!_hasFailed) onReached(failure);
+                if (!_hasFailed)
+                    onReached(failure);
                 _hasFailed = true;
                 await Task.Delay(RetryAfter, time);
             }
@@ -74,8 +91,14 @@ internal sealed class CallQueue<T>(Func<ImmutableArray<T>, Task<bool>> call, Fun
                 return null;
             }
 
-            var taken = ImmutableArray.CreateBuilder<T>(Math.Min(CallMax, _waiting.Count));
-            for (long bytes = 0; taken.Count < CallMax && _waiting.TryPeek(out var next) && (taken.Count == 0 || bytes + bytesOf(next) <= CallBytesMax); bytes += bytesOf(next))
+            var taken = ImmutableArray.CreateBuilder<T>(Math.Min(MaxCall, _waiting.Count));
+            for (
+                long bytes = 0;
+                taken.Count < MaxCall
+                    && _waiting.TryPeek(out var next)
+                    && (taken.Count == 0 || bytes + bytesOf(next) <= MaxCallBytes);
+                bytes += bytesOf(next)
+            )
             {
                 taken.Add(_waiting.Dequeue());
                 _bytes -= bytesOf(next);

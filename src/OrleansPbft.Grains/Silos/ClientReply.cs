@@ -18,8 +18,11 @@ internal readonly struct ClientReply
     public Envelope Envelope { get; init; }
 }
 
-/// <summary>Stands in a replica's silo for a client that listens at another one. Two for the same client and silo are equal.</summary>
+/// <summary>
+/// Stands in a replica's silo for a client that listens at another one. Two for the same client and silo are equal.
+/// </summary>
 internal sealed record DistantListener(ClientId Client, CallQueue<ClientReply> Silo) : IReplySink
 {
-    public void Send(ReplicaId from, in Envelope envelope) => Silo.Add(new() { Client = Client.Value, Envelope = envelope });
+    public void Send(ReplicaId from, in Envelope envelope) =>
+        Silo.Add(new() { Client = Client.Value, Envelope = envelope });
 }

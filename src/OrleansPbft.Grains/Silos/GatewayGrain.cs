@@ -6,33 +6,40 @@ using OrleansPbft.Grains.Network;
 
 namespace OrleansPbft.Grains.Silos;
 
-/// <summary>Has no state of its own: what has arrived is kept in the <see cref="GatewayMailboxes"/> of its silo.</summary>
+/// <summary>
+/// Has no state of its own: what has arrived is kept in the <see cref="GatewayMailboxes"/> of its silo.
+/// </summary>
 [StatelessWorker]
 [Reentrant]
-internal sealed class GatewayGrain(PbftCluster cluster, ReplicaGrains replicas, GatewayMailboxes mailboxes) : Grain, IGatewayGrain
+internal sealed class GatewayGrain(PbftCluster cluster, ReplicaGrains replicas, GatewayMailboxes mailboxes)
+    : Grain,
+        IGatewayGrain
 {
-    public Task<string> Describe() => Task.FromResult(new ClusterInfo(cluster.Membership, cluster.Options, cluster.Service).ToJson());
+    public Task<string> Describe() =>
+        Task.FromResult(new ClusterInfo(cluster.Membership, cluster.Options, cluster.Service).ToJson());
 
     public Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
         foreach (var replica in new ReplicaSet(to))
         {
-            if (cluster.Callable.Contains(replica)) replicas.Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
+            if (cluster.Callable.Contains(replica))
+                replicas.Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
         }
 
         return Task.CompletedTask;
     }
 
-    public Task<ImmutableArray<ReadOnlyMemory<byte>>> Receive(UInt128 client, Guid listener) => mailboxes.Of(new(client), listener).TakeAsync();
+    public Task<ImmutableArray<ReadOnlyMemory<byte>>> Receive(UInt128 client, Guid listener) =>
+        mailboxes.Of(new(client), listener).TakeAsync();
 }
 
 /// <summary>Keeps the replies to clients outside the silos until they fetch them. Thread-safe, and bounded.</summary>
 internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
 {
-    private const int ListenersMax = 4096;
+    private const int MaxListeners = 4096;
 
     // A mailbox that nobody asks for so long is closed.
-    private static readonly TimeSpan QuietMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxQuiet = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<Guid, LinkedListNode<Mailbox>> _byListener = [];
@@ -43,7 +50,8 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
     {
         get
         {
-            lock (_gate) return _byListener.Count;
+            lock (_gate)
+                return _byListener.Count;
         }
     }
 
@@ -51,11 +59,16 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
     {
         lock (_gate)
         {
-            if (_byListener.TryGetValue(listener, out var known)) _quietFirst.Remove(known);
-            else _byListener.Add(listener, known = new(new(client, listener, time)));
+            if (_byListener.TryGetValue(listener, out var known))
+                _quietFirst.Remove(known);
+            else
+                _byListener.Add(listener, known = new(new(client, listener, time)));
             _quietFirst.AddLast(known);
             known.Value.AskedAt = time.GetTimestamp();
-            while (_quietFirst.First!.Value is var quiet && (_byListener.Count > ListenersMax || time.GetElapsedTime(quiet.AskedAt) > QuietMax))
+            while (
+                _quietFirst.First!.Value is var quiet
+                && (_byListener.Count > MaxListeners || time.GetElapsedTime(quiet.AskedAt) > MaxQuiet)
+            )
             {
                 _quietFirst.RemoveFirst();
                 _byListener.Remove(quiet.Listener);
@@ -70,11 +83,11 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
     internal sealed class Mailbox(ClientId client, Guid listener, TimeProvider time) : IReplySink
     {
         /// <summary>How long to wait for a reply before the answer is that there is none.</summary>
-        public static readonly TimeSpan WaitMax = TimeSpan.FromMilliseconds(100);
+        public static readonly TimeSpan MaxWait = TimeSpan.FromMilliseconds(100);
 
         // If more wait, the oldest are dropped, and the client asks again.
-        private const int RepliesMax = 1024;
-        private const long BytesMax = 4 << 20;
+        private const int MaxReplies = 1024;
+        private const long MaxBytes = 4 << 20;
 
         private readonly Lock _gate = new();
         private readonly Queue<ReadOnlyMemory<byte>> _waiting = [];
@@ -94,7 +107,8 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
             {
                 _waiting.Enqueue(envelope.Bytes);
                 _bytes += envelope.Bytes.Length;
-                while (_waiting.Count > RepliesMax || (_bytes > BytesMax && _waiting.Count > 1)) _bytes -= _waiting.Dequeue().Length;
+                while (_waiting.Count > MaxReplies || (_bytes > MaxBytes && _waiting.Count > 1))
+                    _bytes -= _waiting.Dequeue().Length;
                 _arrived.TrySetResult();
             }
         }
@@ -102,14 +116,16 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
         public async Task<ImmutableArray<ReadOnlyMemory<byte>>> TakeAsync()
         {
             Task arrived;
-            lock (_gate) arrived = _arrived.Task;
-            await arrived.WaitAsync(WaitMax, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            lock (_gate)
+                arrived = _arrived.Task;
+            await arrived.WaitAsync(MaxWait, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             lock (_gate)
             {
                 ImmutableArray<ReadOnlyMemory<byte>> taken = [.. _waiting];
                 _waiting.Clear();
                 _bytes = 0;
-                if (_arrived.Task.IsCompleted) _arrived = new(TaskCreationOptions.RunContinuationsAsynchronously);
+                if (_arrived.Task.IsCompleted)
+                    _arrived = new(TaskCreationOptions.RunContinuationsAsynchronously);
                 return taken;
             }
         }

@@ -2,12 +2,16 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Grains.Silos;
 
-/// <summary>Carries sealed messages between replicas and the clients of a program outside the silos. It is on whichever silo the program reaches, so any grain
-/// key will do.</summary>
+/// <summary>
+/// Carries sealed messages between replicas and the clients of a program outside the silos. It is on whichever silo the
+/// program reaches, so any grain key will do.
+/// </summary>
 [Alias("OrleansPbft.IGatewayGrain")]
 internal interface IGatewayGrain : IGrainWithIntegerKey
 {
-    /// <summary>Describes the cluster, as <c>GET /v1/cluster</c> does. Who trusts this answer trusts this silo.</summary>
+    /// <summary>
+    /// Describes the cluster, as <c>GET /v1/cluster</c> does. Who trusts this answer trusts this silo.
+    /// </summary>
     [Alias("Describe")]
     Task<string> Describe();
 
@@ -18,7 +22,9 @@ internal interface IGatewayGrain : IGrainWithIntegerKey
     [Alias("Send")]
     Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent);
 
-    /// <summary>Gets the replies to a client that have arrived at this silo, and waits a moment if there are none.</summary>
+    /// <summary>
+    /// Gets the replies to a client that have arrived at this silo, and waits a moment if there are none.
+    /// </summary>
     /// <param name="client">The client's id.</param>
     /// <param name="listener">Chosen by who asks. Each listener gets all replies.</param>
     [Alias("Receive")]

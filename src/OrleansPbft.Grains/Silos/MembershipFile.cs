@@ -4,69 +4,123 @@ using System.Text.Json.Serialization;
 
 namespace OrleansPbft.Grains.Silos;
 
-/// <summary>The members of an Orleans cluster, in a file that all its silos can write: for development, with all silos on one machine.</summary>
-/// <remarks>Orleans' own clustering for localhost keeps the members in the first silo, and the others end with that one. Here any silo may end.</remarks>
+/// <summary>
+/// The members of an Orleans cluster, in a file that all its silos can write: for development, with all silos on one
+/// machine.
+/// </summary>
+/// <remarks>
+/// Orleans' own clustering for localhost keeps the members in the first silo, and the others end with that one. Here
+/// any silo may end.
+/// </remarks>
 internal sealed class MembershipFile(string path, string clusterId) : IMembershipTable
 {
     // Nobody holds the lock for longer than it takes to write a few kilobytes.
     private static readonly TimeSpan LockTimeout = TimeSpan.FromSeconds(10);
 
-    public async Task InitializeMembershipTable(bool tryInitTableVersion) => await ChangeAsync(static table => (table, true));
+    public async Task InitializeMembershipTable(bool tryInitTableVersion) =>
+        await ChangeAsync(static table => (table, true));
 
     public async Task<MembershipTableData> ReadAll() => Describe(await ReadAsync(), static _ => true);
 
-    public async Task<MembershipTableData> ReadRow(SiloAddress key) => Describe(await ReadAsync(), silo => silo.Address == key.ToParsableString());
+    public async Task<MembershipTableData> ReadRow(SiloAddress key) =>
+        Describe(await ReadAsync(), silo => silo.Address == key.ToParsableString());
 
-    public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) => WriteAsync(entry, null, tableVersion);
+    public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) =>
+        WriteAsync(entry, null, tableVersion);
 
-    public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) => WriteAsync(entry, etag, tableVersion);
+    public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) =>
+        WriteAsync(entry, etag, tableVersion);
 
-    public Task UpdateIAmAlive(MembershipEntry entry) => ChangeAsync(table =>
-    {
-        var address = entry.SiloAddress.ToParsableString();
-        return (table with { Silos = [.. table.Silos.Select(silo => silo.Address == address ? silo with { Alive = entry.IAmAliveTime } : silo)] }, true);
-    });
-
-    public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) => ChangeAsync(table =>
-        (table with { Silos = [.. table.Silos.Where(silo => silo.Status != SiloStatus.Dead || silo.Alive >= beforeDate.UtcDateTime)] }, true));
-
-    public Task DeleteMembershipTableEntries(string clusterId) => ChangeAsync(static table => (table with { Silos = [] }, true));
-
-    private Task<bool> WriteAsync(MembershipEntry entry, string? etag, TableVersion version) => ChangeAsync(table =>
-    {
-        var address = entry.SiloAddress.ToParsableString();
-        var known = table.Silos.FirstOrDefault(silo => silo.Address == address);
-        if (version.Version != table.Version + 1 || known?.Etag != etag) return (table, false); // another silo was faster; Orleans reads again
-        var written = new SiloEntry
+    public Task UpdateIAmAlive(MembershipEntry entry) =>
+        ChangeAsync(table =>
         {
-            Address = address,
-            Name = entry.SiloName,
-            Host = entry.HostName,
-            Status = entry.Status,
-            GatewayPort = entry.ProxyPort,
-            Started = entry.StartTime,
-            Alive = entry.IAmAliveTime,
-            Suspected = [.. (entry.SuspectTimes ?? []).Select(static one => new Suspicion(one.Item1.ToParsableString(), one.Item2))],
-            Etag = version.VersionEtag,
-        };
-        return (new(table.ClusterId, version.Version, [.. table.Silos.Where(silo => silo.Address != address), written]), true);
-    });
+            var address = entry.SiloAddress.ToParsableString();
+            return (
+                table with
+                {
+                    Silos =
+                    [
+                        .. table.Silos.Select(silo =>
+                            silo.Address == address ? silo with { Alive = entry.IAmAliveTime } : silo
+                        ),
+                    ],
+                },
+                true
+            );
+        });
+
+    public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) =>
+        ChangeAsync(table =>
+            (
+                table with
+                {
+                    Silos =
+                    [
+                        .. table.Silos.Where(silo =>
+                            silo.Status != SiloStatus.Dead || silo.Alive >= beforeDate.UtcDateTime
+                        ),
+                    ],
+                },
+                true
+            )
+        );
+
+    public Task DeleteMembershipTableEntries(string clusterId) =>
+        ChangeAsync(static table => (table with { Silos = [] }, true));
+
+    private Task<bool> WriteAsync(MembershipEntry entry, string? etag, TableVersion version) =>
+        ChangeAsync(table =>
+        {
+            var address = entry.SiloAddress.ToParsableString();
+            var known = table.Silos.FirstOrDefault(silo => silo.Address == address);
+            // Another silo was faster; Orleans reads again.
+            if (version.Version != table.Version + 1 || known?.Etag != etag)
+                return (table, false);
+            var written = new SiloEntry
+            {
+                Address = address,
+                Name = entry.SiloName,
+                Host = entry.HostName,
+                Status = entry.Status,
+                GatewayPort = entry.ProxyPort,
+                Started = entry.StartTime,
+                Alive = entry.IAmAliveTime,
+                Suspected =
+                [
+                    .. (entry.SuspectTimes ?? []).Select(static one => new Suspicion(
+                        one.Item1.ToParsableString(),
+                        one.Item2
+                    )),
+                ],
+                Etag = version.VersionEtag,
+            };
+            return (
+                new(table.ClusterId, version.Version, [.. table.Silos.Where(silo => silo.Address != address), written]),
+                true
+            );
+        });
 
     private Task<MembershipTable> ReadAsync() => LockedAsync(Read);
 
-    private Task<bool> ChangeAsync(Func<MembershipTable, (MembershipTable Table, bool Result)> change) => LockedAsync(() =>
-    {
-        var before = Read();
-        var (table, result) = change(before);
-        if (ReferenceEquals(table, before) && File.Exists(path)) return result;
-        File.WriteAllBytes(path + ".new", JsonSerializer.SerializeToUtf8Bytes(table, MembershipJson.Default.MembershipTable));
-        File.Move(path + ".new", path, overwrite: true); // a crash leaves the one or the other
-        return result;
-    });
+    private Task<bool> ChangeAsync(Func<MembershipTable, (MembershipTable Table, bool Result)> change) =>
+        LockedAsync(() =>
+        {
+            var before = Read();
+            var (table, result) = change(before);
+            if (ReferenceEquals(table, before) && File.Exists(path))
+                return result;
+            File.WriteAllBytes(
+                path + ".new",
+                JsonSerializer.SerializeToUtf8Bytes(table, MembershipJson.Default.MembershipTable)
+            );
+            File.Move(path + ".new", path, overwrite: true); // a crash leaves the one or the other
+            return result;
+        });
 
     private MembershipTable Read()
     {
-        if (!File.Exists(path)) return new(clusterId, 0, []);
+        if (!File.Exists(path))
+            return new(clusterId, 0, []);
         MembershipTable? table;
         try
         {
@@ -74,14 +128,20 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
         }
         catch (JsonException damaged)
         {
-            throw new InvalidDataException($"{path} is not a list of silos: {damaged.Message} Stop all silos, and delete it.", damaged);
+            throw new InvalidDataException(
+                $"{path} is not a list of silos: {damaged.Message} Stop all silos, and delete it.",
+                damaged
+            );
         }
 
-        if (table is null) throw new InvalidDataException($"{path} is empty. Stop all silos, and delete it.");
+        if (table is null)
+            throw new InvalidDataException($"{path} is empty. Stop all silos, and delete it.");
         return table.ClusterId == clusterId
             ? table
-            : throw new InvalidDataException($"{path} lists the silos of cluster {table.ClusterId}, and this silo has the cluster file of {clusterId}. "
-                + "Start all silos from folders that were made together.");
+            : throw new InvalidDataException(
+                $"{path} lists the silos of cluster {table.ClusterId}, and this silo has the cluster file of {clusterId}. "
+                    + "Start all silos from folders that were made together."
+            );
     }
 
     private async Task<T> LockedAsync<T>(Func<T> act)
@@ -96,12 +156,17 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
             }
             catch (IOException taken) when (taken is not (DirectoryNotFoundException or FileNotFoundException))
             {
-                if (Stopwatch.GetElapsedTime(since) > LockTimeout) throw new TimeoutException($"Another process has held {path}.lock for {LockTimeout.TotalSeconds} s.", taken);
+                if (Stopwatch.GetElapsedTime(since) > LockTimeout)
+                    throw new TimeoutException(
+                        $"Another process has held {path}.lock for {LockTimeout.TotalSeconds} s.",
+                        taken
+                    );
             }
 
             if (held is not null)
             {
-                await using (held) return act();
+                await using (held)
+                    return act();
             }
 
             await Task.Delay(2);
@@ -109,19 +174,26 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
     }
 
     private static MembershipTableData Describe(MembershipTable table, Func<SiloEntry, bool> isWanted) =>
-        new([.. table.Silos.Where(isWanted).Select(static silo => Tuple.Create(Describe(silo), silo.Etag))], new(table.Version, $"{table.Version}"));
+        new(
+            [.. table.Silos.Where(isWanted).Select(static silo => Tuple.Create(Describe(silo), silo.Etag))],
+            new(table.Version, $"{table.Version}")
+        );
 
-    private static MembershipEntry Describe(SiloEntry silo) => new()
-    {
-        SiloAddress = SiloAddress.FromParsableString(silo.Address),
-        SiloName = silo.Name,
-        HostName = silo.Host,
-        Status = silo.Status,
-        ProxyPort = silo.GatewayPort,
-        StartTime = silo.Started,
-        IAmAliveTime = silo.Alive,
-        SuspectTimes = [.. silo.Suspected.Select(static one => Tuple.Create(SiloAddress.FromParsableString(one.By), one.At))],
-    };
+    private static MembershipEntry Describe(SiloEntry silo) =>
+        new()
+        {
+            SiloAddress = SiloAddress.FromParsableString(silo.Address),
+            SiloName = silo.Name,
+            HostName = silo.Host,
+            Status = silo.Status,
+            ProxyPort = silo.GatewayPort,
+            StartTime = silo.Started,
+            IAmAliveTime = silo.Alive,
+            SuspectTimes =
+            [
+                .. silo.Suspected.Select(static one => Tuple.Create(SiloAddress.FromParsableString(one.By), one.At)),
+            ],
+        };
 }
 
 /// <summary>What the file has.</summary>
@@ -150,6 +222,10 @@ internal sealed record SiloEntry
 
 internal sealed record Suspicion(string By, DateTime At);
 
-[JsonSourceGenerationOptions(WriteIndented = true, UseStringEnumConverter = true, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+[JsonSourceGenerationOptions(
+    WriteIndented = true,
+    UseStringEnumConverter = true,
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase
+)]
 [JsonSerializable(typeof(MembershipTable))]
 internal sealed partial class MembershipJson : JsonSerializerContext;

@@ -3,8 +3,11 @@ using Orleans.GrainDirectory;
 namespace OrleansPbft.Grains.Silos;
 
 /// <summary>Knows nothing, so <see cref="ReplicaPlacement"/> decides each time where a replica is.</summary>
-/// <remarks>Orleans' own directory is spread over the silos. When one of them dies, replicas on other silos could not be found until Orleans has noticed, and would then be
-/// deactivated. It also keeps a grain from having two activations, which a replica does not need: only the newest one can drive its machine.</remarks>
+/// <remarks>
+/// Orleans' own directory is spread over the silos. When one of them dies, replicas on other silos could not be found
+/// until Orleans has noticed, and would then be deactivated. It also keeps a grain from having two activations, which a
+/// replica does not need: only the newest one can drive its machine.
+/// </remarks>
 internal sealed class ReplicaDirectory : IGrainDirectory
 {
     /// <summary>The name by which grains choose it.</summary>

@@ -3,7 +3,9 @@ using System.Numerics;
 
 namespace OrleansPbft.Journal.Format;
 
-/// <summary>CRC-32C (Castagnoli), as in iSCSI and ext4. Many processors have an instruction that takes eight bytes at a time.</summary>
+/// <summary>
+/// CRC-32C (Castagnoli), as in iSCSI and ext4. Many processors have an instruction that takes eight bytes at a time.
+/// </summary>
 internal static class Crc32C
 {
     /// <summary>The checksum of some bytes.</summary>
@@ -16,7 +18,8 @@ internal static class Crc32C
             bytes = bytes[sizeof(ulong)..];
         }
 
-        foreach (var one in bytes) crc = BitOperations.Crc32C(crc, one);
+        foreach (var one in bytes)
+            crc = BitOperations.Crc32C(crc, one);
         return ~crc;
     }
 }

@@ -22,16 +22,19 @@ internal static class FileNames
 
     public static string OfSegment(long number) => number.ToString("D10", CultureInfo.InvariantCulture) + SegmentSuffix;
 
-    public static string OfSnapshot(long sequence) => sequence.ToString("D19", CultureInfo.InvariantCulture) + SnapshotSuffix;
+    public static string OfSnapshot(long sequence) =>
+        sequence.ToString("D19", CultureInfo.InvariantCulture) + SnapshotSuffix;
 
     /// <summary>The name of a file while it is incomplete. Nothing in such a file is needed.</summary>
     public static string Unfinished(string name) => name + UnfinishedSuffix;
 
     public static bool IsUnfinished(string name) => name.EndsWith(UnfinishedSuffix, StringComparison.Ordinal);
 
-    public static bool IsSegment(string name, out long number) => TryParse(name, SegmentSuffix, SegmentDigits, out number);
+    public static bool IsSegment(string name, out long number) =>
+        TryParse(name, SegmentSuffix, SegmentDigits, out number);
 
-    public static bool IsSnapshot(string name, out long sequence) => TryParse(name, SnapshotSuffix, SnapshotDigits, out sequence);
+    public static bool IsSnapshot(string name, out long sequence) =>
+        TryParse(name, SnapshotSuffix, SnapshotDigits, out sequence);
 
     private static bool TryParse(string name, string suffix, int digits, out long number)
     {

@@ -3,11 +3,14 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Format;
 
-/// <summary>The bodies of a replica's records: view (i64) ‖ sequence (i64) ‖ digest (32 bytes) ‖ the message, as its envelope
-/// (docs/reference/wire-format.md), or the incarnations.</summary>
+/// <summary>
+/// The bodies of a replica's records: view (i64) ‖ sequence (i64) ‖ digest (32 bytes) ‖ the message, as its envelope
+/// (docs/reference/wire-format.md), or the incarnations.
+/// </summary>
 /// <remarks>
-/// A message of this replica may have no seal yet. It is stored with seal type 0, and the replica seals it again when it sends it again. Everything
-/// in a journal was verified before it was written, so signatures are not verified again when it is read. Digests of batches are.
+/// A message of this replica may have no seal yet. It is stored with seal type 0, and the replica seals it again when
+/// it sends it again. Everything in a journal was verified before it was written, so signatures are not verified again
+/// when it is read. Digests of batches are.
 /// </remarks>
 internal sealed class RecordCodec(ClusterId cluster)
 {
@@ -17,40 +20,58 @@ internal sealed class RecordCodec(ClusterId cluster)
     private const int NoSealBytes = sizeof(byte);
 
     // These limits admit whatever any options allowed when a record was written.
-    private static readonly WireLimits Limits = new(new()
+    private static readonly WireLimits Limits = new(
+        new()
+        {
+            Cluster = new(ClusterSize.MaxReplicas),
+            CheckpointInterval = 1,
+            LogWindow = 16_384,
+            MaxBatchSize = 65_535,
+            MaxBatchBytes = 128 << 20,
+            MaxRequestBytes = 64 << 20,
+            MaxOperationsPerRequest = 65_535,
+        }
+    )
     {
-        Cluster = new(ClusterSize.ReplicasMax),
-        CheckpointInterval = 1,
-        LogWindow = 16_384,
-        BatchMax = 65_535,
-        BatchBytesMax = 128 << 20,
-        RequestBytesMax = 64 << 20,
-        OperationsMax = 65_535,
-    })
-    { MinCertificateSigners = 1 };
+        MinCertificateSigners = 1,
+    };
 
-    /// <summary>Returns the message of a record, or null if it has none. <paramref name="bodyBytes"/> is the length of the whole body.</summary>
+    /// <summary>
+    /// Returns the message of a record, or null if it has none. <paramref name="bodyBytes"/> is the length of the whole
+    /// body.
+    /// </summary>
     public IPeerMessage? MessageOf(in JournalRecord record, out int bodyBytes)
     {
         var message = record.Subject as IPeerMessage;
-        if (message is { Envelope.IsEmpty: true }) message = message.SignNested(Unsealed);
-        bodyBytes = HeadBytes + (message is null
-            ? (record.Subject as KnownIncarnations)?.EncodedBytes ?? 0
-            : message.Envelope is { IsEmpty: false } envelope ? envelope.Length : UnsealedBytes(message));
+        if (message is { Envelope.IsEmpty: true })
+            message = message.SignNested(Unsealed);
+        bodyBytes =
+            HeadBytes
+            + (
+                message is null ? (record.Subject as KnownIncarnations)?.EncodedBytes ?? 0
+                : message.Envelope is { IsEmpty: false } envelope ? envelope.Length
+                : UnsealedBytes(message)
+            );
         return message;
     }
 
-    /// <summary>Writes the body of a record. <paramref name="message"/> is what <see cref="MessageOf"/> returned.</summary>
+    /// <summary>
+    /// Writes the body of a record. <paramref name="message"/> is what <see cref="MessageOf"/> returned.
+    /// </summary>
     public void Write(Span<byte> destination, in JournalRecord record, IPeerMessage? message)
     {
         var writer = new WireWriter(destination);
         writer.WriteInt64(record.View.Number);
         writer.WriteInt64(record.Sequence.Value);
         writer.WriteDigest(record.Digest);
-        if (record.Subject is KnownIncarnations incarnations) incarnations.Write(ref writer);
-        if (message is null) return;
-        if (message.Envelope is { IsEmpty: false } envelope) writer.WriteBytes(envelope.Span);
-        else WriteUnsealed(ref writer, message);
+        if (record.Subject is KnownIncarnations incarnations)
+            incarnations.Write(ref writer);
+        if (message is null)
+            return;
+        if (message.Envelope is { IsEmpty: false } envelope)
+            writer.WriteBytes(envelope.Span);
+        else
+            WriteUnsealed(ref writer, message);
     }
 
     /// <summary>Returns true when the record of a proposal or a commit has the batch. Its length shows that.</summary>
@@ -61,20 +82,34 @@ internal sealed class RecordCodec(ClusterId cluster)
     {
         record = default;
         var reader = new WireReader(body);
-        if (!reader.TryReadInt64(out var view) || !reader.TryReadInt64(out var sequence) || !reader.TryReadDigest(out var digest)) return false;
+        if (
+            !reader.TryReadInt64(out var view)
+            || !reader.TryReadInt64(out var sequence)
+            || !reader.TryReadDigest(out var digest)
+        )
+            return false;
         record = new(kind, new(view), new(sequence), digest, Subject: null);
         return view >= 0 && sequence >= 0;
     }
 
-    /// <summary>Reads a record of a replica. Its messages are slices of <paramref name="body"/>. Returns false if it is invalid.</summary>
+    /// <summary>
+    /// Reads a record of a replica. Its messages are slices of <paramref name="body"/>. Returns false if it is invalid.
+    /// </summary>
     public bool TryRead(JournalRecordKind kind, ReadOnlyMemory<byte> body, out JournalRecord record)
     {
-        if (!TryReadHead(kind, body, out record)) return false;
+        if (!TryReadHead(kind, body, out record))
+            return false;
         var envelope = body[HeadBytes..];
         if (envelope.IsEmpty)
         {
-            return kind is not (JournalRecordKind.PrePrepared or JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered
-                or JournalRecordKind.Certificate or JournalRecordKind.Incarnations);
+            return kind
+                is not (
+                    JournalRecordKind.PrePrepared
+                    or JournalRecordKind.ViewLeft
+                    or JournalRecordKind.ViewEntered
+                    or JournalRecordKind.Certificate
+                    or JournalRecordKind.Incarnations
+                );
         }
 
         if (kind == JournalRecordKind.Incarnations)
@@ -83,7 +118,8 @@ internal sealed class RecordCodec(ClusterId cluster)
             return record.Subject is not null;
         }
 
-        if (EnvelopeFrame.TryRead(envelope, Limits, out var frame) != RejectReason.None || frame.Cluster != cluster) return false;
+        if (EnvelopeFrame.TryRead(envelope, Limits, out var frame) != RejectReason.None || frame.Cluster != cluster)
+            return false;
 
         object? subject = kind switch
         {
@@ -97,19 +133,27 @@ internal sealed class RecordCodec(ClusterId cluster)
 
     private static PrePrepare? ReadProposal(in EnvelopeFrame frame, in JournalRecord record)
     {
-        if (frame.Kind != MessageKind.PrePrepare
-            || MessageEncoding.TryReadProposal(frame, out var view, out var sequence, out var digest) != RejectReason.None
+        if (
+            frame.Kind != MessageKind.PrePrepare
+            || MessageEncoding.TryReadProposal(frame, out var view, out var sequence, out var digest)
+                != RejectReason.None
             || (view, sequence, digest) != (record.View, record.Sequence, record.Digest)
             || BatchEncoding.DigestOf(frame.Payload.Span) != digest
-            || BatchEncoding.TryRead(frame.Payload, Limits, out var timestamp, out var envelopes) != RejectReason.None) return null;
+            || BatchEncoding.TryRead(frame.Payload, Limits, out var timestamp, out var envelopes) != RejectReason.None
+        )
+            return null;
 
         var requests = envelopes.IsEmpty ? [] : new Request[envelopes.Length];
         for (var i = 0; i < requests.Length; i++)
         {
-            if (EnvelopeFrame.TryRead(envelopes[i], Limits, out var nested) != RejectReason.None
+            if (
+                EnvelopeFrame.TryRead(envelopes[i], Limits, out var nested) != RejectReason.None
                 || !nested.IsFromClient
                 || nested.Kind != MessageKind.Request
-                || MessageEncoding.TryReadRequest(nested, Limits, ClientId.Of(nested.ClientKey.Span), out var request) != RejectReason.None) return null;
+                || MessageEncoding.TryReadRequest(nested, Limits, ClientId.Of(nested.ClientKey.Span), out var request)
+                    != RejectReason.None
+            )
+                return null;
             requests[i] = request!; // not null if the reason is None
         }
 
@@ -119,18 +163,30 @@ internal sealed class RecordCodec(ClusterId cluster)
 
     private static IPeerMessage? ReadProof(in EnvelopeFrame frame, in JournalRecord record)
     {
-        if (ProofEncoding.TryRead(frame, Limits, static (in _) => true, out var input) != RejectReason.None) return null;
+        if (ProofEncoding.TryRead(frame, Limits, static (in _) => true, out var input) != RejectReason.None)
+            return null;
         return (record.Kind, input.Kind) switch
         {
-            (JournalRecordKind.ViewLeft, InputKind.ViewChange) when input.ViewChange.View == record.View => input.ViewChange with { Envelope = frame.SignedEnvelope },
-            (JournalRecordKind.ViewEntered, InputKind.NewView) when input.NewView.View == record.View => input.NewView with { Envelope = frame.SignedEnvelope },
-            (JournalRecordKind.Certificate, InputKind.StableCheckpoint) when input.StableCheckpoint.Certificate.Sequence == record.Sequence => input.StableCheckpoint,
+            (JournalRecordKind.ViewLeft, InputKind.ViewChange) when input.ViewChange.View == record.View =>
+                input.ViewChange with
+                {
+                    Envelope = frame.SignedEnvelope,
+                },
+            (JournalRecordKind.ViewEntered, InputKind.NewView) when input.NewView.View == record.View =>
+                input.NewView with
+                {
+                    Envelope = frame.SignedEnvelope,
+                },
+            (JournalRecordKind.Certificate, InputKind.StableCheckpoint)
+                when input.StableCheckpoint.Certificate.Sequence == record.Sequence => input.StableCheckpoint,
             _ => null,
         };
     }
 
     private static int UnsealedBytes(IPeerMessage message) =>
-        EnvelopeEncoding.HeaderBytes(message.Kind) + message.BodyBytes + NoSealBytes
+        EnvelopeEncoding.HeaderBytes(message.Kind)
+        + message.BodyBytes
+        + NoSealBytes
         + (EnvelopeFrame.HasPayload(message.Kind) ? sizeof(uint) + message.Payload.Length : 0);
 
     private byte[] Unsealed(IPeerMessage own)
@@ -147,7 +203,8 @@ internal sealed class RecordCodec(ClusterId cluster)
         EnvelopeEncoding.WriteHeader(ref writer, message.Kind, cluster, message.Sender, message.BodyBytes);
         message.WriteBody(ref writer);
         writer.WriteByte((byte)SealType.None);
-        if (!EnvelopeFrame.HasPayload(message.Kind)) return;
+        if (!EnvelopeFrame.HasPayload(message.Kind))
+            return;
         writer.WriteLength(message.Payload.Length);
         writer.WriteBytes(message.Payload.Span);
     }

@@ -4,8 +4,9 @@ namespace OrleansPbft.Journal.Format;
 
 /// <summary>The head of every record, which precedes the body (docs/reference/journal-format.md).</summary>
 /// <remarks>
-/// Little-endian: head checksum (u32), of the 36 bytes that follow ‖ body checksum (u32), of body and padding ‖ body length (u32) ‖ kind (u8) ‖
-/// 3 zeroes ‖ number (i64) ‖ durable (i64) ‖ nonce of the file (u64). The body is padded with zeroes to a multiple of eight bytes.
+/// Little-endian: head checksum (u32), of the 36 bytes that follow ‖ body checksum (u32), of body and padding ‖ body
+/// length (u32) ‖ kind (u8) ‖ 3 zeroes ‖ number (i64) ‖ durable (i64) ‖ nonce of the file (u64). The body is padded
+/// with zeroes to a multiple of eight bytes.
 /// </remarks>
 /// <param name="Kind">One of <see cref="RecordKinds"/>.</param>
 /// <param name="Length">Bytes of the body.</param>
@@ -42,27 +43,45 @@ internal readonly record struct RecordHead(byte Kind, int Length, uint BodyCheck
     public static bool TryRead(ReadOnlySpan<byte> source, ulong nonce, out RecordHead head)
     {
         head = default;
-        if (source.Length < Bytes
+        if (
+            source.Length < Bytes
             || BinaryPrimitives.ReadUInt64LittleEndian(source[NonceOffset..]) != nonce
-            || BinaryPrimitives.ReadUInt32LittleEndian(source) != Crc32C.Of(source[4..Bytes])) return false;
+            || BinaryPrimitives.ReadUInt32LittleEndian(source) != Crc32C.Of(source[4..Bytes])
+        )
+            return false;
         var kind = BinaryPrimitives.ReadUInt32LittleEndian(source[12..]);
         head = new(
             (byte)kind,
             BinaryPrimitives.ReadInt32LittleEndian(source[8..]),
             BinaryPrimitives.ReadUInt32LittleEndian(source[4..]),
             BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
-            BinaryPrimitives.ReadInt64LittleEndian(source[24..]));
+            BinaryPrimitives.ReadInt64LittleEndian(source[24..])
+        );
         return kind <= byte.MaxValue && head.Length >= 0;
     }
 
-    /// <summary>Reads a whole record at <paramref name="offset"/>. Returns false if there is none, or if its body is damaged.</summary>
-    public static bool TryReadFrame(ReadOnlyMemory<byte> file, long offset, ulong nonce, out RecordHead head, out ReadOnlyMemory<byte> body)
+    /// <summary>
+    /// Reads a whole record at <paramref name="offset"/>. Returns false if there is none, or if its body is damaged.
+    /// </summary>
+    public static bool TryReadFrame(
+        ReadOnlyMemory<byte> file,
+        long offset,
+        ulong nonce,
+        out RecordHead head,
+        out ReadOnlyMemory<byte> body
+    )
     {
         body = default;
         head = default;
-        if (offset + Bytes > file.Length || !TryRead(file.Span[(int)offset..], nonce, out head) || head.FrameBytes > file.Length - offset) return false;
+        if (
+            offset + Bytes > file.Length
+            || !TryRead(file.Span[(int)offset..], nonce, out head)
+            || head.FrameBytes > file.Length - offset
+        )
+            return false;
         var padded = file.Slice((int)offset + Bytes, (int)Padded(head.Length));
-        if (Crc32C.Of(padded.Span) != head.BodyChecksum) return false;
+        if (Crc32C.Of(padded.Span) != head.BodyChecksum)
+            return false;
         body = padded[..head.Length];
         return true;
     }

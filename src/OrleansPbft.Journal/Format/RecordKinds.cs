@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Format;
 
-/// <summary>The kinds of records in files: those that replicas append (<see cref="JournalRecordKind"/>), and the journal's own.</summary>
+/// <summary>
+/// The kinds of records in files: those that replicas append (<see cref="JournalRecordKind"/>), and the journal's own.
+/// </summary>
 internal static class RecordKinds
 {
     /// <summary>A snapshot is durable under its name, so what it covers can be deleted.</summary>
@@ -21,24 +23,39 @@ internal static class RecordKinds
     public const byte Repeated = 0x80;
 
     /// <summary>Returns true for records that replicas append.</summary>
-    public static bool IsOfReplica(byte kind) => kind != (byte)JournalRecordKind.None && Enum.IsDefined((JournalRecordKind)kind);
+    public static bool IsOfReplica(byte kind) =>
+        kind != (byte)JournalRecordKind.None && Enum.IsDefined((JournalRecordKind)kind);
 
-    /// <summary>Returns true for records about one sequence number. They are needed until a snapshot is there, or beyond.</summary>
-    public static bool IsOfSequence(byte kind) => IsOfReplica(kind)
-        && (JournalRecordKind)kind is not (JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered or JournalRecordKind.Certificate
-            or JournalRecordKind.ViewsGivenUp or JournalRecordKind.Incarnations or JournalRecordKind.StateFetched);
+    /// <summary>
+    /// Returns true for records about one sequence number. They are needed until a snapshot is there, or beyond.
+    /// </summary>
+    public static bool IsOfSequence(byte kind) =>
+        IsOfReplica(kind)
+        && (JournalRecordKind)kind
+            is not (
+                JournalRecordKind.ViewLeft
+                or JournalRecordKind.ViewEntered
+                or JournalRecordKind.Certificate
+                or JournalRecordKind.ViewsGivenUp
+                or JournalRecordKind.Incarnations
+                or JournalRecordKind.StateFetched
+            );
 
-    /// <summary>Returns true for records that replicas need not see: the journal's own, and repeated ones that were read before.</summary>
-    public static bool IsOfJournal(byte kind) => kind is Snapshot or Mark || ((kind & Repeated) != 0 && IsOfReplica((byte)(kind & ~Repeated)));
+    /// <summary>
+    /// Returns true for records that replicas need not see: the journal's own, and repeated ones that were read before.
+    /// </summary>
+    public static bool IsOfJournal(byte kind) =>
+        kind is Snapshot or Mark || ((kind & Repeated) != 0 && IsOfReplica((byte)(kind & ~Repeated)));
 
     /// <summary>Its name, for people.</summary>
-    public static string NameOf(byte kind) => (byte)(kind & ~Repeated) switch
-    {
-        Snapshot => "Snapshot",
-        Mark => "Mark",
-        Chunk => "Chunk",
-        End => "End",
-        var other when IsOfReplica(other) => ((JournalRecordKind)other).ToString(),
-        var other => $"kind {other}",
-    };
+    public static string NameOf(byte kind) =>
+        (byte)(kind & ~Repeated) switch
+        {
+            Snapshot => "Snapshot",
+            Mark => "Mark",
+            Chunk => "Chunk",
+            End => "End",
+            var other when IsOfReplica(other) => ((JournalRecordKind)other).ToString(),
+            var other => $"kind {other}",
+        };
 }

@@ -3,17 +3,36 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Format;
 
-/// <summary>The first block of a segment (docs/reference/journal-format.md). It is durable before the segment gets its name, and never written in place.</summary>
+/// <summary>
+/// The first block of a segment (docs/reference/journal-format.md). It is durable before the segment gets its name, and
+/// never written in place.
+/// </summary>
 /// <param name="Cluster">The cluster that the journal is for.</param>
 /// <param name="Replica">The replica that the journal is for.</param>
 /// <param name="Epoch">The number of the last opening of the journal that wrote to the segment.</param>
 /// <param name="Segment">Its number: 1, 2, 3 ...</param>
-/// <param name="First">The number of its first record. Every record before it is durable. Whatever earlier segments hold from this number on is void.</param>
+/// <param name="First">
+/// The number of its first record. Every record before it is durable. Whatever earlier segments hold from this number
+/// on is void.
+/// </param>
 /// <param name="Length">The length of the file in bytes, which it has from the start.</param>
-/// <param name="Nonce">A random number that every record repeats. So nothing else that was ever stored in these places can pass for a record.</param>
-/// <param name="Repeats">How many of its records repeat those of an earlier segment. They are durable before the segment gets its name.</param>
+/// <param name="Nonce">
+/// A random number that every record repeats. So nothing else that was ever stored in these places can pass for a
+/// record.
+/// </param>
+/// <param name="Repeats">
+/// How many of its records repeat those of an earlier segment. They are durable before the segment gets its name.
+/// </param>
 internal readonly record struct SegmentHead(
-    ClusterId Cluster, ReplicaId Replica, long Epoch, long Segment, long First, long Length, ulong Nonce, int Repeats)
+    ClusterId Cluster,
+    ReplicaId Replica,
+    long Epoch,
+    long Segment,
+    long First,
+    long Length,
+    ulong Nonce,
+    int Repeats
+)
 {
     /// <summary>The head has a block of its own, so no later write touches a sector that it is in.</summary>
     public const int Bytes = 4096;
@@ -41,7 +60,8 @@ internal readonly record struct SegmentHead(
     {
         for (var version = 1; version < Version; version++)
         {
-            if (FileHead.FindProblem(block, Magic, version) is null) return true;
+            if (FileHead.FindProblem(block, Magic, version) is null)
+                return true;
         }
 
         return false;
@@ -66,6 +86,7 @@ internal readonly record struct SegmentHead(
             BinaryPrimitives.ReadInt64LittleEndian(block[48..]),
             BinaryPrimitives.ReadInt64LittleEndian(block[56..]),
             BinaryPrimitives.ReadUInt64LittleEndian(block[64..]),
-            BinaryPrimitives.ReadInt32LittleEndian(block[72..]));
+            BinaryPrimitives.ReadInt32LittleEndian(block[72..])
+        );
     }
 }

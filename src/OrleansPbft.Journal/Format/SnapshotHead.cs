@@ -3,14 +3,22 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Format;
 
-/// <summary>The first block of a snapshot's file (docs/reference/journal-format.md). The chunks follow as records, numbered from 0, and then a
-/// record that marks the end.</summary>
+/// <summary>
+/// The first block of a snapshot's file (docs/reference/journal-format.md). The chunks follow as records, numbered from
+/// 0, and then a record that marks the end.
+/// </summary>
 /// <param name="Cluster">The cluster that the state is of.</param>
 /// <param name="Replica">The replica that the journal is for.</param>
 /// <param name="Sequence">n of the checkpoint.</param>
 /// <param name="Digest">The state's digest there.</param>
 /// <param name="Nonce">A random number that every record repeats.</param>
-internal readonly record struct SnapshotHead(ClusterId Cluster, ReplicaId Replica, SequenceNumber Sequence, Digest Digest, ulong Nonce)
+internal readonly record struct SnapshotHead(
+    ClusterId Cluster,
+    ReplicaId Replica,
+    SequenceNumber Sequence,
+    Digest Digest,
+    ulong Nonce
+)
 {
     public const int Bytes = SegmentHead.Bytes;
 
@@ -44,6 +52,7 @@ internal readonly record struct SnapshotHead(ClusterId Cluster, ReplicaId Replic
             replica,
             new(BinaryPrimitives.ReadInt64LittleEndian(block[32..])),
             new(block.Slice(48, Core.Digest.Bytes)),
-            BinaryPrimitives.ReadUInt64LittleEndian(block[40..]));
+            BinaryPrimitives.ReadUInt64LittleEndian(block[40..])
+        );
     }
 }

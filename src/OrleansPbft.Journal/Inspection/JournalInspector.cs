@@ -10,16 +10,14 @@ namespace OrleansPbft.Journal.Inspection;
 /// <summary>Reads a journal without owning it or changing anything, even while its replica runs.</summary>
 internal sealed class JournalInspector
 {
-    private const int OwnerBytesMax = 1024;
-    private const int ReadsMax = 3;
+    private const int MaxOwnerBytes = 1024;
+    private const int MaxReads = 3;
 
     private readonly IJournalStorage _storage;
 
     /// <summary>Inspects a directory of the file system.</summary>
     public JournalInspector(string path)
-        : this(new DirectoryStorage(path))
-    {
-    }
+        : this(new DirectoryStorage(path)) { }
 
     /// <summary>Inspects any storage.</summary>
     public JournalInspector(IJournalStorage storage)
@@ -32,13 +30,14 @@ internal sealed class JournalInspector
     /// <exception cref="IOException">It cannot be read, or its owner deleted a file meanwhile.</exception>
     public JournalReport Inspect()
     {
-        // While the owner writes, a later part of a file may be newer than an earlier one, which looks like damage. Real damage is
-        // still there when it is read again.
+        // While the owner writes, a later part of a file may be newer than an earlier one, which looks like damage.
+        // Real damage is still there when it is read again.
         var report = InspectOnce();
-        for (var i = 1; i < ReadsMax && report.Health == JournalHealth.Damaged; i++)
+        for (var i = 1; i < MaxReads && report.Health == JournalHealth.Damaged; i++)
         {
             var again = InspectOnce();
-            if (again.Problem == report.Problem) break;
+            if (again.Problem == report.Problem)
+                break;
             report = again;
         }
 
@@ -53,13 +52,22 @@ internal sealed class JournalInspector
         for (var i = 0; i < segments.Count; i++)
         {
             var codec = new RecordCodec(segments[i].Head.Cluster);
-            foreach (var (offset, head, body) in segments[i].Records(EndOf(segments, i))) yield return Describe(codec, segments[i].Name, offset, head, body, out _);
+            foreach (var (offset, head, body) in segments[i].Records(EndOf(segments, i)))
+                yield return Describe(codec, segments[i].Name, offset, head, body, out _);
         }
     }
 
-    private static long EndOf(List<SegmentFile> segments, int index) => index + 1 < segments.Count ? segments[index + 1].Head.First : long.MaxValue;
+    private static long EndOf(List<SegmentFile> segments, int index) =>
+        index + 1 < segments.Count ? segments[index + 1].Head.First : long.MaxValue;
 
-    private static InspectedRecord Describe(RecordCodec codec, string file, long offset, RecordHead head, ReadOnlyMemory<byte> body, out bool isBad)
+    private static InspectedRecord Describe(
+        RecordCodec codec,
+        string file,
+        long offset,
+        RecordHead head,
+        ReadOnlyMemory<byte> body,
+        out bool isBad
+    )
     {
         var kind = (byte)(head.Kind & ~RecordKinds.Repeated);
         var name = RecordKinds.NameOf(kind);
@@ -68,33 +76,81 @@ internal sealed class JournalInspector
         if (SnapshotReference.Read(kind, body.Span) is { } snapshot)
         {
             return new(
-                head.Number, file, offset, name, isRepeated, View.Initial, snapshot.Sequence, snapshot.Digest, head.FrameBytes,
-                $"{snapshot.FileBytes} bytes; segments from {snapshot.OldestSegment} on are needed");
+                head.Number,
+                file,
+                offset,
+                name,
+                isRepeated,
+                View.Initial,
+                snapshot.Sequence,
+                snapshot.Digest,
+                head.FrameBytes,
+                $"{snapshot.FileBytes} bytes; segments from {snapshot.OldestSegment} on are needed"
+            );
         }
 
-        if (kind == RecordKinds.Mark) return new(head.Number, file, offset, name, isRepeated, default, default, default, head.FrameBytes, $"durable below {head.Durable}");
+        if (kind == RecordKinds.Mark)
+            return new(
+                head.Number,
+                file,
+                offset,
+                name,
+                isRepeated,
+                default,
+                default,
+                default,
+                head.FrameBytes,
+                $"durable below {head.Durable}"
+            );
         var record = default(JournalRecord);
         isBad = !RecordKinds.IsOfReplica(kind) || !codec.TryRead((JournalRecordKind)kind, body, out record);
-        if (isBad) return new(head.Number, file, offset, name, isRepeated, default, default, default, head.FrameBytes, "cannot be read by this version");
-        return new(head.Number, file, offset, name, isRepeated, record.View, record.Sequence, record.Digest, head.FrameBytes, DetailOf(record));
+        if (isBad)
+            return new(
+                head.Number,
+                file,
+                offset,
+                name,
+                isRepeated,
+                default,
+                default,
+                default,
+                head.FrameBytes,
+                "cannot be read by this version"
+            );
+        return new(
+            head.Number,
+            file,
+            offset,
+            name,
+            isRepeated,
+            record.View,
+            record.Sequence,
+            record.Digest,
+            head.FrameBytes,
+            DetailOf(record)
+        );
     }
 
-    private static string DetailOf(in JournalRecord record) => record.Subject switch
-    {
-        PrePrepare executed when record.Kind == JournalRecordKind.Committed => $"with its batch: {DetailOf(executed.Batch)}",
-        PrePrepare proposal => $"{DetailOf(proposal.Batch)}, from {proposal.Sender}{Seal(proposal.Envelope)}",
-        ViewChange viewChange =>
-            $"h {viewChange.StableCheckpoint}, {viewChange.Prepared.Length} prepared, {viewChange.PrePrepared.Length} pre-prepared, "
-            + $"from {viewChange.Sender}{Seal(viewChange.Envelope)}",
-        NewView newView =>
-            $"of {newView.ViewChanges.Length} VIEW-CHANGEs, start {newView.Decision.Start.Sequence}, {newView.Decision.Reproposals.Length} re-proposals, "
-            + $"from {newView.Sender}{Seal(newView.Envelope)}",
-        StableCheckpoint stable => $"signed by replicas {string.Join(", ", stable.Certificate.Checkpoints.Select(static one => one.Sender.Index))}",
-        KnownIncarnations incarnations => incarnations.ToString(),
-        _ => "",
-    };
+    private static string DetailOf(in JournalRecord record) =>
+        record.Subject switch
+        {
+            PrePrepare executed when record.Kind == JournalRecordKind.Committed =>
+                $"with its batch: {DetailOf(executed.Batch)}",
+            PrePrepare proposal => $"{DetailOf(proposal.Batch)}, from {proposal.Sender}{Seal(proposal.Envelope)}",
+            ViewChange viewChange =>
+                $"h {viewChange.StableCheckpoint}, {viewChange.Prepared.Length} prepared, {viewChange.PrePrepared.Length} pre-prepared, "
+                    + $"from {viewChange.Sender}{Seal(viewChange.Envelope)}",
+            NewView newView =>
+                $"of {newView.ViewChanges.Length} VIEW-CHANGEs, start {newView.Decision.Start.Sequence}, {newView.Decision.Reproposals.Length} re-proposals, "
+                    + $"from {newView.Sender}{Seal(newView.Envelope)}",
+            StableCheckpoint stable =>
+                $"signed by replicas {string.Join(", ", stable.Certificate.Checkpoints.Select(static one => one.Sender.Index))}",
+            KnownIncarnations incarnations => incarnations.ToString(),
+            _ => "",
+        };
 
-    private static string DetailOf(Batch batch) => $"{batch.Requests.Length} requests in {batch.Encoding.Length} bytes, time {TimeOf(batch.Timestamp)}";
+    private static string DetailOf(Batch batch) =>
+        $"{batch.Requests.Length} requests in {batch.Encoding.Length} bytes, time {TimeOf(batch.Timestamp)}";
 
     private static string TimeOf(Instant time) =>
         time.ToDateTimeOffset().ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
@@ -116,28 +172,58 @@ internal sealed class JournalInspector
             return Report(JournalHealth.Damaged, readable, names, owner) with { Problem = damage.Message };
         }
 
-        if (layout.Segments.Count == 0) return new() { Directory = _storage.Name, Health = JournalHealth.Empty, Leftovers = layout.Leftovers, Owner = owner };
+        if (layout.Segments.Count == 0)
+            return new()
+            {
+                Directory = _storage.Name,
+                Health = JournalHealth.Empty,
+                Leftovers = layout.Leftovers,
+                Owner = owner,
+            };
         var (segments, problem) = ReadSegments(layout);
         problem ??= FindProblem(layout);
-        var report = Report(problem is not null ? JournalHealth.Damaged : layout.Torn is null ? JournalHealth.Sound : JournalHealth.TornTail, segments, names, owner);
+        var report = Report(
+            problem is not null ? JournalHealth.Damaged
+                : layout.Torn is null ? JournalHealth.Sound
+                : JournalHealth.TornTail,
+            segments,
+            names,
+            owner
+        );
         return report with
         {
-            Problem = problem ?? (layout.Torn is { } torn ? $"{torn.File} ends at byte {torn.Offset} with record {torn.Record}, which was not confirmed." : null),
+            Problem = problem
+                ?? (
+                    layout.Torn is { } torn
+                        ? $"{torn.File} ends at byte {torn.Offset} with record {torn.Record}, which was not confirmed."
+                        : null
+                ),
             Leftovers = layout.Leftovers,
             Snapshot = layout.Snapshot is { } snapshot
-                ? new(FileNames.OfSnapshot(snapshot.Sequence.Value), snapshot.Sequence, snapshot.Digest, snapshot.FileBytes)
+                ? new(
+                    FileNames.OfSnapshot(snapshot.Sequence.Value),
+                    snapshot.Sequence,
+                    snapshot.Digest,
+                    snapshot.FileBytes
+                )
                 : null,
         };
     }
 
-    private JournalReport Report(JournalHealth health, List<SegmentFile> segments, IReadOnlyList<string> names, string? owner)
+    private JournalReport Report(
+        JournalHealth health,
+        List<SegmentFile> segments,
+        IReadOnlyList<string> names,
+        string? owner
+    )
     {
         var inspected = new List<InspectedSegment>();
         for (var i = 0; i < segments.Count; i++)
         {
             var head = segments[i].Head;
             var (records, used) = (0L, (long)SegmentHead.Bytes);
-            foreach (var (offset, record, _) in segments[i].Records(EndOf(segments, i))) (records, used) = (records + 1, offset + record.FrameBytes);
+            foreach (var (offset, record, _) in segments[i].Records(EndOf(segments, i)))
+                (records, used) = (records + 1, offset + record.FrameBytes);
             inspected.Add(new(segments[i].Name, head.Epoch, head.First, records, head.Length, used));
         }
 
@@ -161,7 +247,8 @@ internal sealed class JournalInspector
         string? problem = null;
         foreach (var name in _storage.List())
         {
-            if (!FileNames.IsSegment(name, out var number) || number < layout?.Segments[0].Segment) continue;
+            if (!FileNames.IsSegment(name, out var number) || number < layout?.Segments[0].Segment)
+                continue;
             try
             {
                 segments.Add(SegmentFile.Read(_storage, number));
@@ -186,11 +273,17 @@ internal sealed class JournalInspector
             {
                 var record = Describe(codec, segment.Name, offset, head, body, out var isBad);
                 var what = $"record {record.Number} of {record.Kind} {record.Detail}";
-                if (isBad) return new JournalDamagedException(JournalLayout.PathOf(_storage, segment.Name), offset, what).Message;
+                if (isBad)
+                    return new JournalDamagedException(
+                        JournalLayout.PathOf(_storage, segment.Name),
+                        offset,
+                        what
+                    ).Message;
             }
         }
 
-        if (layout.Snapshot is not { } snapshot) return null;
+        if (layout.Snapshot is not { } snapshot)
+            return null;
         try
         {
             foreach (var _ in SnapshotFile.Read(_storage, snapshot, layout.Segments[0].Cluster))
@@ -208,9 +301,10 @@ internal sealed class JournalInspector
 
     private string? ReadOwner(IReadOnlyList<string> names)
     {
-        if (!names.Contains(FileNames.Owner, StringComparer.Ordinal)) return null;
+        if (!names.Contains(FileNames.Owner, StringComparer.Ordinal))
+            return null;
         using var file = _storage.Open(FileNames.Owner);
-        var bytes = new byte[Math.Min(file.Length, OwnerBytesMax)];
+        var bytes = new byte[Math.Min(file.Length, MaxOwnerBytes)];
         return Encoding.UTF8.GetString(bytes, 0, file.Read(0, bytes)).Trim();
     }
 }

@@ -46,7 +46,14 @@ internal sealed record JournalReport
 /// <param name="Records">How many valid records it has.</param>
 /// <param name="Bytes">How long the file is.</param>
 /// <param name="UsedBytes">How much of it is used.</param>
-internal sealed record InspectedSegment(string File, long Epoch, long FirstRecord, long Records, long Bytes, long UsedBytes);
+internal sealed record InspectedSegment(
+    string File,
+    long Epoch,
+    long FirstRecord,
+    long Records,
+    long Bytes,
+    long UsedBytes
+);
 
 /// <summary>One record, for people.</summary>
 /// <param name="Number">Its number in the journal.</param>
@@ -60,7 +67,17 @@ internal sealed record InspectedSegment(string File, long Epoch, long FirstRecor
 /// <param name="Bytes">How many bytes it takes.</param>
 /// <param name="Detail">What else it says, in words. May be empty.</param>
 internal sealed record InspectedRecord(
-    long Number, string File, long Offset, string Kind, bool IsRepeated, View View, SequenceNumber Sequence, Digest Digest, long Bytes, string Detail);
+    long Number,
+    string File,
+    long Offset,
+    string Kind,
+    bool IsRepeated,
+    View View,
+    SequenceNumber Sequence,
+    Digest Digest,
+    long Bytes,
+    string Detail
+);
 
 /// <summary>The newest durable snapshot, for people.</summary>
 /// <param name="File">Its name.</param>
@@ -78,7 +95,10 @@ internal enum JournalHealth
     /// <summary>Everything that was durable is there.</summary>
     Sound,
 
-    /// <summary>Sound, but something at its end is incomplete: a crash cut it short, or the owner is writing it now. The next opening cuts it off.</summary>
+    /// <summary>
+    /// Sound, but something at its end is incomplete: a crash cut it short, or the owner is writing it now. The next
+    /// opening cuts it off.
+    /// </summary>
     TornTail,
 
     /// <summary>Something that was durable is missing, or has changed.</summary>

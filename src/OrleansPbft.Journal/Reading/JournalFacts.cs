@@ -19,7 +19,9 @@ internal sealed class JournalFacts
     /// <summary>How far the records lead from the newest snapshot on.</summary>
     public ReplayTrack Track { get; } = new();
 
-    /// <summary>How many bytes of segments were in use when the checkpoint of the newest snapshot became stable.</summary>
+    /// <summary>
+    /// How many bytes of segments were in use when the checkpoint of the newest snapshot became stable.
+    /// </summary>
     public long SnapshotAt { get; private set; }
 
     /// <summary>How many records were appended by the replica.</summary>
@@ -35,7 +37,8 @@ internal sealed class JournalFacts
     public static JournalFacts Read(IJournalStorage storage, JournalLayout layout)
     {
         var facts = new JournalFacts();
-        if (layout.Snapshot is { } snapshot) facts.Track.OnSnapshot(snapshot.Sequence.Value);
+        if (layout.Snapshot is { } snapshot)
+            facts.Track.OnSnapshot(snapshot.Sequence.Value);
         var used = 0L;
         for (var i = 0; i < layout.Segments.Count; i++)
         {
@@ -45,14 +48,21 @@ internal sealed class JournalFacts
             {
                 var kind = (byte)(head.Kind & ~RecordKinds.Repeated);
                 facts.EndsWithMark = kind == RecordKinds.Mark;
-                if (!RecordKinds.IsOfReplica(kind)) continue;
+                if (!RecordKinds.IsOfReplica(kind))
+                    continue;
                 facts.Records++;
                 facts.Views.Note(kind, body.Span);
-                if (!RecordKinds.IsOfSequence(kind) || !RecordCodec.TryReadHead((JournalRecordKind)kind, body, out var record)) continue;
+                if (
+                    !RecordKinds.IsOfSequence(kind)
+                    || !RecordCodec.TryReadHead((JournalRecordKind)kind, body, out var record)
+                )
+                    continue;
                 highest = Math.Max(highest, record.Sequence.Value);
                 facts.Track.Note(record.Kind, record.Sequence.Value, record.Digest, RecordCodec.HasBatch(body));
-                if (record.Kind == JournalRecordKind.Committed && record.Sequence > facts.HighestCommitted) facts.HighestCommitted = record.Sequence;
-                if (record.Kind == JournalRecordKind.StableState && record.Sequence == layout.Snapshot?.Sequence) facts.SnapshotAt = used + offset;
+                if (record.Kind == JournalRecordKind.Committed && record.Sequence > facts.HighestCommitted)
+                    facts.HighestCommitted = record.Sequence;
+                if (record.Kind == JournalRecordKind.StableState && record.Sequence == layout.Snapshot?.Sequence)
+                    facts.SnapshotAt = used + offset;
             }
 
             used += layout.Segments[i].Length;

@@ -3,15 +3,25 @@ using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Journal.Reading;
 
-/// <summary>Finds out which files of a directory are the journal, and where it ends. Checks that nothing of it is missing or damaged.</summary>
+/// <summary>
+/// Finds out which files of a directory are the journal, and where it ends. Checks that nothing of it is missing or
+/// damaged.
+/// </summary>
 /// <remarks>
-/// A bad record is a torn tail, unless something proves that it was once durable: then it is damage. The head of a later segment proves this with the
-/// number that the segment begins with. Every later record proves it with the number below which everything was durable when it was written. So if a
-/// crash interrupts a flush, any of its records may be lost, but none that was confirmed before.
+/// A bad record is a torn tail, unless something proves that it was once durable: then it is damage. The head of a
+/// later segment proves this with the number that the segment begins with. Every later record proves it with the number
+/// below which everything was durable when it was written. So if a crash interrupts a flush, any of its records may be
+/// lost, but none that was confirmed before.
 /// </remarks>
 internal sealed class JournalLayout
 {
-    private JournalLayout(IReadOnlyList<SegmentHead> segments, long next, SnapshotReference? snapshot, TornTail? torn, IReadOnlyList<string> leftovers)
+    private JournalLayout(
+        IReadOnlyList<SegmentHead> segments,
+        long next,
+        SnapshotReference? snapshot,
+        TornTail? torn,
+        IReadOnlyList<string> leftovers
+    )
     {
         Segments = segments;
         Next = next;
@@ -49,20 +59,31 @@ internal sealed class JournalLayout
         var found = new List<Found>();
         foreach (var name in names)
         {
-            if (FileNames.IsSegment(name, out var number)) found.Add(Found.Look(storage, number));
+            if (FileNames.IsSegment(name, out var number))
+                found.Add(Found.Look(storage, number));
         }
 
         SnapshotReference? snapshot = null;
-        for (var i = 0; i < found.Count; i++) snapshot = found[i].SnapshotBelow(NextFirst(found, i)) ?? snapshot;
+        for (var i = 0; i < found.Count; i++)
+            snapshot = found[i].SnapshotBelow(NextFirst(found, i)) ?? snapshot;
         var oldest = snapshot?.OldestSegment ?? 1;
         var leftovers = names.Where(name => IsLeftover(name, oldest, snapshot)).ToList();
         found.RemoveAll(one => one.Number < oldest);
-        if (found.Count == 0 && snapshot is null) return new([], 0, null, null, leftovers);
+        if (found.Count == 0 && snapshot is null)
+            return new([], 0, null, null, leftovers);
 
         var torn = Check(storage, found, oldest);
-        if (snapshot is { } named && FileNames.OfSnapshot(named.Sequence.Value) is var file && !names.Contains(file, StringComparer.Ordinal))
+        if (
+            snapshot is { } named
+            && FileNames.OfSnapshot(named.Sequence.Value) is var file
+            && !names.Contains(file, StringComparer.Ordinal)
+        )
         {
-            throw new JournalDamagedException(PathOf(storage, file), 0, "the file is missing, but the journal relies on it");
+            throw new JournalDamagedException(
+                PathOf(storage, file),
+                0,
+                "the file is missing, but the journal relies on it"
+            );
         }
 
         return new([.. found.Select(static one => one.Head!.Value)], found[^1].Stop, snapshot, torn, leftovers);
@@ -72,31 +93,40 @@ internal sealed class JournalLayout
     public static string PathOf(IJournalStorage storage, string name) => Path.Combine(storage.Name, name);
 
     private static long NextFirst(List<Found> found, int index) =>
-        index + 1 < found.Count && found[index + 1] is { Head: { } next } && next.Segment == found[index].Number + 1 ? next.First : long.MaxValue;
+        index + 1 < found.Count && found[index + 1] is { Head: { } next } && next.Segment == found[index].Number + 1
+            ? next.First
+            : long.MaxValue;
 
     private static bool IsLeftover(string name, long oldest, SnapshotReference? snapshot) =>
         FileNames.IsUnfinished(name)
         || (FileNames.IsSegment(name, out var number) && number < oldest)
         || (FileNames.IsSnapshot(name, out var sequence) && sequence != snapshot?.Sequence.Value);
 
-    /// <summary>Checks the files. Damage is reported before missing files, because a damaged file may be the one that says which files are needed.</summary>
+    /// <summary>
+    /// Checks the files. Damage is reported before missing files, because a damaged file may be the one that says which
+    /// files are needed.
+    /// </summary>
     private static TornTail? Check(IJournalStorage storage, List<Found> found, long oldest)
     {
-        if (found is []) throw Missing(oldest);
+        if (found is [])
+            throw Missing(oldest);
         foreach (var one in found)
         {
-            if (one.Problem is { } problem) throw problem;
+            if (one.Problem is { } problem)
+                throw problem;
         }
 
         for (var i = 0; i + 1 < found.Count; i++)
         {
-            if (found[i + 1].Number == found[i].Number + 1) CheckJoint(storage, found[i], found[i + 1].Head!.Value);
+            if (found[i + 1].Number == found[i].Number + 1)
+                CheckJoint(storage, found[i], found[i + 1].Head!.Value);
         }
 
         var torn = CheckEnd(storage, found[^1]);
         for (var i = 0; i < found.Count; i++)
         {
-            if (found[i].Number != oldest + i) throw Missing(oldest + i);
+            if (found[i].Number != oldest + i)
+                throw Missing(oldest + i);
         }
 
         return torn;
@@ -105,19 +135,29 @@ internal sealed class JournalLayout
             new(PathOf(storage, FileNames.OfSegment(number)), 0, "the file is missing, but the other files rely on it");
     }
 
-    /// <summary>Checks that a segment has everything before the first record of the next one: it was durable when that one began.</summary>
+    /// <summary>
+    /// Checks that a segment has everything before the first record of the next one: it was durable when that one
+    /// began.
+    /// </summary>
     private static void CheckJoint(IJournalStorage storage, Found one, SegmentHead next)
     {
         var head = one.Head!.Value;
         if (next.Epoch < head.Epoch || (next.Cluster, next.Replica) != (head.Cluster, head.Replica))
         {
-            throw new JournalDamagedException(PathOf(storage, FileNames.OfSegment(next.Segment)), 0, "it does not continue the segment before it");
+            throw new JournalDamagedException(
+                PathOf(storage, FileNames.OfSegment(next.Segment)),
+                0,
+                "it does not continue the segment before it"
+            );
         }
 
         if (one.Stop < next.First)
         {
             throw new JournalDamagedException(
-                PathOf(storage, FileNames.OfSegment(one.Number)), one.StopOffset, $"record {one.Stop} is missing, but segment {next.Segment} proves that it was durable");
+                PathOf(storage, FileNames.OfSegment(one.Number)),
+                one.StopOffset,
+                $"record {one.Stop} is missing, but segment {next.Segment} proves that it was durable"
+            );
         }
 
         one.Stop = next.First; // what follows is void: it was cut off when the next segment began
@@ -130,7 +170,11 @@ internal sealed class JournalLayout
         var durable = Math.Max(last.Durable, head.First + head.Repeats);
         if (last.Stop < durable)
         {
-            throw new JournalDamagedException(path, last.StopOffset, $"record {last.Stop} is missing, but what follows proves that it was durable");
+            throw new JournalDamagedException(
+                path,
+                last.StopOffset,
+                $"record {last.Stop} is missing, but what follows proves that it was durable"
+            );
         }
 
         return last.IsBlankBehind ? null : new TornTail(path, last.StopOffset, last.Stop);
@@ -166,13 +210,21 @@ internal sealed class JournalLayout
             }
             catch (JournalDamagedException problem)
             {
-                return new() { Number = number, Problem = problem }; // this does not matter if the segment is no longer needed
+                // This does not matter if the segment is no longer needed.
+                return new() { Number = number, Problem = problem };
             }
 
-            var found = new Found { Number = number, Head = file.Head, Stop = file.Head.First, StopOffset = SegmentHead.Bytes };
+            var found = new Found
+            {
+                Number = number,
+                Head = file.Head,
+                Stop = file.Head.First,
+                StopOffset = SegmentHead.Bytes,
+            };
             foreach (var (offset, head, body) in file.Records())
             {
-                if (SnapshotReference.Read(head.Kind, body.Span) is { } snapshot) found._snapshots.Add((head.Number, snapshot));
+                if (SnapshotReference.Read(head.Kind, body.Span) is { } snapshot)
+                    found._snapshots.Add((head.Number, snapshot));
                 found.Durable = Math.Max(found.Durable, head.Durable);
                 found.Stop = head.Number + 1;
                 found.StopOffset = offset + head.FrameBytes;

@@ -5,32 +5,47 @@ using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Journal.Reading;
 
-/// <summary>What a replica appended before it restarted, for <see cref="Replica.Recover"/>. Each enumeration reads the files again.</summary>
+/// <summary>
+/// What a replica appended before it restarted, for <see cref="Replica.Recover"/>. Each enumeration reads the files
+/// again.
+/// </summary>
 /// <remarks>
-/// The newest state comes first. Then the records follow in order, except those that it covers.
-/// A record that a segment repeats from an earlier one counts only in the first segment. In all others it was read before.
+/// The newest state comes first. Then the records follow in order, except those that it covers. A record that a segment
+/// repeats from an earlier one counts only in the first segment. In all others it was read before.
 /// </remarks>
-internal sealed class RecoveredRecords(IJournalStorage storage, JournalLayout layout, StateSnapshot? snapshot, ClusterId cluster)
-    : IEnumerable<JournalRecord>
+internal sealed class RecoveredRecords(
+    IJournalStorage storage,
+    JournalLayout layout,
+    StateSnapshot? snapshot,
+    ClusterId cluster
+) : IEnumerable<JournalRecord>
 {
     private readonly RecordCodec _codec = new(cluster);
 
     public IEnumerator<JournalRecord> GetEnumerator()
     {
-        if (snapshot is not null) yield return new(JournalRecordKind.StableState, View.Initial, snapshot.Sequence, snapshot.Digest, snapshot);
+        if (snapshot is not null)
+            yield return new(JournalRecordKind.StableState, View.Initial, snapshot.Sequence, snapshot.Digest, snapshot);
         for (var i = 0; i < layout.Segments.Count; i++)
         {
             var file = SegmentFile.Read(storage, layout.Segments[i].Segment);
             foreach (var (offset, head, body) in file.Records(layout.EndOf(i)))
             {
                 var kind = i == 0 ? (byte)(head.Kind & ~RecordKinds.Repeated) : head.Kind;
-                if (RecordKinds.IsOfJournal(kind) || kind == (byte)JournalRecordKind.StateFetched) continue; // its state came first, or was never kept
+                // Its state came first, or was never kept.
+                if (RecordKinds.IsOfJournal(kind) || kind == (byte)JournalRecordKind.StateFetched)
+                    continue;
                 if (!RecordKinds.IsOfReplica(kind) || ReadRecord((JournalRecordKind)kind, body) is not { } record)
                 {
-                    throw new JournalDamagedException(JournalLayout.PathOf(storage, file.Name), offset, $"record {head.Number} is no valid {RecordKinds.NameOf(kind)}");
+                    throw new JournalDamagedException(
+                        JournalLayout.PathOf(storage, file.Name),
+                        offset,
+                        $"record {head.Number} is no valid {RecordKinds.NameOf(kind)}"
+                    );
                 }
 
-                if (!IsCovered(record)) yield return record;
+                if (!IsCovered(record))
+                    yield return record;
             }
         }
     }
@@ -39,12 +54,18 @@ internal sealed class RecoveredRecords(IJournalStorage storage, JournalLayout la
 
     private JournalRecord? ReadRecord(JournalRecordKind kind, ReadOnlyMemory<byte> body)
     {
-        if (!RecordCodec.TryReadHead(kind, body, out var record)) return null;
-        if (IsCovered(record)) return record;
+        if (!RecordCodec.TryReadHead(kind, body, out var record))
+            return null;
+        if (IsCovered(record))
+            return record;
 
-        // Messages are slices of the bytes that they were read from. Without a copy, each would keep a whole segment in memory.
-        return _codec.TryRead(kind, body.Length > RecordCodec.HeadBytes ? body.ToArray() : body, out record) ? record : null;
+        // Messages are slices of the bytes that they were read from. Without a copy, each would keep a whole segment in
+        // memory.
+        return _codec.TryRead(kind, body.Length > RecordCodec.HeadBytes ? body.ToArray() : body, out record)
+            ? record
+            : null;
     }
 
-    private bool IsCovered(in JournalRecord record) => record.Sequence <= snapshot?.Sequence && RecordKinds.IsOfSequence((byte)record.Kind);
+    private bool IsCovered(in JournalRecord record) =>
+        record.Sequence <= snapshot?.Sequence && RecordKinds.IsOfSequence((byte)record.Kind);
 }

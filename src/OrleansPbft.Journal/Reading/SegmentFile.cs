@@ -28,13 +28,18 @@ internal sealed class SegmentFile
         using var file = storage.Open(name);
         var bytes = new byte[file.Length];
         var read = file.Read(0, bytes);
-        if (SegmentHead.Read(bytes.AsSpan(0, read), out var problem) is not { } head) throw new JournalDamagedException(path, 0, problem);
-        if (head.Segment != number) throw new JournalDamagedException(path, 0, $"the file is segment {head.Segment}, not {number}");
-        if (head.Length != read) throw new JournalDamagedException(path, read, $"the file has {read} bytes instead of {head.Length}");
+        if (SegmentHead.Read(bytes.AsSpan(0, read), out var problem) is not { } head)
+            throw new JournalDamagedException(path, 0, problem);
+        if (head.Segment != number)
+            throw new JournalDamagedException(path, 0, $"the file is segment {head.Segment}, not {number}");
+        if (head.Length != read)
+            throw new JournalDamagedException(path, read, $"the file has {read} bytes instead of {head.Length}");
         return new(name, head, bytes);
     }
 
-    /// <summary>The records up to number <paramref name="end"/> or the first invalid one, each with its offset.</summary>
+    /// <summary>
+    /// The records up to number <paramref name="end"/> or the first invalid one, each with its offset.
+    /// </summary>
     public IEnumerable<(long Offset, RecordHead Head, ReadOnlyMemory<byte> Body)> Records(long end = long.MaxValue)
     {
         long offset = SegmentHead.Bytes;
@@ -56,14 +61,21 @@ internal sealed class SegmentFile
         return copy;
     }
 
-    /// <summary>Returns how far the journal was durable, as far as any record at or after <paramref name="offset"/> says. 0 if there is no such record.</summary>
-    /// <remarks>Every place where a record can begin is checked, because a damaged record does not say where the next one begins.</remarks>
+    /// <summary>
+    /// Returns how far the journal was durable, as far as any record at or after <paramref name="offset"/> says. 0 if
+    /// there is no such record.
+    /// </summary>
+    /// <remarks>
+    /// Every place where a record can begin is checked, because a damaged record does not say where the next one
+    /// begins.
+    /// </remarks>
     public long DurableBehind(long offset)
     {
         var durable = 0L;
         for (; offset + RecordHead.Bytes <= _bytes.Length; offset += 8)
         {
-            if (RecordHead.TryRead(_bytes.AsSpan((int)offset), Head.Nonce, out var head)) durable = Math.Max(durable, head.Durable);
+            if (RecordHead.TryRead(_bytes.AsSpan((int)offset), Head.Nonce, out var head))
+                durable = Math.Max(durable, head.Durable);
         }
 
         return durable;

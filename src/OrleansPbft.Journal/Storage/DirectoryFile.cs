@@ -19,10 +19,16 @@ internal sealed class DirectoryFile : IJournalFile
     public long Length { get; private set; }
 
     public static IJournalFile Create(string path) =>
-        new DirectoryFile(File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite, FileShare.Read | FileShare.Delete), path);
+        new DirectoryFile(
+            File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite, FileShare.Read | FileShare.Delete),
+            path
+        );
 
     public static IJournalFile Open(string path) =>
-        new DirectoryFile(File.OpenHandle(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete), path);
+        new DirectoryFile(
+            File.OpenHandle(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete),
+            path
+        );
 
     public int Read(long offset, Span<byte> buffer)
     {
@@ -30,7 +36,8 @@ internal sealed class DirectoryFile : IJournalFile
         while (total < buffer.Length)
         {
             var read = RandomAccess.Read(_handle, buffer[total..], offset + total);
-            if (read == 0) break;
+            if (read == 0)
+                break;
             total += read;
         }
 

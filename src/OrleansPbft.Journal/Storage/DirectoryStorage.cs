@@ -18,7 +18,8 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
     /// <inheritdoc/>
     public IReadOnlyList<string> List()
     {
-        if (!Directory.Exists(Name)) return [];
+        if (!Directory.Exists(Name))
+            return [];
         var names = Directory.EnumerateFiles(Name).Select(static file => Path.GetFileName(file)).ToList();
         names.Sort(StringComparer.Ordinal);
         return names;
@@ -35,16 +36,18 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
     public IJournalFile Open(string name) => DirectoryFile.Open(PathOf(name));
 
     /// <inheritdoc/>
-    public void Rename(string from, string to) => Attempt(() =>
-    {
-        File.Move(PathOf(from), PathOf(to), overwrite: true);
-        return true;
-    });
+    public void Rename(string from, string to) =>
+        Attempt(() =>
+        {
+            File.Move(PathOf(from), PathOf(to), overwrite: true);
+            return true;
+        });
 
     /// <inheritdoc/>
     public void Delete(string name)
     {
-        if (Directory.Exists(Name)) File.Delete(PathOf(name));
+        if (Directory.Exists(Name))
+            File.Delete(PathOf(name));
     }
 
     /// <inheritdoc/>
@@ -59,7 +62,13 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
         MakeDirectory();
         try
         {
-            return new FileStream(PathOf(name), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None, bufferSize: 0);
+            return new FileStream(
+                PathOf(name),
+                FileMode.OpenOrCreate,
+                FileAccess.ReadWrite,
+                FileShare.None,
+                bufferSize: 0
+            );
         }
         catch (IOException failure) when (failure.GetType() == typeof(IOException) && File.Exists(PathOf(name)))
         {
@@ -88,13 +97,22 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
 
     private void MakeDirectory()
     {
-        if (Directory.Exists(Name)) return;
+        if (Directory.Exists(Name))
+            return;
         var parents = new Stack<string>();
-        for (var at = Name; !Directory.Exists(at) && Path.GetDirectoryName(at) is { } parent; at = parent) parents.Push(parent);
-        Attempt(() => OperatingSystem.IsWindows()
-            ? Directory.CreateDirectory(Name)
-            : Directory.CreateDirectory(Name, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute));
-        foreach (var parent in parents) FileSync.FlushDirectory(parent); // otherwise a crash may remove the directory, with everything in it
+        for (var at = Name; !Directory.Exists(at) && Path.GetDirectoryName(at) is { } parent; at = parent)
+            parents.Push(parent);
+        Attempt(() =>
+            OperatingSystem.IsWindows()
+                ? Directory.CreateDirectory(Name)
+                : Directory.CreateDirectory(
+                    Name,
+                    UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
+                )
+        );
+        // Otherwise a crash may remove the directory, with everything in it.
+        foreach (var parent in parents)
+            FileSync.FlushDirectory(parent);
     }
 
     private string PathOf(string name) => Path.Combine(Name, name);

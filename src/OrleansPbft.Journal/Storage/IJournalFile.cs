@@ -7,16 +7,24 @@ internal interface IJournalFile : IDisposable
     long Length { get; }
 
     /// <summary>Reads from <paramref name="offset"/> on.</summary>
-    /// <returns>How many bytes were read. These are fewer than <paramref name="buffer"/> has room for only at the end of the file.</returns>
+    /// <returns>
+    /// How many bytes were read. These are fewer than <paramref name="buffer"/> has room for only at the end of the
+    /// file.
+    /// </returns>
     /// <exception cref="IOException">The storage cannot read them.</exception>
     int Read(long offset, Span<byte> buffer);
 
-    /// <summary>Writes at <paramref name="offset"/>, and makes the file longer if needed. Nothing is durable before <see cref="Flush"/>.</summary>
+    /// <summary>
+    /// Writes at <paramref name="offset"/>, and makes the file longer if needed. Nothing is durable before
+    /// <see cref="Flush"/>.
+    /// </summary>
     /// <exception cref="StorageFullException">There is no room.</exception>
     /// <exception cref="IOException">The storage cannot write them.</exception>
     void Write(long offset, ReadOnlySpan<byte> bytes);
 
     /// <summary>Makes everything written to this file so far durable.</summary>
-    /// <exception cref="IOException">What was written may be lost. A second try may wrongly succeed, so the file must not be written to again.</exception>
+    /// <exception cref="IOException">
+    /// What was written may be lost. A second try may wrongly succeed, so the file must not be written to again.
+    /// </exception>
     void Flush();
 }

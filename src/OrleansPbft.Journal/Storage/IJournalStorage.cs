@@ -1,9 +1,13 @@
 namespace OrleansPbft.Journal.Storage;
 
-/// <summary>One directory, with the operations that a journal needs: a real one (<see cref="DirectoryStorage"/>), or a simulated disk.</summary>
+/// <summary>
+/// One directory, with the operations that a journal needs: a real one (<see cref="DirectoryStorage"/>), or a simulated
+/// disk.
+/// </summary>
 /// <remarks>
-/// After a crash it promises what file systems promise, and no more. Bytes are durable after <see cref="IJournalFile.Flush"/>, and names after
-/// <see cref="FlushDirectory"/>. Anything that was not flushed may be there, lost, or there in part, in any order.
+/// After a crash it promises what file systems promise, and no more. Bytes are durable after
+/// <see cref="IJournalFile.Flush"/>, and names after <see cref="FlushDirectory"/>. Anything that was not flushed may be
+/// there, lost, or there in part, in any order.
 /// </remarks>
 internal interface IJournalStorage
 {
@@ -14,7 +18,9 @@ internal interface IJournalStorage
     /// <exception cref="IOException">The directory cannot be read.</exception>
     IReadOnlyList<string> List();
 
-    /// <summary>Makes a new, empty file for writing, and the directory if needed. A file of that name is replaced.</summary>
+    /// <summary>
+    /// Makes a new, empty file for writing, and the directory if needed. A file of that name is replaced.
+    /// </summary>
     /// <exception cref="StorageFullException">There is no room.</exception>
     /// <exception cref="IOException">It cannot be made.</exception>
     IJournalFile Create(string name);
@@ -23,7 +29,10 @@ internal interface IJournalStorage
     /// <exception cref="IOException">It cannot be read.</exception>
     IJournalFile Open(string name);
 
-    /// <summary>Renames a file, and replaces one that has the new name already. This is atomic, but not durable before <see cref="FlushDirectory"/>.</summary>
+    /// <summary>
+    /// Renames a file, and replaces one that has the new name already. This is atomic, but not durable before
+    /// <see cref="FlushDirectory"/>.
+    /// </summary>
     /// <exception cref="IOException">It cannot be renamed.</exception>
     void Rename(string from, string to);
 
@@ -38,7 +47,10 @@ internal interface IJournalStorage
     /// <summary>Gets a directory inside this one. It is made with its first file.</summary>
     IJournalStorage Subdirectory(string name);
 
-    /// <summary>Takes a lock that lasts until it is disposed of, or the process ends in whatever way. Null if somebody else has it.</summary>
+    /// <summary>
+    /// Takes a lock that lasts until it is disposed of, or the process ends in whatever way. Null if somebody else has
+    /// it.
+    /// </summary>
     /// <exception cref="IOException">Whether the lock is free cannot be found out.</exception>
     IDisposable? TryLock(string name);
 }

@@ -1,23 +1,20 @@
 namespace OrleansPbft.Journal.Storage;
 
-/// <summary>There is no room for what was to be written. Part of it may have been written. Writing the same to the same place later loses nothing.</summary>
+/// <summary>
+/// There is no room for what was to be written. Part of it may have been written. Writing the same to the same place
+/// later loses nothing.
+/// </summary>
 internal sealed class StorageFullException : IOException
 {
     /// <summary>Makes one.</summary>
     public StorageFullException()
-        : this("There is no room on the medium.")
-    {
-    }
+        : this("There is no room on the medium.") { }
 
     /// <summary>Makes one with a message.</summary>
     public StorageFullException(string message)
-        : base(message)
-    {
-    }
+        : base(message) { }
 
     /// <summary>Makes one with a message and its cause.</summary>
     public StorageFullException(string message, Exception innerException)
-        : base(message, innerException)
-    {
-    }
+        : base(message, innerException) { }
 }

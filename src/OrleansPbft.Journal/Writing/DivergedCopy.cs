@@ -4,8 +4,11 @@ using OrleansPbft.Journal.Storage;
 namespace OrleansPbft.Journal.Writing;
 
 /// <summary>Keeps a copy of a journal whose state is about to be replaced, because a quorum has another one.</summary>
-/// <remarks>The quorum may be wrong, if more than f replicas lost their data. This journal can then be the only one that still has it. The first copy and
-/// the latest one are kept, so a service that diverges at every checkpoint does not fill the disk.</remarks>
+/// <remarks>
+/// The quorum may be wrong, if more than f replicas lost their data. This journal can then be the only one that still
+/// has it. The first copy and the latest one are kept, so a service that diverges at every checkpoint does not fill the
+/// disk.
+/// </remarks>
 internal static class DivergedCopy
 {
     /// <summary>The subdirectory of the first copy.</summary>
@@ -19,7 +22,9 @@ internal static class DivergedCopy
 
     private const int BufferBytes = 1 << 20;
 
-    /// <summary>Copies the journal, and makes the copy durable. Nothing may write to segments or delete files meanwhile.</summary>
+    /// <summary>
+    /// Copies the journal, and makes the copy durable. Nothing may write to segments or delete files meanwhile.
+    /// </summary>
     /// <param name="journal">The journal's directory.</param>
     /// <param name="oldestSegment">The first segment that the journal needs.</param>
     /// <exception cref="StorageFullException">There is no room. The next call begins again.</exception>
@@ -30,20 +35,26 @@ internal static class DivergedCopy
         {
             copy.Delete(Note);
             copy.FlushDirectory();
-            foreach (var name in copy.List()) copy.Delete(name);
+            foreach (var name in copy.List())
+                copy.Delete(name);
         }
 
         foreach (var name in journal.List())
         {
-            var isNeeded = name == FileNames.Program || FileNames.IsSnapshot(name, out _) || (FileNames.IsSegment(name, out var number) && number >= oldestSegment);
-            if (isNeeded) Copy(journal, copy, name);
+            var isNeeded =
+                name == FileNames.Program
+                || FileNames.IsSnapshot(name, out _)
+                || (FileNames.IsSegment(name, out var number) && number >= oldestSegment);
+            if (isNeeded)
+                Copy(journal, copy, name);
         }
 
         copy.FlushDirectory();
         copy.WriteText(
             Note,
             "This is the journal as it was when the replica found that a quorum had another state. The replica then took their state.\n"
-            + "Nothing reads this copy. Delete it once you know that the cluster lacks no data (docs/guides/journals.md).\n");
+                + "Nothing reads this copy. Delete it once you know that the cluster lacks no data (docs/guides/journals.md).\n"
+        );
     }
 
     private static void Copy(IJournalStorage from, IJournalStorage to, string name)
@@ -51,7 +62,8 @@ internal static class DivergedCopy
         using var source = from.Open(name);
         using var target = to.Create(name);
         var buffer = new byte[Math.Min(BufferBytes, source.Length)];
-        for (var offset = 0L; source.Read(offset, buffer) is > 0 and var read; offset += read) target.Write(offset, buffer.AsSpan(0, read));
+        for (var offset = 0L; source.Read(offset, buffer) is > 0 and var read; offset += read)
+            target.Write(offset, buffer.AsSpan(0, read));
         target.Flush();
     }
 }

@@ -2,10 +2,14 @@ using OrleansPbft.Journal.Format;
 
 namespace OrleansPbft.Journal.Writing;
 
-/// <summary>Records that wait to be written, one after another as in the file. Their heads are filled in when it is known where they go.</summary>
+/// <summary>
+/// Records that wait to be written, one after another as in the file. Their heads are filled in when it is known where
+/// they go.
+/// </summary>
 internal sealed class RecordBuffer
 {
-    private const int BytesKept = 4 << 20; // a larger buffer is released after use: one large batch must not cost its memory for ever
+    // A larger buffer is released after use: one large batch must not cost its memory for ever.
+    private const int BytesKept = 4 << 20;
 
     private readonly List<Pending> _records = [];
     private byte[] _bytes = new byte[64 << 10];
@@ -30,8 +34,13 @@ internal sealed class RecordBuffer
     public Span<byte> Add(byte kind, int bodyBytes, long sequence)
     {
         var frameBytes = RecordHead.FrameBytesOf(bodyBytes);
-        if (frameBytes + _length > Array.MaxLength) throw new ArgumentException($"A record of {bodyBytes} bytes is too large.", nameof(bodyBytes));
-        if (_length + frameBytes > _bytes.Length) Array.Resize(ref _bytes, (int)Math.Min(Array.MaxLength, Math.Max(_length + frameBytes, 2L * _bytes.Length)));
+        if (frameBytes + _length > Array.MaxLength)
+            throw new ArgumentException($"A record of {bodyBytes} bytes is too large.", nameof(bodyBytes));
+        if (_length + frameBytes > _bytes.Length)
+            Array.Resize(
+                ref _bytes,
+                (int)Math.Min(Array.MaxLength, Math.Max(_length + frameBytes, 2L * _bytes.Length))
+            );
         _records.Add(new(_length, (int)frameBytes, kind, bodyBytes, sequence, BodyChecksum: 0));
         var frame = _bytes.AsSpan(_length, (int)frameBytes);
         frame[(RecordHead.Bytes + bodyBytes)..].Clear();
@@ -46,21 +55,36 @@ internal sealed class RecordBuffer
     public void Seal(int index)
     {
         var record = _records[index];
-        _records[index] = record with { BodyChecksum = Crc32C.Of(_bytes.AsSpan(record.Offset + RecordHead.Bytes, record.FrameBytes - RecordHead.Bytes)) };
+        _records[index] = record with
+        {
+            BodyChecksum = Crc32C.Of(
+                _bytes.AsSpan(record.Offset + RecordHead.Bytes, record.FrameBytes - RecordHead.Bytes)
+            ),
+        };
     }
 
     /// <summary>The body of a record.</summary>
-    public Span<byte> BodyOf(int index) => _bytes.AsSpan(_records[index].Offset + RecordHead.Bytes, _records[index].BodyBytes);
+    public Span<byte> BodyOf(int index) =>
+        _bytes.AsSpan(_records[index].Offset + RecordHead.Bytes, _records[index].BodyBytes);
 
     /// <summary>Fills in the head of a record.</summary>
     public void WriteHead(int index, long number, long durable, ulong nonce)
     {
         var record = _records[index];
-        new RecordHead(record.Kind, record.BodyBytes, record.BodyChecksum, number, durable).Write(_bytes.AsSpan(record.Offset), nonce);
+        new RecordHead(record.Kind, record.BodyBytes, record.BodyChecksum, number, durable).Write(
+            _bytes.AsSpan(record.Offset),
+            nonce
+        );
     }
 
-    /// <summary>The bytes of the records from <paramref name="from"/> up to, but without, <paramref name="to"/>.</summary>
-    public ReadOnlySpan<byte> Frames(int from, int to) => _bytes.AsSpan(_records[from].Offset, _records[to - 1].Offset + _records[to - 1].FrameBytes - _records[from].Offset);
+    /// <summary>
+    /// The bytes of the records from <paramref name="from"/> up to, but without, <paramref name="to"/>.
+    /// </summary>
+    public ReadOnlySpan<byte> Frames(int from, int to) =>
+        _bytes.AsSpan(
+            _records[from].Offset,
+            _records[to - 1].Offset + _records[to - 1].FrameBytes - _records[from].Offset
+        );
 
     /// <summary>Removes all records.</summary>
     public void Clear()
@@ -68,9 +92,17 @@ internal sealed class RecordBuffer
         _records.Clear();
         _length = 0;
         Written = 0;
-        if (_bytes.Length > BytesKept) _bytes = new byte[BytesKept];
+        if (_bytes.Length > BytesKept)
+            _bytes = new byte[BytesKept];
     }
 
     /// <summary>One record.</summary>
-    public readonly record struct Pending(int Offset, int FrameBytes, byte Kind, int BodyBytes, long Sequence, uint BodyChecksum);
+    public readonly record struct Pending(
+        int Offset,
+        int FrameBytes,
+        byte Kind,
+        int BodyBytes,
+        long Sequence,
+        uint BodyChecksum
+    );
 }

@@ -2,8 +2,14 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Writing;
 
-/// <summary>Finds out how far the journal leads from its newest snapshot on: up to where it has both the batch and the commit of every sequence number.</summary>
-/// <remarks>A replica that fetched its state skipped some. It then needs a snapshot at once, because the records lead only to where the gap begins.</remarks>
+/// <summary>
+/// Finds out how far the journal leads from its newest snapshot on: up to where it has both the batch and the commit of
+/// every sequence number.
+/// </summary>
+/// <remarks>
+/// A replica that fetched its state skipped some. It then needs a snapshot at once, because the records lead only to
+/// where the gap begins.
+/// </remarks>
 internal sealed class ReplayTrack
 {
     private readonly HashSet<(long Sequence, Digest Digest)> _batches = [];
@@ -21,9 +27,12 @@ internal sealed class ReplayTrack
     /// <summary>Notes a record that was appended.</summary>
     public void Note(JournalRecordKind kind, long sequence, in Digest digest, bool hasBatch)
     {
-        if (sequence <= ReplayableTo || kind is not (JournalRecordKind.PrePrepared or JournalRecordKind.Committed)) return;
-        if (hasBatch) _batches.Add((sequence, digest));
-        if (kind == JournalRecordKind.Committed) _committed[sequence] = digest;
+        if (sequence <= ReplayableTo || kind is not (JournalRecordKind.PrePrepared or JournalRecordKind.Committed))
+            return;
+        if (hasBatch)
+            _batches.Add((sequence, digest));
+        if (kind == JournalRecordKind.Committed)
+            _committed[sequence] = digest;
         Advance();
     }
 
@@ -31,15 +40,20 @@ internal sealed class ReplayTrack
     public void OnSnapshot(long sequence)
     {
         Snapshot = sequence;
-        if (sequence > ReplayableTo) ReplayableTo = sequence;
+        if (sequence > ReplayableTo)
+            ReplayableTo = sequence;
         Advance();
         _batches.RemoveWhere(one => one.Sequence <= ReplayableTo);
-        foreach (var covered in _committed.Keys.Where(one => one <= ReplayableTo).ToList()) _committed.Remove(covered);
+        foreach (var covered in _committed.Keys.Where(one => one <= ReplayableTo).ToList())
+            _committed.Remove(covered);
     }
 
     private void Advance()
     {
-        while (_committed.TryGetValue(ReplayableTo + 1, out var digest) && (digest == BatchEncoding.Null.Digest || _batches.Contains((ReplayableTo + 1, digest))))
+        while (
+            _committed.TryGetValue(ReplayableTo + 1, out var digest)
+            && (digest == BatchEncoding.Null.Digest || _batches.Contains((ReplayableTo + 1, digest)))
+        )
         {
             ReplayableTo++;
             _committed.Remove(ReplayableTo);

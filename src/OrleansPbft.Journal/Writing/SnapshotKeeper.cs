@@ -5,28 +5,44 @@ using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Journal.Writing;
 
-/// <summary>Decides when a state is written to disk, and writes one at a time beside the records. Thread-safe.</summary>
+/// <summary>
+/// Decides when a state is written to disk, and writes one at a time beside the records. Thread-safe.
+/// </summary>
 /// <remarks>
-/// A fetched state is written at once, because no records lead to it. The state of a stable checkpoint is written if the records do not lead to it
-/// from the last snapshot. It is also written once as much was appended since the last snapshot as that took, and at least
-/// <see cref="JournalOptions.SnapshotLogBytesMin"/>. So snapshots cost no more than the records do.
+/// A fetched state is written at once, because no records lead to it. The state of a stable checkpoint is written if
+/// the records do not lead to it from the last snapshot. It is also written once as much was appended since the last
+/// snapshot as that took, and at least <see cref="JournalOptions.MinSnapshotLogBytes"/>. So snapshots cost no more than
+/// the records do.
 /// </remarks>
-[SuppressMessage("Design", "CA1001:Types that own disposable fields should be disposable",
-    Justification = "Stopping ends the writer, and the source has neither a timer nor a wait handle.")]
-internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster, ReplicaId replica, JournalOptions options, JournalFacts facts, SnapshotReference? newest)
+[SuppressMessage(
+    "Design",
+    "CA1001:Types that own disposable fields should be disposable",
+    Justification = "Stopping ends the writer, and the source has neither a timer nor a wait handle."
+)]
+internal sealed class SnapshotKeeper(
+    IJournalStorage storage,
+    ClusterId cluster,
+    ReplicaId replica,
+    JournalOptions options,
+    JournalFacts facts,
+    SnapshotReference? newest
+)
 {
     private const int StepBytes = 4 << 20;
     private const long AllBytes = 1L << 40;
     private const int RetryPart = 4;
 
-    private static readonly TimeSpan RoomAfter = TimeSpan.FromSeconds(1); // how often a fetched state that found no room is tried again
+    // How often a fetched state that found no room is tried again.
+    private static readonly TimeSpan RoomAfter = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new(); // guards what is marked "gate"
     private readonly ReplayTrack _track = facts.Track; // gate
     private readonly CancellationTokenSource _stopping = new();
     private ReplicaJournal? _journal;
     private SnapshotReference? _newest = newest; // gate
-    private long _newestAt = facts.SnapshotAt; // gate: how many bytes of segments were used when its checkpoint became stable
+
+    // Gate: how many bytes of segments were used when its checkpoint became stable.
+    private long _newestAt = facts.SnapshotAt;
     private long _retryAt; // gate
     private Due? _underWay; // gate: the one being written, until a durable record names it
     private bool _isWritten; // gate: the one under way is written, but not named yet
@@ -47,17 +63,20 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
         lock (_gate)
         {
             _track.Note(record.Kind, record.Sequence.Value, record.Digest, record.Subject is PrePrepare);
-            if (record.Subject is not StateSnapshot snapshot) return;
+            if (record.Subject is not StateSnapshot snapshot)
+                return;
             var due = new Due(snapshot, record.Kind == JournalRecordKind.StateFetched, usedBytes);
             if (snapshot.Sequence.Value > _track.Snapshot)
             {
-                if (!due.IsFetched && !IsWorthwhile(due)) return;
+                if (!due.IsFetched && !IsWorthwhile(due))
+                    return;
                 _next = due;
                 BeginNext();
                 return;
             }
 
-            if (!due.IsFetched) return;
+            if (!due.IsFetched)
+                return;
         }
 
         _journal!.OnStateSaved(record.Sequence); // that state, or a later one, is kept already
@@ -66,17 +85,21 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
     /// <summary>True if the state at <paramref name="sequence"/>, or a later one, is durable.</summary>
     public bool Has(SequenceNumber sequence)
     {
-        lock (_gate) return _track.Snapshot >= sequence.Value;
+        lock (_gate)
+            return _track.Snapshot >= sequence.Value;
     }
 
-    /// <summary>Writes a state, worthwhile or not. Nothing may be appended meanwhile. Only for journals with threads.</summary>
+    /// <summary>
+    /// Writes a state, worthwhile or not. Nothing may be appended meanwhile. Only for journals with threads.
+    /// </summary>
     /// <returns>Completes when the state is durable, or could not be written.</returns>
     public async Task SaveAsync(StateSnapshot snapshot, long usedBytes)
     {
         await IdleAsync().ConfigureAwait(false);
         lock (_gate)
         {
-            if (_track.Snapshot >= snapshot.Sequence.Value) return;
+            if (_track.Snapshot >= snapshot.Sequence.Value)
+                return;
             _next = new(snapshot, IsFetched: false, usedBytes);
             BeginNext();
         }
@@ -84,11 +107,15 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
         await IdleAsync().ConfigureAwait(false);
     }
 
-    /// <summary>For journals without threads: writes some more of a snapshot after a flush, or all of it if a replica waits for a fetched state.</summary>
+    /// <summary>
+    /// For journals without threads: writes some more of a snapshot after a flush, or all of it if a replica waits for
+    /// a fetched state.
+    /// </summary>
     /// <returns>True if the record that names the snapshot must be flushed at once.</returns>
     public bool WriteInline()
     {
-        if (Unwritten is not { } due) return false;
+        if (Unwritten is not { } due)
+            return false;
         var isAwaited = due.IsFetched || _next is not null;
         var isWritten = !Write(isAwaited ? AllBytes : options.InlineSnapshotBytes);
         return isWritten && isAwaited;
@@ -104,7 +131,8 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
             _track.OnSnapshot(snapshot.Sequence.Value);
             _underWay = null;
             Written++;
-            if (_next?.Snapshot.Sequence <= snapshot.Sequence) _next = null;
+            if (_next?.Snapshot.Sequence <= snapshot.Sequence)
+                _next = null;
             BeginNext();
         }
 
@@ -127,7 +155,8 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
         Task task;
-        lock (_gate) task = _task; // no other begins from now on
+        lock (_gate)
+            task = _task; // no other begins from now on
         await task.ConfigureAwait(false);
         _writer?.Abandon();
         _writer = null;
@@ -138,7 +167,8 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
     {
         get
         {
-            lock (_gate) return _isWritten ? null : _underWay;
+            lock (_gate)
+                return _isWritten ? null : _underWay;
         }
     }
 
@@ -148,8 +178,10 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
         while (true)
         {
             Task task;
-            lock (_gate) task = _task;
-            if (task.IsCompleted) return;
+            lock (_gate)
+                task = _task;
+            if (task.IsCompleted)
+                return;
             await task.ConfigureAwait(false);
         }
     }
@@ -160,27 +192,37 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
         && (due.Snapshot.Sequence.Value > _track.ReplayableTo || due.UsedBytes - _newestAt >= LogBytes);
 
     /// <summary>How many bytes must be appended before the next snapshot is worth its cost.</summary>
-    private long LogBytes => Math.Max(options.SnapshotLogBytesMin, _newest?.FileBytes ?? 0);
+    private long LogBytes => Math.Max(options.MinSnapshotLogBytes, _newest?.FileBytes ?? 0);
 
     private void BeginNext()
     {
-        if (_underWay is not null || _next is null || _stopping.IsCancellationRequested) return;
+        if (_underWay is not null || _next is null || _stopping.IsCancellationRequested)
+            return;
         (_underWay, _next, _isWritten) = (_next, null, false);
-        if (!options.Inline) _task = Task.Run(WriteAllAsync);
+        if (!options.Inline)
+            _task = Task.Run(WriteAllAsync);
     }
 
     private async Task WriteAllAsync()
     {
         while (!_stopping.IsCancellationRequested && Write(StepBytes))
         {
-            if (_writer is null) await Task.Delay(RoomAfter, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // there was no room
+            // There was no room.
+            if (_writer is null)
+                await Task.Delay(RoomAfter, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        // The record that names the snapshot needs a flush. A replica that waits for this very state may flush nothing else, so try until there is room.
+        // The record that names the snapshot needs a flush. A replica that waits for this very state may flush nothing
+        // else, so try until there is room.
         while (!_stopping.IsCancellationRequested)
         {
-            await _journal!.FlushAsync(CancellationToken.None).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the journal itself reports a failure
-            if (_journal.State != JournalState.OutOfSpace) return;
+            // The journal itself reports a failure.
+            await _journal!
+                .FlushAsync(CancellationToken.None)
+                .AsTask()
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (_journal.State != JournalState.OutOfSpace)
+                return;
             await Task.Delay(RoomAfter, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -192,7 +234,8 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
         try
         {
             _writer ??= new(storage, cluster, replica, Unwritten!.Snapshot, options.DrawNonce());
-            if (!_writer.Step(bytes, out var reference)) return true;
+            if (!_writer.Step(bytes, out var reference))
+                return true;
             _writer.Dispose();
             _writer = null;
             Name(reference);
@@ -206,19 +249,23 @@ internal sealed class SnapshotKeeper(IJournalStorage storage, ClusterId cluster,
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or DamagedMemoryException)
         {
-            _journal!.Fail(failure); // for damaged memory too: the last snapshot and the records after it are right, and are kept
+            // For damaged memory too: the last snapshot and the records after it are right, and are kept.
+            _journal!.Fail(failure);
             return false;
         }
     }
 
     private void Name(SnapshotReference reference)
     {
-        lock (_gate) _isWritten = true;
+        lock (_gate)
+            _isWritten = true;
         _journal!.AppendReference(reference);
     }
 
-    /// <summary>Handles that there was no room. A replica waits for a fetched state, so that is tried until it is kept. For others, a
-    /// later checkpoint will do.</summary>
+    /// <summary>
+    /// Handles that there was no room. A replica waits for a fetched state, so that is tried until it is kept. For
+    /// others, a later checkpoint will do.
+    /// </summary>
     /// <remarks>What must be durable are the records. These still find room, or report that there is none.</remarks>
     private bool TriesAgain()
     {

@@ -5,7 +5,9 @@ using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Journal.Writing;
 
-/// <summary>Writes one state into a file of its own, step by step. The file gets its name once all of it is durable.</summary>
+/// <summary>
+/// Writes one state into a file of its own, step by step. The file gets its name once all of it is durable.
+/// </summary>
 internal sealed class SnapshotWriter : IDisposable
 {
     private const int BufferBytes = 1 << 20;
@@ -28,7 +30,13 @@ internal sealed class SnapshotWriter : IDisposable
 
     /// <summary>Begins the file.</summary>
     /// <exception cref="StorageFullException">There is no room.</exception>
-    public SnapshotWriter(IJournalStorage storage, ClusterId cluster, ReplicaId replica, StateSnapshot snapshot, ulong nonce)
+    public SnapshotWriter(
+        IJournalStorage storage,
+        ClusterId cluster,
+        ReplicaId replica,
+        StateSnapshot snapshot,
+        ulong nonce
+    )
     {
         _storage = storage;
         _replica = replica;
@@ -41,12 +49,14 @@ internal sealed class SnapshotWriter : IDisposable
         _length = SnapshotHead.Bytes;
     }
 
-    /// <summary>Writes about <paramref name="bytes"/> more bytes. Returns true once the snapshot is durable under its name.</summary>
+    /// <summary>
+    /// Writes about <paramref name="bytes"/> more bytes. Returns true once the snapshot is durable under its name.
+    /// </summary>
     /// <exception cref="StorageFullException">There is no room.</exception>
     public bool Step(long bytes, out SnapshotReference reference)
     {
         reference = default;
-        for (var end = _offset + _length + bytes; _offset + _length < end;)
+        for (var end = _offset + _length + bytes; _offset + _length < end; )
         {
             if (!_chunks.MoveNext())
             {
@@ -78,7 +88,10 @@ internal sealed class SnapshotWriter : IDisposable
     private void Finish()
     {
         Room(RecordHead.Bytes);
-        new RecordHead(RecordKinds.End, Length: 0, Crc32C.Of([]), _number, Durable: 0).Write(_buffer.AsSpan(_length), _nonce);
+        new RecordHead(RecordKinds.End, Length: 0, Crc32C.Of([]), _number, Durable: 0).Write(
+            _buffer.AsSpan(_length),
+            _nonce
+        );
         _length += RecordHead.Bytes;
         WriteOut();
         _file.Flush();
@@ -95,14 +108,19 @@ internal sealed class SnapshotWriter : IDisposable
         chunk.Id.Write(ref writer);
         writer.WriteBytes(chunk.Bytes.Span);
         frame[(RecordHead.Bytes + length)..].Clear();
-        new RecordHead(RecordKinds.Chunk, length, Crc32C.Of(frame[RecordHead.Bytes..]), _number++, Durable: 0).Write(frame, _nonce);
+        new RecordHead(RecordKinds.Chunk, length, Crc32C.Of(frame[RecordHead.Bytes..]), _number++, Durable: 0).Write(
+            frame,
+            _nonce
+        );
         _length += frame.Length;
     }
 
     private Span<byte> Room(int bytes)
     {
-        if (_length + bytes > _buffer.Length) WriteOut();
-        if (bytes > _buffer.Length) _buffer = new byte[bytes];
+        if (_length + bytes > _buffer.Length)
+            WriteOut();
+        if (bytes > _buffer.Length)
+            _buffer = new byte[bytes];
         return _buffer.AsSpan(_length, bytes);
     }
 
@@ -111,7 +129,8 @@ internal sealed class SnapshotWriter : IDisposable
         _file.Write(_offset, _buffer.AsSpan(0, _length));
         _offset += _length;
         _length = 0;
-        if (_offset - _flushed < FlushBytes) return;
+        if (_offset - _flushed < FlushBytes)
+            return;
         _file.Flush();
         _flushed = _offset;
     }

@@ -4,11 +4,13 @@ using OrleansPbft.Observation.Events;
 
 namespace OrleansPbft.Observation.Diagrams;
 
-/// <summary>Collects a message sequence diagram, and makes the document of it. Times are in microseconds since 1970.</summary>
+/// <summary>
+/// Collects a message sequence diagram, and makes the document of it. Times are in microseconds since 1970.
+/// </summary>
 internal sealed class Diagram(DiagramScope scope)
 {
     // The most events that a diagram shows, the newest.
-    private const int EventsMax = 64;
+    private const int MaxEvents = 64;
 
     private readonly List<(int Replica, string Phase, long Began, long Ended)> _phases = [];
 
@@ -51,7 +53,8 @@ internal sealed class Diagram(DiagramScope scope)
     /// <summary>Adds a phase of a replica. Adds nothing if the phase did not begin.</summary>
     public void AddPhase(int replica, string phase, long began, long ended)
     {
-        if (began != 0) _phases.Add((replica, phase, ended == 0 ? began : Math.Min(began, ended), ended));
+        if (began != 0)
+            _phases.Add((replica, phase, ended == 0 ? began : Math.Min(began, ended), ended));
     }
 
     /// <summary>Makes the document, with the events that happened during the diagram.</summary>
@@ -77,11 +80,24 @@ internal sealed class Diagram(DiagramScope scope)
             Client = Client,
             TraceId = TraceId,
             Complete = Complete,
-            Messages = [.. Arrows.All.Select(arrow => Describe(arrow, start)).OrderBy(static one => one.SentUs ?? one.ArrivedUs ?? long.MaxValue)
-                .ThenBy(static one => one.ArrivedUs ?? long.MaxValue).ThenBy(static one => one.Kind, StringComparer.Ordinal)
-                .ThenBy(static one => one.From).ThenBy(static one => one.To)],
-            Phases = [.. _phases.OrderBy(static one => one.Replica).ThenBy(static one => one.Began).Select(one => Describe(one, start))],
-            Events = [.. EventsIn(events, start, end).TakeLast(EventsMax)],
+            Messages =
+            [
+                .. Arrows
+                    .All.Select(arrow => Describe(arrow, start))
+                    .OrderBy(static one => one.SentUs ?? one.ArrivedUs ?? long.MaxValue)
+                    .ThenBy(static one => one.ArrivedUs ?? long.MaxValue)
+                    .ThenBy(static one => one.Kind, StringComparer.Ordinal)
+                    .ThenBy(static one => one.From)
+                    .ThenBy(static one => one.To),
+            ],
+            Phases =
+            [
+                .. _phases
+                    .OrderBy(static one => one.Replica)
+                    .ThenBy(static one => one.Began)
+                    .Select(one => Describe(one, start)),
+            ],
+            Events = [.. EventsIn(events, start, end).TakeLast(MaxEvents)],
         };
     }
 
@@ -99,7 +115,9 @@ internal sealed class Diagram(DiagramScope scope)
             Sequence = Sequence,
             Requests = Requests,
             Client = Client,
-            Anomalies = Arrows.All.Count(static arrow => arrow.Mark is TraceMessageDocument.Missing or TraceMessageDocument.Lying),
+            Anomalies = Arrows.All.Count(static arrow =>
+                arrow.Mark is TraceMessageDocument.Missing or TraceMessageDocument.Lying
+            ),
             Complete = Complete,
             Title = Title,
         };
@@ -108,15 +126,18 @@ internal sealed class Diagram(DiagramScope scope)
     private (long Start, long End) Span()
     {
         var (start, end) = (long.MaxValue, 0L);
-        foreach (var arrow in Arrows.All) Include(arrow.Sent, arrow.Arrived);
-        foreach (var phase in _phases) Include(phase.Began, phase.Ended);
+        foreach (var arrow in Arrows.All)
+            Include(arrow.Sent, arrow.Arrived);
+        foreach (var phase in _phases)
+            Include(phase.Began, phase.Ended);
         return end == 0 ? (scope.Now, scope.Now) : (start, end);
 
         void Include(long one, long other)
         {
             foreach (var time in (ReadOnlySpan<long>)[one, other])
             {
-                if (time != 0) (start, end) = (Math.Min(start, time), Math.Max(end, time));
+                if (time != 0)
+                    (start, end) = (Math.Min(start, time), Math.Max(end, time));
             }
         }
     }
@@ -126,29 +147,41 @@ internal sealed class Diagram(DiagramScope scope)
         var found = new List<TraceEventDocument>();
         foreach (var what in events)
         {
-            var isOfIt = (what.At >= start && what.At <= end) || (what.Kind == EventKind.Accused && Sequence != 0 && what.Sequence == Sequence);
-            if (isOfIt) found.Add(new() { Replica = what.Replica, AtUs = what.At - start, Text = EventWording.Say(what) });
+            var isOfIt =
+                (what.At >= start && what.At <= end)
+                || (what.Kind == EventKind.Accused && Sequence != 0 && what.Sequence == Sequence);
+            if (isOfIt)
+                found.Add(
+                    new()
+                    {
+                        Replica = what.Replica,
+                        AtUs = what.At - start,
+                        Text = EventWording.Say(what),
+                    }
+                );
         }
 
         return found;
     }
 
-    private static TraceMessageDocument Describe(in Arrow arrow, long start) => new()
-    {
-        Kind = arrow.Kind,
-        From = arrow.From,
-        To = arrow.To,
-        SentUs = arrow.Sent == 0 ? null : arrow.Sent - start,
-        ArrivedUs = arrow.Arrived == 0 ? null : arrow.Arrived - start,
-        Mark = arrow.Mark,
-        Note = arrow.Note,
-    };
+    private static TraceMessageDocument Describe(in Arrow arrow, long start) =>
+        new()
+        {
+            Kind = arrow.Kind,
+            From = arrow.From,
+            To = arrow.To,
+            SentUs = arrow.Sent == 0 ? null : arrow.Sent - start,
+            ArrivedUs = arrow.Arrived == 0 ? null : arrow.Arrived - start,
+            Mark = arrow.Mark,
+            Note = arrow.Note,
+        };
 
-    private static TracePhaseDocument Describe((int Replica, string Phase, long Began, long Ended) phase, long start) => new()
-    {
-        Replica = phase.Replica,
-        Phase = phase.Phase,
-        BeganUs = phase.Began - start,
-        EndedUs = phase.Ended == 0 ? null : phase.Ended - start,
-    };
+    private static TracePhaseDocument Describe((int Replica, string Phase, long Began, long Ended) phase, long start) =>
+        new()
+        {
+            Replica = phase.Replica,
+            Phase = phase.Phase,
+            BeganUs = phase.Began - start,
+            EndedUs = phase.Ended == 0 ? null : phase.Ended - start,
+        };
 }

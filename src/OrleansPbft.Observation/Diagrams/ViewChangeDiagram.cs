@@ -5,13 +5,15 @@ using OrleansPbft.Observation.Timelines;
 
 namespace OrleansPbft.Observation.Diagrams;
 
-/// <summary>Draws the change to a view: PBFT 4.4, rules VC-1 to VC-5.</summary>
+/// <summary>Draws the change to a view: PBFT 4.4.</summary>
 internal static class ViewChangeDiagram
 {
     /// <summary>Draws the change to one view from the timelines of all replicas.</summary>
     /// <param name="scope">The cluster, and the replicas whose timelines are here.</param>
     /// <param name="view">The new view.</param>
-    /// <param name="timelines">One for each replica; null for replicas of other processes, and for those that know nothing of it.</param>
+    /// <param name="timelines">
+    /// One for each replica; null for replicas of other processes, and for those that know nothing of it.
+    /// </param>
     public static Diagram Draw(DiagramScope scope, View view, ViewTimeline?[] timelines)
     {
         var known = timelines.OfType<ViewTimeline>().ToArray();
@@ -31,20 +33,40 @@ internal static class ViewChangeDiagram
         {
             var own = timelines[from];
             var said = own?.ViewChanges.Own.Content ?? 0;
-            if (said == 0) said = DiagramScope.MostCommon(known.Select(one => one.ViewChanges.Peers[from]).Where(static one => one.At != 0).Select(static one => one.Content));
+            if (said == 0)
+                said = DiagramScope.MostCommon(
+                    known
+                        .Select(one => one.ViewChanges.Peers[from])
+                        .Where(static one => one.At != 0)
+                        .Select(static one => one.Content)
+                );
             for (var to = 0; to < timelines.Length; to++)
             {
-                if (to == from) continue;
+                if (to == from)
+                    continue;
                 diagram.Arrows.AddBetween("suspect", from, to, own?.Suspects, timelines[to]?.Suspects);
-                diagram.Arrows.AddBetween("view-change", from, to, own?.ViewChanges, timelines[to]?.ViewChanges, dueAt: enteredAt, findLie: FindLie);
-                if (from == primary) AddNewView(diagram.Arrows, from, to, timelines, note: null);
+                diagram.Arrows.AddBetween(
+                    "view-change",
+                    from,
+                    to,
+                    own?.ViewChanges,
+                    timelines[to]?.ViewChanges,
+                    dueAt: enteredAt,
+                    findLie: FindLie
+                );
+                if (from == primary)
+                    AddNewView(diagram.Arrows, from, to, timelines, note: null);
             }
 
-            if (own is null) continue;
+            if (own is null)
+                continue;
             diagram.AddPhase(from, "suspect", own.Suspicion.At, own.StartedAt);
             diagram.AddPhase(from, "change", own.StartedAt, own.EnteredAt);
 
-            string? FindLie(ReceivedMessage arrival) => arrival.Contradicts || (said != 0 && arrival.Content != said) ? "tells others something different" : null;
+            string? FindLie(ReceivedMessage arrival) =>
+                arrival.Contradicts || (said != 0 && arrival.Content != said)
+                    ? "tells others something different"
+                    : null;
         }
 
         return diagram;
@@ -59,7 +81,12 @@ internal static class ViewChangeDiagram
     public static void AddNewView(Arrows arrows, int primary, int to, ViewTimeline?[] timelines, string? note)
     {
         var (own, other) = (timelines[primary]?.NewViews, timelines[to]?.NewViews);
-        if (note is not null && own is not null && other?.Peers[primary] is { At: not 0 } arrival && arrival.From == primary)
+        if (
+            note is not null
+            && own is not null
+            && other?.Peers[primary] is { At: not 0 } arrival
+            && arrival.From == primary
+        )
         {
             arrows.Add("new-view", primary, to, own.Own.At, arrival.At, note: note);
         }
@@ -71,8 +98,11 @@ internal static class ViewChangeDiagram
 
     private static string TitleOf(View view, int primary, ViewTimeline[] known)
     {
-        if (known.All(static one => one.StartedAt == 0)) return $"view {view.Number - 1} suspected, but not left so far";
-        var cause = DiagramScope.MostCommon(known.Where(static one => one.Suspicion.At != 0).Select(static one => one.Suspicion.Cause));
+        if (known.All(static one => one.StartedAt == 0))
+            return $"view {view.Number - 1} suspected, but not left so far";
+        var cause = DiagramScope.MostCommon(
+            known.Where(static one => one.Suspicion.At != 0).Select(static one => one.Suspicion.Cause)
+        );
         var why = cause == SuspicionCause.None ? "" : $": {EventWording.Say(cause)}";
         return $"change to view {view.Number}, led by replica {primary}{why}";
     }

@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Observation.Events;
 
-/// <summary>Keeps the newest events of all replicas of this process, in the order in which they were added. Thread-safe.</summary>
+/// <summary>
+/// Keeps the newest events of all replicas of this process, in the order in which they were added. Thread-safe.
+/// </summary>
 /// <param name="capacity">How many are kept.</param>
 internal sealed class EventLog(int capacity)
 {
@@ -20,7 +22,10 @@ internal sealed class EventLog(int capacity)
         }
     }
 
-    /// <summary>Gets the events after a number, oldest first. If there are more than the limit, these are the oldest that are still kept.</summary>
+    /// <summary>
+    /// Gets the events after a number, oldest first. If there are more than the limit, these are the oldest that are
+    /// still kept.
+    /// </summary>
     public RecordedEvent[] After(long id, int limit)
     {
         lock (_gate)
@@ -45,20 +50,24 @@ internal sealed class EventLog(int capacity)
     {
         get
         {
-            lock (_gate) return _last;
+            lock (_gate)
+                return _last;
         }
     }
 
     private RecordedEvent[] Copy(long first, long count)
     {
         var copy = new RecordedEvent[Math.Max(0, count)];
-        for (var i = 0; i < copy.Length; i++) copy[i] = _events[(first + i) % _events.Length];
+        for (var i = 0; i < copy.Length; i++)
+            copy[i] = _events[(first + i) % _events.Length];
         return copy;
     }
 }
 
-/// <summary>Adds the events of one replica to the log. Frequent kinds of events are added at most once a second, with a count, so that they do not push
-/// out rare ones.</summary>
+/// <summary>
+/// Adds the events of one replica to the log. Frequent kinds of events are added at most once a second, with a count,
+/// so that they do not push out rare ones.
+/// </summary>
 /// <param name="replica">Which replica.</param>
 /// <param name="log">The log of all replicas.</param>
 internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
@@ -69,13 +78,24 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
     private readonly long[] _toldAt = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
     private readonly long[] _held = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
 
-    /// <summary>Adds an event, or only counts it if its kind is frequent and one was added less than a second ago.</summary>
+    /// <summary>
+    /// Adds an event, or only counts it if its kind is frequent and one was added less than a second ago.
+    /// </summary>
     /// <returns>False if it was only counted.</returns>
-    public bool Add(EventKind kind, Instant at, long view, long sequence = 0, int about = 0, long amount = 0, string? detail = null)
+    public bool Add(
+        EventKind kind,
+        Instant at,
+        long view,
+        long sequence = 0,
+        int about = 0,
+        long amount = 0,
+        string? detail = null
+    )
     {
         lock (_gate)
         {
-            if (!MayTell(kind, at.Microseconds, out var held)) return false;
+            if (!MayTell(kind, at.Microseconds, out var held))
+                return false;
             log.Add(new(0, at.Microseconds, replica.Index, kind, view, sequence, about, amount, held, detail));
             return true;
         }
@@ -85,7 +105,8 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
     private bool MayTell(EventKind kind, long at, out long held)
     {
         held = 0;
-        if (!IsFrequent(kind)) return true;
+        if (!IsFrequent(kind))
+            return true;
         if (_toldAt[(int)kind] != 0 && at < _toldAt[(int)kind] + IntervalUs)
         {
             _held[(int)kind]++;
@@ -96,7 +117,15 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
         return true;
     }
 
-    private static bool IsFrequent(EventKind kind) => kind is EventKind.CheckpointStable or EventKind.RefusedBusy or EventKind.Deferred
-        or EventKind.Resent or EventKind.DonorDropped or EventKind.BatchFetched or EventKind.Accused
-        or EventKind.AnsweredDifferently or EventKind.StatesDiffer;
+    private static bool IsFrequent(EventKind kind) =>
+        kind
+            is EventKind.CheckpointStable
+                or EventKind.RefusedBusy
+                or EventKind.Deferred
+                or EventKind.Resent
+                or EventKind.DonorDropped
+                or EventKind.BatchFetched
+                or EventKind.Accused
+                or EventKind.AnsweredDifferently
+                or EventKind.StatesDiffer;
 }

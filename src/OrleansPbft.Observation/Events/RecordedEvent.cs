@@ -2,8 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Observation.Events;
 
-/// <summary>The kinds of events. Those of <see cref="ProtocolEventKind"/> that interest people have the same names and numbers here. The host adds the
-/// rest.</summary>
+/// <summary>
+/// The kinds of events. Those of <see cref="ProtocolEventKind"/> that interest people have the same names and numbers
+/// here. The host adds the rest.
+/// </summary>
 internal enum EventKind : byte
 {
     None = 0,
@@ -33,7 +35,9 @@ internal enum EventKind : byte
     Halted, // the last one: others are counted up to it
 }
 
-/// <summary>Something that happened at a replica. <see cref="EventWording"/> makes a sentence of it when somebody reads it.</summary>
+/// <summary>
+/// Something that happened at a replica. <see cref="EventWording"/> makes a sentence of it when somebody reads it.
+/// </summary>
 /// <param name="Id">Its number, from 1. The log sets it.</param>
 /// <param name="At">When it happened, in microseconds since 1970.</param>
 /// <param name="Replica">The replica that it happened at.</param>
@@ -45,4 +49,14 @@ internal enum EventKind : byte
 /// <param name="Held">How many more of this kind happened here since the last one in the log.</param>
 /// <param name="Detail">More text, if the kind has any.</param>
 internal readonly record struct RecordedEvent(
-    long Id, long At, int Replica, EventKind Kind, long View, long Sequence, int About, long Amount, long Held = 0, string? Detail = null);
+    long Id,
+    long At,
+    int Replica,
+    EventKind Kind,
+    long View,
+    long Sequence,
+    int About,
+    long Amount,
+    long Held = 0,
+    string? Detail = null
+);

@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Observation.Metrics;
 
-/// <summary>Knows how far each peer is, by its last messages. STATUS and CHECKPOINT tell what a peer has executed, and COMMIT what it will execute soon.</summary>
+/// <summary>
+/// Knows how far each peer is, by its last messages. STATUS and CHECKPOINT tell what a peer has executed, and COMMIT
+/// what it will execute soon.
+/// </summary>
 /// <remarks>One thread writes, and any thread may read.</remarks>
 /// <param name="replicas">n.</param>
 internal sealed class PeerProgress(int replicas)
@@ -17,9 +20,15 @@ internal sealed class PeerProgress(int replicas)
     {
         switch (input.Kind)
         {
-            case InputKind.Vote when input.Vote.Phase == VotePhase.Commit: Hear(input.Vote.Sender, input.Vote.Sequence); break;
-            case InputKind.Checkpoint: Hear(input.Checkpoint.Sender, input.Checkpoint.Sequence); break;
-            case InputKind.Status: Hear(input.Status.Sender, input.Status.LastExecuted, isNow: true); break;
+            case InputKind.Vote when input.Vote.Phase == VotePhase.Commit:
+                Hear(input.Vote.Sender, input.Vote.Sequence);
+                break;
+            case InputKind.Checkpoint:
+                Hear(input.Checkpoint.Sender, input.Checkpoint.Sequence);
+                break;
+            case InputKind.Status:
+                Hear(input.Status.Sender, input.Status.LastExecuted, isNow: true);
+                break;
         }
     }
 
@@ -29,8 +38,10 @@ internal sealed class PeerProgress(int replicas)
     // Only a STATUS may lower the number. The peer may have lost its disk, or may have lied before.
     private void Hear(ReplicaId sender, SequenceNumber sequence, bool isNow = false)
     {
-        if ((uint)sender.Index >= (uint)_heard.Length) return;
+        if ((uint)sender.Index >= (uint)_heard.Length)
+            return;
         ref var heard = ref _heard[sender.Index];
-        if (isNow || sequence.Value > heard) Volatile.Write(ref heard, sequence.Value);
+        if (isNow || sequence.Value > heard)
+            Volatile.Write(ref heard, sequence.Value);
     }
 }

@@ -15,7 +15,8 @@ internal sealed class DurationWindow
     public DurationWindow(int seconds)
     {
         _seconds = new (long, IntHistogram)[seconds];
-        for (var i = 0; i < seconds; i++) _seconds[i].Durations = new(LongestUs, numberOfSignificantValueDigits: 1);
+        for (var i = 0; i < seconds; i++)
+            _seconds[i].Durations = new(LongestUs, numberOfSignificantValueDigits: 1);
     }
 
     /// <summary>Makes a sum without any durations.</summary>
@@ -46,10 +47,12 @@ internal sealed class DurationWindow
         for (var second = first; second <= last; second++)
         {
             var kept = _seconds[second % _seconds.Length];
-            if (kept.Second == second && kept.Durations.TotalCount > 0) sum.Add(kept.Durations);
+            if (kept.Second == second && kept.Durations.TotalCount > 0)
+                sum.Add(kept.Durations);
         }
     }
 
     /// <summary>A percentile in microseconds; 0 if there are no durations.</summary>
-    public static long PercentileOf(LongHistogram sum, double percent) => sum.TotalCount == 0 ? 0 : sum.GetValueAtPercentile(percent);
+    public static long PercentileOf(LongHistogram sum, double percent) =>
+        sum.TotalCount == 0 ? 0 : sum.GetValueAtPercentile(percent);
 }

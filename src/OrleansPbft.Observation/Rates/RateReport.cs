@@ -20,7 +20,8 @@ internal sealed class RateReport(ReplicaRates[] replicas)
         var furthest = replicas.Length == 0 ? null : replicas.MaxBy(static replica => replica.Executed);
         var work = furthest?.WorkOf(last) ?? default;
         var recent = DurationWindow.MakeSum();
-        foreach (var replica in replicas) replica.SumLatenciesTo(recent, current - RecentSeconds, current);
+        foreach (var replica in replicas)
+            replica.SumLatenciesTo(recent, current - RecentSeconds, current);
         return new()
         {
             OperationsPerSecond = work.Operations,
@@ -41,12 +42,15 @@ internal sealed class RateReport(ReplicaRates[] replicas)
         return Describe(sum);
     }
 
-    private static LatencyDocument? Describe(LongHistogram sum) => sum.TotalCount == 0 ? null : new()
-    {
-        P50Us = DurationWindow.PercentileOf(sum, 50),
-        P90Us = DurationWindow.PercentileOf(sum, 90),
-        P99Us = DurationWindow.PercentileOf(sum, 99),
-    };
+    private static LatencyDocument? Describe(LongHistogram sum) =>
+        sum.TotalCount == 0
+            ? null
+            : new()
+            {
+                P50Us = DurationWindow.PercentileOf(sum, 50),
+                P90Us = DurationWindow.PercentileOf(sum, 90),
+                P99Us = DurationWindow.PercentileOf(sum, 99),
+            };
 
     private static double BatchMean(ReplicaRates? furthest, long current)
     {
@@ -71,15 +75,18 @@ internal sealed class RateReport(ReplicaRates[] replicas)
             {
                 sum.Reset();
                 replica.SumPhaseTo(sum, phase, current - RecentSeconds, current);
-                if (sum.TotalCount == 0) continue;
-                phases.Add(new()
-                {
-                    Replica = replica.Replica,
-                    Phase = LivePhaseDocument.Phases[phase],
-                    P50Us = DurationWindow.PercentileOf(sum, 50),
-                    P99Us = DurationWindow.PercentileOf(sum, 99),
-                    Count = sum.TotalCount,
-                });
+                if (sum.TotalCount == 0)
+                    continue;
+                phases.Add(
+                    new()
+                    {
+                        Replica = replica.Replica,
+                        Phase = LivePhaseDocument.Phases[phase],
+                        P50Us = DurationWindow.PercentileOf(sum, 50),
+                        P99Us = DurationWindow.PercentileOf(sum, 99),
+                        Count = sum.TotalCount,
+                    }
+                );
             }
         }
 
@@ -88,14 +95,16 @@ internal sealed class RateReport(ReplicaRates[] replicas)
 
     private LivePointDocument[] MeasureHistory(ReplicaRates? furthest, long last)
     {
-        if (furthest is null) return [];
+        if (furthest is null)
+            return [];
         var points = new LivePointDocument[HistorySeconds];
         var sum = DurationWindow.MakeSum();
         for (var i = 0; i < points.Length; i++)
         {
             var second = last - HistorySeconds + 1 + i;
             sum.Reset();
-            foreach (var replica in replicas) replica.SumLatenciesTo(sum, second, second);
+            foreach (var replica in replicas)
+                replica.SumLatenciesTo(sum, second, second);
             points[i] = new()
             {
                 At = new Instant((second + 1) * SecondUs).ToDateTimeOffset().UtcDateTime,

@@ -6,9 +6,15 @@ using OrleansPbft.Observation.Rates;
 
 namespace OrleansPbft.Observation.Timelines;
 
-/// <summary>Keeps the timelines of one replica: one for each recent slot, view change and checkpoint. Spans, metrics and diagrams come from them.</summary>
-/// <remarks>The replica's loop writes them, and so do the threads that send for it. The HTTP API reads copies. One lock guards them all, and is held
-/// only briefly. All memory is allocated at the start. Inputs are authentic but may be lies, so each is recorded under the name of its sender.</remarks>
+/// <summary>
+/// Keeps the timelines of one replica: one for each recent slot, view change and checkpoint. Spans, metrics and
+/// diagrams come from them.
+/// </summary>
+/// <remarks>
+/// The replica's loop writes them, and so do the threads that send for it. The HTTP API reads copies. One lock guards
+/// them all, and is held only briefly. All memory is allocated at the start. Inputs are authentic but may be lies, so
+/// each is recorded under the name of its sender.
+/// </remarks>
 internal sealed class ReplicaTimelines
 {
     /// <summary>How many of the newest slots are kept.</summary>
@@ -24,12 +30,14 @@ internal sealed class ReplicaTimelines
     private const int RequestsKept = 4096;
 
     // Results are compared by a hash of their first bytes. Hashing this many takes a few microseconds.
-    private const int HashedBytesMax = 4096;
+    private const int MaxHashedBytes = 4096;
 
     private readonly ClusterSize _cluster;
     private readonly int _checkpointInterval;
     private readonly ActivitySource _source;
-    private readonly TraceBudget _budget = new(TraceBudget.BatchesPerSecondMax); // guarded by _gate, as are all fields below
+
+    // Guarded by _gate, as are all fields below.
+    private readonly TraceBudget _budget = new(TraceBudget.MaxBatchesPerSecond);
     private readonly Lock _gate = new();
     private readonly TimelineRing<SlotTimeline> _slots;
     private readonly TimelineRing<ViewTimeline> _views;
@@ -42,7 +50,9 @@ internal sealed class ReplicaTimelines
     /// <summary>Allocates the timelines.</summary>
     /// <param name="replica">The replica that they belong to.</param>
     /// <param name="options">n, and K.</param>
-    /// <param name="forDiagrams">Whether to record messages and rates too. Otherwise there are only the times of phases, for spans and metrics.</param>
+    /// <param name="forDiagrams">
+    /// Whether to record messages and rates too. Otherwise there are only the times of phases, for spans and metrics.
+    /// </param>
     public ReplicaTimelines(ReplicaId replica, ProtocolOptions options, bool forDiagrams)
     {
         Replica = replica;
@@ -53,7 +63,8 @@ internal sealed class ReplicaTimelines
         _slots = new(SlotsKept, 1, () => new(replicas));
         _views = new(ViewChangesKept, 1, () => new(replicas));
         _checkpoints = new(CheckpointsKept, _checkpointInterval, () => new(replicas));
-        if (!forDiagrams) return;
+        if (!forDiagrams)
+            return;
         _requests = new(RequestsKept);
         Rates = new(replica, _gate);
     }
@@ -69,7 +80,8 @@ internal sealed class ReplicaTimelines
     {
         get
         {
-            lock (_gate) return _view;
+            lock (_gate)
+                return _view;
         }
     }
 
@@ -80,7 +92,8 @@ internal sealed class ReplicaTimelines
     public void OnArrived(in Arrival arrival, View view, SequenceNumber executed)
     {
         var kind = arrival.Input.Kind;
-        if (kind != InputKind.PrePrepare && (_requests is null || !IsNoted(kind))) return;
+        if (kind != InputKind.PrePrepare && (_requests is null || !IsNoted(kind)))
+            return;
         var at = arrival.At.Microseconds;
         lock (_gate)
         {
@@ -91,21 +104,30 @@ internal sealed class ReplicaTimelines
                 return;
             }
 
-            if (kind == InputKind.PrePrepare && !OnProposed(arrival.Input.PrePrepare, arrival.TraceParent, at)) return;
-            if (kind == InputKind.NewView && arrival.Input.NewView.Sender != _cluster.PrimaryOf(arrival.Input.NewView.View)) return;
-            if (_requests is null) return;
+            if (kind == InputKind.PrePrepare && !OnProposed(arrival.Input.PrePrepare, arrival.TraceParent, at))
+                return;
+            if (
+                kind == InputKind.NewView
+                && arrival.Input.NewView.Sender != _cluster.PrimaryOf(arrival.Input.NewView.View)
+            )
+                return;
+            if (_requests is null)
+                return;
             var (exchange, sender, about, content) = Find(arrival.Input);
-            if (_cluster.Contains(sender) && (sender != Replica || kind == InputKind.PrePrepare)) exchange?.Peers[sender.Index].OnArrived(at, about, content, arrival.Origin);
+            if (_cluster.Contains(sender) && (sender != Replica || kind == InputKind.PrePrepare))
+                exchange?.Peers[sender.Index].OnArrived(at, about, content, arrival.Origin);
         }
     }
 
     /// <summary>Records a message that is being sent to all others or to one.</summary>
     public void OnSent(in Effect effect, Instant now)
     {
-        if (_requests is null) return;
+        if (_requests is null)
+            return;
         var at = now.Microseconds;
         var message = effect.AsInput();
-        if (!IsNoted(message.Kind)) return;
+        if (!IsNoted(message.Kind))
+            return;
         lock (_gate)
         {
             if (message.Kind == InputKind.Request)
@@ -115,9 +137,13 @@ internal sealed class ReplicaTimelines
             }
 
             var (exchange, sender, about, content) = Find(message);
-            if (message.Kind == InputKind.Suspect && exchange?.Own.At > 0) return; // a later one renews a lease or gives the view up, and is no sign of a loss
-            if (effect.Kind == EffectKind.Broadcast) exchange?.Own.OnSent(at, about, content);
-            else if (sender == Replica || message.Kind == InputKind.PrePrepare) exchange?.Peers[effect.To.Index].OnResent(at);
+            // A later one renews a lease or gives the view up, and is no sign of a loss.
+            if (message.Kind == InputKind.Suspect && exchange?.Own.At > 0)
+                return;
+            if (effect.Kind == EffectKind.Broadcast)
+                exchange?.Own.OnSent(at, about, content);
+            else if (sender == Replica || message.Kind == InputKind.PrePrepare)
+                exchange?.Peers[effect.To.Index].OnResent(at);
         }
     }
 
@@ -130,14 +156,25 @@ internal sealed class ReplicaTimelines
     {
         lock (_gate)
         {
-            if (what.Kind == ProtocolEventKind.Executed) _executed = Math.Max(_executed, what.Sequence.Value);
+            if (what.Kind == ProtocolEventKind.Executed)
+                _executed = Math.Max(_executed, what.Sequence.Value);
 
-            // A restarted replica executes again what its journal has. Nothing else is known here about these slots, so a diagram is better without them.
-            var known = what.Kind == ProtocolEventKind.Executed ? _slots.Find(what.Sequence.Value) : _slots.At(what.Sequence.Value, _executed, isOwn: true);
-            if (known is not { ExecutedAt: 0 } slot) return null;
+            // A restarted replica executes again what its journal has. Nothing else is known here about these slots, so
+            // a diagram is better without them.
+            var known =
+                what.Kind == ProtocolEventKind.Executed
+                    ? _slots.Find(what.Sequence.Value)
+                    : _slots.At(what.Sequence.Value, _executed, isOwn: true);
+            if (known is not { ExecutedAt: 0 } slot)
+                return null;
             var phase = slot.OnPhaseEnded(what, execution, now.Microseconds);
-            if (phase.Began != 0) Rates?.AddPhase(what.Kind - ProtocolEventKind.PrePrepared, phase.Ended, phase.Ended - phase.Began);
-            if (_requests is not null && what is { Kind: ProtocolEventKind.Executed, Batch: { Requests.IsEmpty: false } batch }) OnExecuted(slot, batch, now.Microseconds);
+            if (phase.Began != 0)
+                Rates?.AddPhase(what.Kind - ProtocolEventKind.PrePrepared, phase.Ended, phase.Ended - phase.Began);
+            if (
+                _requests is not null
+                && what is { Kind: ProtocolEventKind.Executed, Batch: { Requests.IsEmpty: false } batch }
+            )
+                OnExecuted(slot, batch, now.Microseconds);
             return phase;
         }
     }
@@ -151,10 +188,13 @@ internal sealed class ReplicaTimelines
         {
             foreach (var reply in replies)
             {
-                if (_slots.Find(reply.Sequence.Value) is not { RepliedAt: 0 } slot) continue;
+                if (_slots.Find(reply.Sequence.Value) is not { RepliedAt: 0 } slot)
+                    continue;
                 (slot.RepliedAt, slot.ReplyFate) = (now.Microseconds, fate);
-                if (_requests is not null) slot.ReplyHash = HashOf(reply);
-                if (slot.Trace != default) (traced ??= []).Add(slot.PhaseBetween(slot.ExecutedAt, slot.RepliedAt));
+                if (_requests is not null)
+                    slot.ReplyHash = HashOf(reply);
+                if (slot.Trace != default)
+                    (traced ??= []).Add(slot.PhaseBetween(slot.ExecutedAt, slot.RepliedAt));
             }
         }
 
@@ -170,20 +210,26 @@ internal sealed class ReplicaTimelines
         lock (_gate)
         {
             _view = Math.Max(_view, what.View.Number);
-            var change = _views.At(key, _view) ?? new ViewTimeline(0); // the view is so old that it has no timeline any more
+            // The view is so old that it has no timeline any more.
+            var change = _views.At(key, _view) ?? new ViewTimeline(0);
             change.Touch(at);
             switch (what.Kind)
             {
                 case ProtocolEventKind.Suspected:
-                    change.Suspicion = (what.View.Number, (SuspicionCause)what.Amount, at); // the last suspicion counts, because earlier ones may have expired
+                    // The last suspicion counts, because earlier ones may have expired.
+                    change.Suspicion = (what.View.Number, (SuspicionCause)what.Amount, at);
                     break;
                 case ProtocolEventKind.ViewChangeStarted:
-                    // If others are further, the replica may skip views. Its suspicion of the view that it left is still the reason.
-                    if (_views.Find(_reportedView + 1) is { Suspicion.At: not 0 } suspected) change.Suspicion = suspected.Suspicion;
-                    if (change.StartedAt == 0) change.StartedAt = at;
+                    // If others are further, the replica may skip views. Its suspicion of the view that it left is
+                    // still the reason.
+                    if (_views.Find(_reportedView + 1) is { Suspicion.At: not 0 } suspected)
+                        change.Suspicion = suspected.Suspicion;
+                    if (change.StartedAt == 0)
+                        change.StartedAt = at;
                     break;
                 case ProtocolEventKind.ViewEntered:
-                    if (change.EnteredAt == 0) change.EnteredAt = at;
+                    if (change.EnteredAt == 0)
+                        change.EnteredAt = at;
                     break;
             }
 
@@ -197,19 +243,26 @@ internal sealed class ReplicaTimelines
     {
         lock (_gate)
         {
-            if (_checkpoints.At(sequence.Value, sequence.Value) is not { TakenAt: 0 } checkpoint) return;
+            if (_checkpoints.At(sequence.Value, sequence.Value) is not { TakenAt: 0 } checkpoint)
+                return;
             checkpoint.TakenAt = now.Microseconds;
             checkpoint.Touch(now.Microseconds);
         }
     }
 
     /// <summary>Records that a checkpoint became stable.</summary>
-    /// <returns>When the replica took it; null if it became stable before the replica reached it, or was stable already.</returns>
+    /// <returns>
+    /// When the replica took it; null if it became stable before the replica reached it, or was stable already.
+    /// </returns>
     public Instant? OnCheckpointStable(in ProtocolEvent what, Instant now)
     {
         lock (_gate)
         {
-            if (_checkpoints.At(what.Sequence.Value, Math.Max(_executed, what.Sequence.Value)) is not { StableAt: 0 } checkpoint) return null;
+            if (
+                _checkpoints.At(what.Sequence.Value, Math.Max(_executed, what.Sequence.Value))
+                is not { StableAt: 0 } checkpoint
+            )
+                return null;
             (checkpoint.StableAt, checkpoint.StableDigest) = (now.Microseconds, DigestStart.Of(what.Digest));
             checkpoint.Touch(now.Microseconds);
             return checkpoint.TakenAt == 0 ? null : new(checkpoint.TakenAt);
@@ -217,20 +270,26 @@ internal sealed class ReplicaTimelines
     }
 
     /// <summary>Adds links to the traced slots that are not executed yet.</summary>
-    public void AddLinksTo(List<ActivityLink> links, int linksMax)
+    public void AddLinksTo(List<ActivityLink> links, int maxLinks)
     {
         lock (_gate)
         {
             foreach (var slot in _slots.All)
             {
-                if (links.Count >= linksMax) return;
-                if (slot.Key > _executed && slot.Trace != default) links.Add(new(slot.Trace));
+                if (links.Count >= maxLinks)
+                    return;
+                if (slot.Key > _executed && slot.Trace != default)
+                    links.Add(new(slot.Trace));
             }
         }
     }
 
     /// <summary>Lists the slots, view changes and checkpoints that can be drawn, and when each began here.</summary>
-    public void CollectTo(List<(long Key, long Began)> slots, List<(long Key, long Began)> views, List<(long Key, long Began)> checkpoints)
+    public void CollectTo(
+        List<(long Key, long Began)> slots,
+        List<(long Key, long Began)> views,
+        List<(long Key, long Began)> checkpoints
+    )
     {
         lock (_gate)
         {
@@ -246,7 +305,8 @@ internal sealed class ReplicaTimelines
         lock (_gate)
         {
             var copy = _slots.Copy(sequence);
-            if (copy is { ExecutedAt: 0, Requests: > 0 }) copy.First = FindRequest(copy.First.Id);
+            if (copy is { ExecutedAt: 0, Requests: > 0 })
+                copy.First = FindRequest(copy.First.Id);
             return copy;
         }
     }
@@ -254,32 +314,47 @@ internal sealed class ReplicaTimelines
     /// <summary>Copies the timeline of the change to a view; null if there is none.</summary>
     public ViewTimeline? CopyView(long view)
     {
-        lock (_gate) return _views.Copy(view);
+        lock (_gate)
+            return _views.Copy(view);
     }
 
     /// <summary>Copies the timeline of a checkpoint; null if there is none.</summary>
     public CheckpointTimeline? CopyCheckpoint(long sequence)
     {
-        lock (_gate) return _checkpoints.Copy(sequence);
+        lock (_gate)
+            return _checkpoints.Copy(sequence);
     }
 
     /// <summary>Finds how a request reached this replica, if that is still remembered.</summary>
     public RequestArrival FindRequest(in RequestId id)
     {
-        lock (_gate) return _requests?.Find(id) ?? default;
+        lock (_gate)
+            return _requests?.Find(id) ?? default;
     }
 
-    private static bool IsNoted(InputKind kind) => kind is InputKind.Vote or InputKind.Request or InputKind.PrePrepare or InputKind.Checkpoint or InputKind.Suspect
-        or InputKind.ViewChange or InputKind.NewView;
+    private static bool IsNoted(InputKind kind) =>
+        kind
+            is InputKind.Vote
+                or InputKind.Request
+                or InputKind.PrePrepare
+                or InputKind.Checkpoint
+                or InputKind.Suspect
+                or InputKind.ViewChange
+                or InputKind.NewView;
 
-    /// <summary>Records a proposal. Refuses it if it is for another view, or not from the primary. So the primary of a later view cannot overwrite what
-    /// is known.</summary>
+    /// <summary>
+    /// Records a proposal. Refuses it if it is for another view, or not from the primary. So the primary of a later
+    /// view cannot overwrite what is known.
+    /// </summary>
     private bool OnProposed(PrePrepare proposal, string? traceParent, long at)
     {
-        if (proposal.View.Number != _view || proposal.Sender != _cluster.PrimaryOf(proposal.View)) return false;
-        if (_slots.At(proposal.Sequence.Value, _executed, isOwn: true) is not { } slot) return false;
+        if (proposal.View.Number != _view || proposal.Sender != _cluster.PrimaryOf(proposal.View))
+            return false;
+        if (_slots.At(proposal.Sequence.Value, _executed, isOwn: true) is not { } slot)
+            return false;
         var isRecorded = slot.OnProposed(_view, traceParent, at) && traceParent is not null && _source.HasListeners();
-        if (isRecorded && Spans.TryRead(traceParent, out var trace) && _budget.TryTake(at)) slot.Trace = trace;
+        if (isRecorded && Spans.TryRead(traceParent, out var trace) && _budget.TryTake(at))
+            slot.Trace = trace;
         return true;
     }
 
@@ -290,31 +365,55 @@ internal sealed class ReplicaTimelines
         foreach (var request in batch.Requests)
         {
             operations += request.Operations.Length;
-            if (_requests.Find(request.Id).ArrivedAt is var arrived and not 0) Rates!.AddRequest(at, at - arrived);
+            if (_requests.Find(request.Id).ArrivedAt is var arrived and not 0)
+                Rates!.AddRequest(at, at - arrived);
         }
 
         Rates!.AddBatch(slot.Key, at, batch.Requests.Length, operations);
     }
 
-    /// <summary>Finds where to record a message, with its sender, its view, and the first bytes of its digest or a hash of its content.</summary>
+    /// <summary>
+    /// Finds where to record a message, with its sender, its view, and the first bytes of its digest or a hash of its
+    /// content.
+    /// </summary>
     private (MessageExchange? Exchange, ReplicaId Sender, long View, ulong Content) Find(in Input message)
     {
         switch (message.Kind)
         {
             case InputKind.Vote:
                 var vote = message.Vote;
-                if (_slots.At(vote.Sequence.Value, _executed) is not { } slot || slot.IsOverBefore(vote.View.Number)) return default;
-                return (vote.Phase == VotePhase.Prepare ? slot.Prepares : slot.Commits, vote.Sender, vote.View.Number, DigestStart.Of(vote.Digest));
+                if (_slots.At(vote.Sequence.Value, _executed) is not { } slot || slot.IsOverBefore(vote.View.Number))
+                    return default;
+                return (
+                    vote.Phase == VotePhase.Prepare ? slot.Prepares : slot.Commits,
+                    vote.Sender,
+                    vote.View.Number,
+                    DigestStart.Of(vote.Digest)
+                );
             case InputKind.PrePrepare:
                 var proposal = message.PrePrepare;
-                if (_slots.At(proposal.Sequence.Value, _executed, isOwn: true) is not { } proposed || proposed.IsOverBefore(proposal.View.Number)) return default;
+                if (
+                    _slots.At(proposal.Sequence.Value, _executed, isOwn: true) is not { } proposed
+                    || proposed.IsOverBefore(proposal.View.Number)
+                )
+                    return default;
                 return (proposed.Proposals, proposal.Sender, proposal.View.Number, DigestStart.Of(proposal.Digest));
             case InputKind.Checkpoint when message.Checkpoint.Sequence.Value % _checkpointInterval == 0:
-                return (_checkpoints.At(message.Checkpoint.Sequence.Value, _executed)?.Checkpoints, message.Checkpoint.Sender, 0, DigestStart.Of(message.Checkpoint.Digest));
+                return (
+                    _checkpoints.At(message.Checkpoint.Sequence.Value, _executed)?.Checkpoints,
+                    message.Checkpoint.Sender,
+                    0,
+                    DigestStart.Of(message.Checkpoint.Digest)
+                );
             case InputKind.Suspect:
                 return (_views.At(message.Suspect.View.Number + 1, _view)?.Suspects, message.Suspect.Sender, 0, 0);
             case InputKind.ViewChange:
-                return (_views.At(message.ViewChange.View.Number, _view)?.ViewChanges, message.ViewChange.Sender, 0, ContentOf(message.ViewChange));
+                return (
+                    _views.At(message.ViewChange.View.Number, _view)?.ViewChanges,
+                    message.ViewChange.Sender,
+                    0,
+                    ContentOf(message.ViewChange)
+                );
             case InputKind.NewView:
                 return (_views.At(message.NewView.View.Number, _view)?.NewViews, message.NewView.Sender, 0, 0);
             default:
@@ -322,15 +421,19 @@ internal sealed class ReplicaTimelines
         }
     }
 
-    /// <summary>Hashes the content of a VIEW-CHANGE, to notice a replica that tells each peer something different. Hashes are comparable only within
-    /// this process.</summary>
+    /// <summary>
+    /// Hashes the content of a VIEW-CHANGE, to notice a replica that tells each peer something different. Hashes are
+    /// comparable only within this process.
+    /// </summary>
     private static ulong ContentOf(ViewChange viewChange)
     {
         var hash = new HashCode();
         hash.Add(viewChange.StableCheckpoint.Value);
-        foreach (var entry in viewChange.Prepared) hash.Add(entry);
+        foreach (var entry in viewChange.Prepared)
+            hash.Add(entry);
         hash.Add(viewChange.Prepared.Length);
-        foreach (var entry in viewChange.PrePrepared) hash.Add(entry);
+        foreach (var entry in viewChange.PrePrepared)
+            hash.Add(entry);
         return (uint)hash.ToHashCode() | (1UL << 32); // never 0, which means unknown
     }
 
@@ -339,7 +442,7 @@ internal sealed class ReplicaTimelines
         var hash = new HashCode();
         hash.Add(reply.Status);
         hash.Add(reply.Results.Length);
-        hash.AddBytes(reply.Results.Span[..Math.Min(reply.Results.Length, HashedBytesMax)]);
+        hash.AddBytes(reply.Results.Span[..Math.Min(reply.Results.Length, MaxHashedBytes)]);
         return hash.ToHashCode();
     }
 }

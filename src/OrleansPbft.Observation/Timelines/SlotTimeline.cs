@@ -4,16 +4,22 @@ using OrleansPbft.Hosting;
 
 namespace OrleansPbft.Observation.Timelines;
 
-/// <summary>The timeline of one sequence number at one replica. A later view replaces an earlier one, until the slot is executed.</summary>
+/// <summary>
+/// The timeline of one sequence number at one replica. A later view replaces an earlier one, until the slot is
+/// executed.
+/// </summary>
 /// <param name="replicas">n; 0 if no messages are recorded.</param>
 internal sealed class SlotTimeline(int replicas) : Timeline
 {
-    private const int OperationBytesMax = 160;
+    private const int MaxOperationBytes = 160;
 
-    private byte[] _operation = new byte[OperationBytesMax];
+    private byte[] _operation = new byte[MaxOperationBytes];
     private int _operationLength;
 
-    /// <summary>The PRE-PREPAREs. The primary records its own proposal as a received one too, because it comes from the leader beside the replica.</summary>
+    /// <summary>
+    /// The PRE-PREPAREs. The primary records its own proposal as a received one too, because it comes from the leader
+    /// beside the replica.
+    /// </summary>
     public MessageExchange Proposals { get; private set; } = new(replicas);
 
     /// <summary>The PREPAREs.</summary>
@@ -40,7 +46,9 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// <summary>When it was executed.</summary>
     public long ExecutedAt { get; set; }
 
-    /// <summary>When the first reply was sent, or would have been sent if the replica were not faulty on purpose.</summary>
+    /// <summary>
+    /// When the first reply was sent, or would have been sent if the replica were not faulty on purpose.
+    /// </summary>
     public long RepliedAt { get; set; }
 
     /// <summary>The first bytes of the digest that was accepted, and later committed.</summary>
@@ -64,16 +72,22 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// <summary>The trace context that came with the proposal; null for none.</summary>
     public string? TraceParent { get; set; }
 
-    /// <summary>The leader's span, which is the parent of the phases' spans; default if they are not recorded.</summary>
+    /// <summary>
+    /// The leader's span, which is the parent of the phases' spans; default if they are not recorded.
+    /// </summary>
     public ActivityContext Trace { get; set; }
 
     /// <summary>True if the slot was executed before this view, so that nothing of this view counts.</summary>
     public bool IsOverBefore(long view) => ExecutedAt != 0 && view > View;
 
-    /// <summary>Begins the first phase, when the primary's proposal arrives. Returns false for a copy, and for a proposal that comes too late.</summary>
+    /// <summary>
+    /// Begins the first phase, when the primary's proposal arrives. Returns false for a copy, and for a proposal that
+    /// comes too late.
+    /// </summary>
     public bool OnProposed(long view, string? traceParent, long at)
     {
-        if (ExecutedAt != 0 || (PhaseBeganAt != 0 && view <= View)) return false;
+        if (ExecutedAt != 0 || (PhaseBeganAt != 0 && view <= View))
+            return false;
         (View, PhaseBeganAt, TraceParent, Trace) = (view, at, traceParent, default);
         (PrePreparedAt, PreparedAt, CommittedAt) = (0, 0, 0);
         Touch(at);
@@ -88,10 +102,13 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     {
         // The phases before the execution ended when it began at the latest, even if they are reported later.
         var (began, ended) = (PhaseBeganAt, now);
-        if (execution != default && what.Kind == ProtocolEventKind.Executed) (began, ended) = execution;
-        else if (execution != default) ended = Math.Max(began, Math.Min(now, execution.Began));
+        if (execution != default && what.Kind == ProtocolEventKind.Executed)
+            (began, ended) = execution;
+        else if (execution != default)
+            ended = Math.Max(began, Math.Min(now, execution.Began));
 
-        if (what.Kind != ProtocolEventKind.Prepared) Digest = DigestStart.Of(what.Digest);
+        if (what.Kind != ProtocolEventKind.Prepared)
+            Digest = DigestStart.Of(what.Digest);
         switch (what.Kind)
         {
             case ProtocolEventKind.PrePrepared:
@@ -101,7 +118,8 @@ internal sealed class SlotTimeline(int replicas) : Timeline
                 PreparedAt = ended;
                 break;
             case ProtocolEventKind.Committed:
-                if (PrePreparedAt == 0) View = what.View.Number; // the votes of others alone committed it
+                if (PrePreparedAt == 0)
+                    View = what.View.Number; // the votes of others alone committed it
                 CommittedAt = ended;
                 break;
             case ProtocolEventKind.Executed:
@@ -114,9 +132,10 @@ internal sealed class SlotTimeline(int replicas) : Timeline
             Requests = batch.Requests.Length;
             if (Requests > 0)
             {
-                if (First.Id != batch.Requests[0].Id) First = new() { Id = batch.Requests[0].Id };
+                if (First.Id != batch.Requests[0].Id)
+                    First = new() { Id = batch.Requests[0].Id };
                 var operation = batch.Requests[0].Operations.FirstOrDefault().Span; // an opening has none
-                _operationLength = Math.Min(OperationBytesMax, operation.Length);
+                _operationLength = Math.Min(MaxOperationBytes, operation.Length);
                 operation[.._operationLength].CopyTo(_operation);
             }
         }
@@ -132,7 +151,12 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     public override Timeline Copy()
     {
         var copy = (SlotTimeline)base.Copy();
-        (copy.Proposals, copy.Prepares, copy.Commits, copy._operation) = (Proposals.Copy(), Prepares.Copy(), Commits.Copy(), [.. _operation]);
+        (copy.Proposals, copy.Prepares, copy.Commits, copy._operation) = (
+            Proposals.Copy(),
+            Prepares.Copy(),
+            Commits.Copy(),
+            [.. _operation]
+        );
         return copy;
     }
 
@@ -148,11 +172,21 @@ internal sealed class SlotTimeline(int replicas) : Timeline
 }
 
 /// <summary>How long a slot was in a phase.</summary>
-/// <param name="Trace">The leader's span, which is the parent of the phase's span; default if it is not recorded.</param>
+/// <param name="Trace">
+/// The leader's span, which is the parent of the phase's span; default if it is not recorded.
+/// </param>
 /// <param name="View">v.</param>
 /// <param name="Sequence">n.</param>
 /// <param name="Digest">The first bytes of the batch's digest.</param>
 /// <param name="BatchSize">How many requests the batch holds.</param>
 /// <param name="Began">When it began, in microseconds since 1970; 0 if that is not known.</param>
 /// <param name="Ended">When it ended.</param>
-internal readonly record struct SlotPhase(ActivityContext Trace, long View, long Sequence, ulong Digest, int BatchSize, long Began, long Ended);
+internal readonly record struct SlotPhase(
+    ActivityContext Trace,
+    long View,
+    long Sequence,
+    ulong Digest,
+    int BatchSize,
+    long Began,
+    long Ended
+);

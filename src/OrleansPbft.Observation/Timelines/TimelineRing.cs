@@ -1,6 +1,9 @@
 namespace OrleansPbft.Observation.Timelines;
 
-/// <summary>What one replica saw and did for one slot, view change or checkpoint. Times are in microseconds since 1970; 0 means never.</summary>
+/// <summary>
+/// What one replica saw and did for one slot, view change or checkpoint. Times are in microseconds since 1970; 0 means
+/// never.
+/// </summary>
 internal abstract class Timeline
 {
     /// <summary>Its sequence number or view; 0 if the timeline is not in use.</summary>
@@ -19,7 +22,8 @@ internal abstract class Timeline
     /// <summary>Records that the replica itself worked on it.</summary>
     public void Touch(long at)
     {
-        if (BeganAt == 0) BeganAt = at;
+        if (BeganAt == 0)
+            BeganAt = at;
     }
 
     /// <summary>Makes a copy that can be read while the original changes.</summary>
@@ -29,7 +33,10 @@ internal abstract class Timeline
 }
 
 /// <summary>Keeps the newest timelines of one kind. They are made at the start and reused.</summary>
-/// <remarks>Peers may send messages about far later keys, truthfully or not. These can use at most half of the ring, so that half of the past stays.</remarks>
+/// <remarks>
+/// Peers may send messages about far later keys, truthfully or not. These can use at most half of the ring, so that
+/// half of the past stays.
+/// </remarks>
 /// <typeparam name="T">The kind of timeline.</typeparam>
 /// <param name="capacity">How many are kept; a power of two.</param>
 /// <param name="step">The distance from one key to the next.</param>
@@ -45,20 +52,26 @@ internal sealed class TimelineRing<T>(int capacity, long step, Func<T> create)
     /// <summary>Gets the timeline of a key, or begins one; null if the key is too old or too far ahead.</summary>
     /// <param name="key">A multiple of the step, 1 or more.</param>
     /// <param name="reached">The last key that the replica itself has reached.</param>
-    /// <param name="isOwn">Whether the replica itself works on the key. The key may then be a whole ring ahead, because a replica's log window can be
-    /// that long.</param>
+    /// <param name="isOwn">
+    /// Whether the replica itself works on the key. The key may then be a whole ring ahead, because a replica's log
+    /// window can be that long.
+    /// </param>
     public T? At(long key, long reached, bool isOwn = false)
     {
-        if (key < 1) return null;
+        if (key < 1)
+            return null;
         var timeline = _timelines[PlaceOf(key)];
-        if (timeline.Key == key) return timeline;
-        if (timeline.Key > key || key > reached + (step * _timelines.Length / (isOwn ? 1 : 2))) return null;
+        if (timeline.Key == key)
+            return timeline;
+        if (timeline.Key > key || key > reached + (step * _timelines.Length / (isOwn ? 1 : 2)))
+            return null;
         timeline.Reuse(key);
         return timeline;
     }
 
     /// <summary>Finds the timeline of a key; null if there is none.</summary>
-    public T? Find(long key) => key >= 1 && _timelines[PlaceOf(key)] is var timeline && timeline.Key == key ? timeline : null;
+    public T? Find(long key) =>
+        key >= 1 && _timelines[PlaceOf(key)] is var timeline && timeline.Key == key ? timeline : null;
 
     /// <summary>Copies the timeline of a key; null if there is none.</summary>
     public T? Copy(long key) => (T?)Find(key)?.Copy();
@@ -68,7 +81,8 @@ internal sealed class TimelineRing<T>(int capacity, long step, Func<T> create)
     {
         foreach (var timeline in _timelines)
         {
-            if (timeline is { Key: > 0, BeganAt: > 0 }) found.Add((timeline.Key, timeline.BeganAt));
+            if (timeline is { Key: > 0, BeganAt: > 0 })
+                found.Add((timeline.Key, timeline.BeganAt));
         }
     }
 

@@ -24,9 +24,14 @@ internal sealed class ViewTimeline(int replicas) : Timeline
     /// <summary>The NEW-VIEW, under its sender, and when this replica showed it to peers.</summary>
     public MessageExchange NewViews { get; private set; } = new(replicas);
 
-    /// <summary>Why the replica changed views, for metrics and spans. This is its own suspicion, or Joined if it followed f + 1 others. It is Shown if
-    /// the replica missed the change and was shown the new view.</summary>
-    public string Cause => StartedAt == 0 ? "Shown" : Suspicion.At == 0 ? "Joined" : Suspicion.Cause.ToString();
+    /// <summary>
+    /// Why the replica changed views, for metrics and spans. This is its own suspicion, or Joined if it followed f + 1
+    /// others. It is Shown if the replica missed the change and was shown the new view.
+    /// </summary>
+    public string Cause =>
+        StartedAt == 0 ? "Shown"
+        : Suspicion.At == 0 ? "Joined"
+        : Suspicion.Cause.ToString();
 
     public override Timeline Copy()
     {

@@ -5,8 +5,10 @@ using OrleansPbft.Observation.Timelines;
 
 namespace OrleansPbft.Observation.Tracing;
 
-/// <summary>Writes the spans of a slot when their phases are over. A phase takes many turns of the loop, and an open activity would leak into other
-/// work in between.</summary>
+/// <summary>
+/// Writes the spans of a slot when their phases are over. A phase takes many turns of the loop, and an open activity
+/// would leak into other work in between.
+/// </summary>
 internal static class SlotSpans
 {
     /// <summary>Writes a span; returns null if nobody records it.</summary>
@@ -15,10 +17,24 @@ internal static class SlotSpans
     /// <param name="kind">How it relates to its parent.</param>
     /// <param name="phase">Its parent, its times and its tags.</param>
     /// <param name="links">Links to related spans.</param>
-    public static Activity? Write(ReplicaId replica, string name, ActivityKind kind, in SlotPhase phase, ActivityLink[]? links = null)
+    public static Activity? Write(
+        ReplicaId replica,
+        string name,
+        ActivityKind kind,
+        in SlotPhase phase,
+        ActivityLink[]? links = null
+    )
     {
-        var span = Spans.Begin(PbftTelemetry.SourceOf(replica), name, kind, phase.Trace, new Instant(phase.Began).ToDateTimeOffset(), links);
-        if (span is null) return null;
+        var span = Spans.Begin(
+            PbftTelemetry.SourceOf(replica),
+            name,
+            kind,
+            phase.Trace,
+            new Instant(phase.Began).ToDateTimeOffset(),
+            links
+        );
+        if (span is null)
+            return null;
         span.SetTag(PbftTelemetry.Replica, replica.Index);
         span.SetTag(PbftTelemetry.View, phase.View);
         span.SetTag(PbftTelemetry.Sequence, phase.Sequence);

@@ -6,10 +6,15 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Observation.Tracing;
 
-/// <summary>Computes the ids of traces that all replicas share. Each replica computes the same id, so nobody has to send it.</summary>
+/// <summary>
+/// Computes the ids of traces that all replicas share. Each replica computes the same id, so nobody has to send it.
+/// </summary>
 internal static class TraceIds
 {
-    /// <summary>Computes the id for something that a cluster does once for each number, such as the change to a view or a checkpoint.</summary>
+    /// <summary>
+    /// Computes the id for something that a cluster does once for each number, such as the change to a view or a
+    /// checkpoint.
+    /// </summary>
     public static ActivityTraceId Of(ClusterId cluster, string what, long number)
     {
         Span<byte> input = stackalloc byte[128];

@@ -5,7 +5,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Refuses a time without an offset. JSON would give it that of the machine, which differs between replicas.</summary>
+/// <summary>
+/// Refuses a time without an offset. JSON would give it that of the machine, which differs between replicas.
+/// </summary>
 internal sealed class OffsetRequired : JsonConverter<DateTimeOffset>
 {
     private const int DateChars = 10; // the date has hyphens, too
@@ -15,14 +17,23 @@ internal sealed class OffsetRequired : JsonConverter<DateTimeOffset>
     public override DateTimeOffset Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
         HasOffset(reader.GetString()) ? reader.GetDateTimeOffset() : throw Refusal();
 
-    public override DateTimeOffset ReadAsPropertyName(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
-        HasOffset(reader.GetString()) ? Usual.ReadAsPropertyName(ref reader, typeToConvert, options) : throw Refusal();
+    public override DateTimeOffset ReadAsPropertyName(
+        ref Utf8JsonReader reader,
+        Type typeToConvert,
+        JsonSerializerOptions options
+    ) => HasOffset(reader.GetString()) ? Usual.ReadAsPropertyName(ref reader, typeToConvert, options) : throw Refusal();
 
-    public override void Write(Utf8JsonWriter writer, DateTimeOffset value, JsonSerializerOptions options) => writer.WriteStringValue(value);
+    public override void Write(Utf8JsonWriter writer, DateTimeOffset value, JsonSerializerOptions options) =>
+        writer.WriteStringValue(value);
 
-    public override void WriteAsPropertyName(Utf8JsonWriter writer, DateTimeOffset value, JsonSerializerOptions options) => Usual.WriteAsPropertyName(writer, value, options);
+    public override void WriteAsPropertyName(
+        Utf8JsonWriter writer,
+        DateTimeOffset value,
+        JsonSerializerOptions options
+    ) => Usual.WriteAsPropertyName(writer, value, options);
 
-    private static bool HasOffset(string? time) => time?.Length > DateChars && time.AsSpan(DateChars).ContainsAny("Z+-");
+    private static bool HasOffset(string? time) =>
+        time?.Length > DateChars && time.AsSpan(DateChars).ContainsAny("Z+-");
 
     private static OperationRejectedException Refusal() => new("A time needs an offset, such as 2030-12-31T00:00:00Z.");
 }

@@ -7,10 +7,11 @@ namespace OrleansPbft.Services;
 /// <summary>A map from byte strings to byte strings, in the order of the keys' bytes. It has an incremental
 /// Merkle tree and transactions. Not thread-safe.</summary>
 /// <remarks>
-/// <para>Every write takes the next revision, which becomes the entry's version. Revisions are never reused, not even after deletions, so a version
-/// always names the same value. A transaction can be taken back as a whole.</para>
-/// <para>Every replica executes every write, so a write does only what cannot wait: it looks up the key, keeps the value, and notes that the entry
-/// changed. Nothing is hashed until <see cref="State"/> is read. The order of keys changes only when a key is added or deleted.</para>
+/// <para>Every write takes the next revision, which becomes the entry's version. Revisions are never reused, not even
+/// after deletions, so a version always names the same value. A transaction can be taken back as a whole.</para>
+/// <para>Every replica executes every write, so a write does only what cannot wait: it looks up the key, keeps the
+/// value, and notes that the entry changed. Nothing is hashed until <see cref="State"/> is read. The order of keys
+/// changes only when a key is added or deleted.</para>
 /// </remarks>
 internal sealed class OrderedStore
 {
@@ -50,16 +51,20 @@ internal sealed class OrderedStore
     public Digest Root => State.Root;
 
     /// <summary>The entry at <paramref name="key"/>, or null.</summary>
-    public StoreEntry? Find(ReadOnlySpan<byte> key) => _byKey.TryGetValue(key, out var entry) && entry.IsPresent ? entry : null;
+    public StoreEntry? Find(ReadOnlySpan<byte> key) =>
+        _byKey.TryGetValue(key, out var entry) && entry.IsPresent ? entry : null;
 
     /// <summary>The entries whose keys are at or after <paramref name="from"/>, in order.</summary>
     public IEnumerable<StoreEntry> From(ReadOnlySpan<byte> from)
     {
-        if (_order.Max is not { } last || from.SequenceCompareTo(last.KeyArray) > 0) return [];
+        if (_order.Max is not { } last || from.SequenceCompareTo(last.KeyArray) > 0)
+            return [];
         return _order.GetViewBetween(new(from.ToArray()), last);
     }
 
-    /// <summary>Writes <paramref name="value"/> at <paramref name="key"/>, and returns the entry. Both are copied.</summary>
+    /// <summary>
+    /// Writes <paramref name="value"/> at <paramref name="key"/>, and returns the entry. Both are copied.
+    /// </summary>
     public StoreEntry Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         if (!_byKey.TryGetValue(key, out var entry))
@@ -73,10 +78,13 @@ internal sealed class OrderedStore
         return entry;
     }
 
-    /// <summary>Deletes the entry at <paramref name="key"/>, and returns the version it had. Null if there is none.</summary>
+    /// <summary>
+    /// Deletes the entry at <paramref name="key"/>, and returns the version it had. Null if there is none.
+    /// </summary>
     public long? Delete(ReadOnlySpan<byte> key)
     {
-        if (Find(key) is not { } entry) return null;
+        if (Find(key) is not { } entry)
+            return null;
         var version = entry.Version;
         Revision++;
         Remember(entry);
@@ -84,7 +92,9 @@ internal sealed class OrderedStore
         return version;
     }
 
-    /// <summary>Starts a transaction. <see cref="Rollback"/> can take back everything that is written from here on.</summary>
+    /// <summary>
+    /// Starts a transaction. <see cref="Rollback"/> can take back everything that is written from here on.
+    /// </summary>
     public void Begin()
     {
         _undo.Clear();
@@ -102,28 +112,34 @@ internal sealed class OrderedStore
     /// <summary>Ends the transaction and takes back its changes.</summary>
     public void Rollback()
     {
-        while (_undo.TryPop(out var change)) Become(change.Entry, change.ValueBefore, change.VersionBefore);
+        while (_undo.TryPop(out var change))
+            Become(change.Entry, change.ValueBefore, change.VersionBefore);
         Revision = _revisionBefore;
         _inTransaction = false;
     }
 
-    /// <summary>Replaces the contents with those of <paramref name="state"/>, which belongs to this store from then on.</summary>
+    /// <summary>
+    /// Replaces the contents with those of <paramref name="state"/>, which belongs to this store from then on.
+    /// </summary>
     /// <returns>False if it is not the state of a store. Then nothing changes.</returns>
     public bool Restore(StateTree state)
     {
         ArgumentNullException.ThrowIfNull(state);
-        if (state.Header.Length != sizeof(long)) return false;
+        if (state.Header.Length != sizeof(long))
+            return false;
         var revision = BinaryPrimitives.ReadInt64LittleEndian(state.Header);
         var entries = new List<StoreEntry>(state.Count);
         foreach (var entry in state.Entries)
         {
-            if (entry.Version < 1 || entry.Version > revision) return false;
+            if (entry.Version < 1 || entry.Version > revision)
+                return false;
             entries.Add(new(entry));
         }
 
         _entries.Clear();
         _entries.EnsureCapacity(entries.Count);
-        foreach (var entry in entries) _entries.Add(entry.KeyArray, entry);
+        foreach (var entry in entries)
+            _entries.Add(entry.KeyArray, entry);
         _order = new(entries, ByKey.Instance);
         _dirty.Clear();
         _undo.Clear();
@@ -133,7 +149,9 @@ internal sealed class OrderedStore
         return true;
     }
 
-    /// <summary>Drops all digests, so that <see cref="State"/> is computed from the keys and values as they are now.</summary>
+    /// <summary>
+    /// Drops all digests, so that <see cref="State"/> is computed from the keys and values as they are now.
+    /// </summary>
     public void Rehash()
     {
         _tree = new();
@@ -152,8 +170,10 @@ internal sealed class OrderedStore
         entry.Become(value, version);
         if (entry.IsPresent != wasPresent)
         {
-            if (wasPresent) _order.Remove(entry);
-            else _order.Add(entry);
+            if (wasPresent)
+                _order.Remove(entry);
+            else
+                _order.Add(entry);
         }
 
         MarkDirty(entry);
@@ -161,14 +181,16 @@ internal sealed class OrderedStore
 
     private void MarkDirty(StoreEntry entry)
     {
-        if (entry.IsDirty) return;
+        if (entry.IsDirty)
+            return;
         entry.IsDirty = true;
         _dirty.Add(entry);
     }
 
     private void Remember(StoreEntry entry)
     {
-        if (_inTransaction) _undo.Push(new(entry, entry.ValueArray, entry.Version));
+        if (_inTransaction)
+            _undo.Push(new(entry, entry.ValueArray, entry.Version));
     }
 
     private void DigestWhatChanged()
@@ -182,7 +204,8 @@ internal sealed class OrderedStore
             }
             else
             {
-                if (entry.KeyDigest is { } key) _tree.Remove(key);
+                if (entry.KeyDigest is { } key)
+                    _tree.Remove(key);
                 if (_inTransaction)
                 {
                     _dirty[kept++] = entry; // a rollback may bring it back
@@ -219,8 +242,9 @@ internal sealed class OrderedStore
 
         public int GetHashCode(ReadOnlySpan<byte> alternate)
         {
-            // Hashed like strings, with a secret of this process, because clients choose the keys and must not be able to choose collisions. The hash
-            // serves only look-ups, never an order, so replicas with different secrets still behave the same.
+            // Hashed like strings, with a secret of this process, because clients choose the keys and must not be able
+            // to choose collisions. The hash serves only look-ups, never an order, so replicas with different secrets
+            // still behave the same.
             var hash = string.GetHashCode(MemoryMarshal.Cast<byte, char>(alternate));
             return alternate.Length % sizeof(char) == 0 ? hash : unchecked((hash * 257) + alternate[^1]);
         }

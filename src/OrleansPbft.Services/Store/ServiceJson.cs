@@ -10,10 +10,16 @@ internal static class ServiceJson
     /// <summary>For commands, arguments and results.</summary>
     public static JsonSerializerOptions Messages { get; } = Create(new());
 
-    /// <summary>For the state. It leaves out computed properties, so everything that is stored is data, and the next version may compute them otherwise.</summary>
+    /// <summary>
+    /// For the state. It leaves out computed properties, so everything that is stored is data, and the next version may
+    /// compute them otherwise.
+    /// </summary>
     public static JsonSerializerOptions Stored { get; } = Create(new() { Modifiers = { RemoveComputed } });
 
-    /// <summary>Writes like <see cref="Stored"/>, but also a new state whose members are still null. It is only for comparing states.</summary>
+    /// <summary>
+    /// Writes like <see cref="Stored"/>, but also a new state whose members are still null. It is only for comparing
+    /// states.
+    /// </summary>
     public static JsonSerializerOptions Compared { get; } = new(Stored) { RespectNullableAnnotations = false };
 
     private static JsonSerializerOptions Create(DefaultJsonTypeInfoResolver resolver)
@@ -22,7 +28,7 @@ internal static class ServiceJson
         {
             AllowDuplicateProperties = false,
             Converters = { new JsonStringEnumConverter(), new OffsetRequired() },
-            MaxDepth = LimitedJson.DepthMax,
+            MaxDepth = LimitedJson.MaxDepth,
             NumberHandling = JsonNumberHandling.Strict,
             PropertyNameCaseInsensitive = false,
             RespectNullableAnnotations = true,
@@ -37,11 +43,15 @@ internal static class ServiceJson
 
     private static void RemoveComputed(JsonTypeInfo type)
     {
-        if (type.Kind != JsonTypeInfoKind.Object) return;
+        if (type.Kind != JsonTypeInfoKind.Object)
+            return;
         foreach (var property in type.Properties.ToArray())
         {
-            var isFilledInPlace = (property.ObjectCreationHandling ?? type.PreferredPropertyObjectCreationHandling) == JsonObjectCreationHandling.Populate;
-            if (property is { Set: null, AssociatedParameter: null } && !isFilledInPlace) type.Properties.Remove(property);
+            var isFilledInPlace =
+                (property.ObjectCreationHandling ?? type.PreferredPropertyObjectCreationHandling)
+                == JsonObjectCreationHandling.Populate;
+            if (property is { Set: null, AssociatedParameter: null } && !isFilledInPlace)
+                type.Properties.Remove(property);
         }
     }
 }

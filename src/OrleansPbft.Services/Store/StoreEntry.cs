@@ -3,14 +3,18 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>One entry of an <see cref="OrderedStore"/> in its current state. The next write at its key changes it.</summary>
+/// <summary>
+/// One entry of an <see cref="OrderedStore"/> in its current state. The next write at its key changes it.
+/// </summary>
 internal sealed class StoreEntry
 {
     private byte[] _value = [];
 
     internal StoreEntry(byte[] key) => KeyArray = key;
 
-    /// <summary>Makes an entry from its <paramref name="state"/>. They share arrays, which neither of them ever changes.</summary>
+    /// <summary>
+    /// Makes an entry from its <paramref name="state"/>. They share arrays, which neither of them ever changes.
+    /// </summary>
     internal StoreEntry(StateEntry state)
         : this(ImmutableCollectionsMarshal.AsArray(state.Key)!)
     {
@@ -31,13 +35,17 @@ internal sealed class StoreEntry
 
     internal byte[] ValueArray => _value;
 
-    /// <summary>True if the entry is in the store. A deleted one is kept until the next root, which has to leave it out.</summary>
+    /// <summary>
+    /// True if the entry is in the store. A deleted one is kept until the next root, which has to leave it out.
+    /// </summary>
     internal bool IsPresent => Version > 0;
 
     /// <summary>True if the entry changed since the last root.</summary>
     internal bool IsDirty { get; set; }
 
-    /// <summary>The digest of the key. It never changes, so it is kept. Null until the first root that covers the entry.</summary>
+    /// <summary>
+    /// The digest of the key. It never changes, so it is kept. Null until the first root that covers the entry.
+    /// </summary>
     internal Digest? KeyDigest { get; set; }
 
     internal void Become(byte[] value, long version)
@@ -50,6 +58,11 @@ internal sealed class StoreEntry
     internal StateEntry ToState()
     {
         var key = KeyDigest ??= Digest.Of(KeyArray);
-        return new(ImmutableCollectionsMarshal.AsImmutableArray(KeyArray), Version, ImmutableCollectionsMarshal.AsImmutableArray(_value), key);
+        return new(
+            ImmutableCollectionsMarshal.AsImmutableArray(KeyArray),
+            Version,
+            ImmutableCollectionsMarshal.AsImmutableArray(_value),
+            key
+        );
     }
 }

@@ -6,7 +6,12 @@ namespace OrleansPbft.Silo.Api;
 
 /// <summary>Asks the replicas for their status: all of them, or in a federation only this silo's own.
 /// A replica that does not answer in time is reported as silent.</summary>
-internal sealed class ClusterStatus(PbftCluster cluster, IGrainFactory grains, IOptions<PbftOptions> options, TimeProvider time)
+internal sealed class ClusterStatus(
+    PbftCluster cluster,
+    IGrainFactory grains,
+    IOptions<PbftOptions> options,
+    TimeProvider time
+)
 {
     /// <summary>The state of a replica that does not answer.</summary>
     public const string Silent = "Silent";
@@ -20,8 +25,13 @@ internal sealed class ClusterStatus(PbftCluster cluster, IGrainFactory grains, I
         var size = cluster.Options.Cluster;
         var replicas = await Task.WhenAll(cluster.Callable.Select(id => ReadAsync(id.Index, cancellationToken)));
 
-        // f + 1 replicas have reached this view, so a correct one has. A single replica is believed, because it is this silo's own.
-        var views = replicas.Where(static replica => replica.State != Silent).Select(static replica => replica.View).OrderDescending().ToArray();
+        // f + 1 replicas have reached this view, so a correct one has. A single replica is believed, because it is this
+        // silo's own.
+        var views = replicas
+            .Where(static replica => replica.State != Silent)
+            .Select(static replica => replica.View)
+            .OrderDescending()
+            .ToArray();
         var needed = cluster.Callable.Length == 1 ? 0 : size.MaxFaulty;
         var view = new Core.View(views.Length > needed ? views[needed] : 0);
         return new()
@@ -43,16 +53,40 @@ internal sealed class ClusterStatus(PbftCluster cluster, IGrainFactory grains, I
 
     /// <summary>Asks one replica.</summary>
     public async Task<ReplicaStatusDocument> ReadAsync(int id, CancellationToken cancellationToken) =>
-        await grains.AskAsync<ReplicaStatusDocument>(id, async replica => await replica.GetStatus(), AnswerTimeout, time, cancellationToken)
-            ?? new() { Id = id, State = Silent, View = 0, LastExecuted = 0, StableCheckpoint = 0, StateDigest = "", Pending = 0, InFlight = 0 };
+        await grains.AskAsync<ReplicaStatusDocument>(
+            id,
+            async replica => await replica.GetStatus(),
+            AnswerTimeout,
+            time,
+            cancellationToken
+        )
+        ?? new()
+        {
+            Id = id,
+            State = Silent,
+            View = 0,
+            LastExecuted = 0,
+            StableCheckpoint = 0,
+            StateDigest = "",
+            Pending = 0,
+            InFlight = 0,
+        };
 }
 
 /// <summary>Asks replicas that may not answer.</summary>
 internal static class ReplicaQuestions
 {
-    /// <summary>Asks one replica. Returns null if it does not answer in time, for example because its silo is gone.</summary>
+    /// <summary>
+    /// Asks one replica. Returns null if it does not answer in time, for example because its silo is gone.
+    /// </summary>
     public static async Task<T?> AskAsync<T>(
-        this IGrainFactory grains, int replica, Func<IReplicaGrain, Task<T?>> ask, TimeSpan timeout, TimeProvider time, CancellationToken cancellationToken)
+        this IGrainFactory grains,
+        int replica,
+        Func<IReplicaGrain, Task<T?>> ask,
+        TimeSpan timeout,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
         where T : class
     {
         try

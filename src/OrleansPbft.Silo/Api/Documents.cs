@@ -4,13 +4,18 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Silo.Api;
 
-/// <summary>The members that every answer of the replicated service has: how and where the replicas agreed on it.</summary>
+/// <summary>
+/// The members that every answer of the replicated service has: how and where the replicas agreed on it.
+/// </summary>
 internal abstract record Agreed
 {
     /// <summary>The view that the cluster was in.</summary>
     public long View { get; set; }
 
-    /// <summary>The sequence number at which the operation was executed. For a quorum read: the last one whose effects the answer includes.</summary>
+    /// <summary>
+    /// The sequence number at which the operation was executed. For a quorum read: the last one whose effects the
+    /// answer includes.
+    /// </summary>
     public long Sequence { get; set; }
 
     /// <summary>The f + 1 or more replicas that gave equal answers.</summary>
@@ -122,7 +127,9 @@ internal sealed record OperationRequest
     /// <summary>The name of the service; by default the cluster's first.</summary>
     public string? Service { get; init; }
 
-    /// <summary>The command as JSON, for services that derive from StateMachine. Give this, or <see cref="Operation"/>.</summary>
+    /// <summary>
+    /// The command as JSON, for services that derive from StateMachine. Give this, or <see cref="Operation"/>.
+    /// </summary>
     public JsonElement? Command { get; init; }
 
     /// <summary>The operation in the service's own encoding, in base64.</summary>
@@ -174,7 +181,8 @@ internal static class AgreedExtensions
     AllowDuplicateProperties = false,
     UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
     RespectNullableAnnotations = true,
-    RespectRequiredConstructorParameters = true)]
+    RespectRequiredConstructorParameters = true
+)]
 [JsonSerializable(typeof(PutRequest))]
 [JsonSerializable(typeof(IncrementRequest))]
 [JsonSerializable(typeof(OperationRequest))]

@@ -8,14 +8,17 @@ using OrleansPbft.Observation;
 
 namespace OrleansPbft.Silo.Api;
 
-/// <summary>Sends events to listeners, as server-sent events. The number of listeners is limited. There are no queues: each listener's stream reads the history
-/// at its own pace. A listener that does not read is disconnected.</summary>
+/// <summary>
+/// Sends events to listeners, as server-sent events. The number of listeners is limited. There are no queues: each
+/// listener's stream reads the history at its own pace. A listener that does not read is disconnected.
+/// </summary>
 internal sealed class EventStreams : IDisposable
 {
     // The most protocol events that are sent at a time.
-    private const int EventsAtOnceMax = 256;
+    private const int MaxEventsAtOnce = 256;
 
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250); // so status and trace are sent at most four times a second
+    // So status and trace are sent at most four times a second.
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan LiveInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan CommentInterval = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(10);
@@ -29,21 +32,38 @@ internal sealed class EventStreams : IDisposable
     private readonly int _most;
     private int _streams;
 
-    public EventStreams(ProtocolHistory history, ClusterStatus status, HttpOptions http, TimeProvider time, IHostApplicationLifetime lifetime)
+    public EventStreams(
+        ProtocolHistory history,
+        ClusterStatus status,
+        HttpOptions http,
+        TimeProvider time,
+        IHostApplicationLifetime lifetime
+    )
     {
         _history = history;
         _time = time;
         _stopping = lifetime.ApplicationStopping;
-        _most = http.EventStreamsMax;
-        _status = new(Interval, time, async () => Encode(await status.ReadAsync(_stopping), StatusJson.Default.StatusDocument));
-        _live = new(LiveInterval, time, () => Task.FromResult(Encode(history.Measure(), TraceJson.Default.LiveDocument)));
-        _trace = new(Interval, time, () => Task.FromResult(history.FindNewest() is { } newest ? Encode(newest, TraceJson.Default.TraceSummaryDocument) : []));
+        _most = http.MaxEventStreams;
+        _status = new(Interval, time, async () =>
+            Encode(await status.ReadAsync(_stopping), StatusJson.Default.StatusDocument)
+        );
+        _live = new(LiveInterval, time, () =>
+            Task.FromResult(Encode(history.Measure(), TraceJson.Default.LiveDocument))
+        );
+        _trace = new(Interval, time, () =>
+            Task.FromResult(
+                history.FindNewest() is { } newest ? Encode(newest, TraceJson.Default.TraceSummaryDocument) : []
+            )
+        );
     }
 
-    /// <summary>Admits a listener, who must call <see cref="Leave"/> at the end. Returns false if there are too many.</summary>
+    /// <summary>
+    /// Admits a listener, who must call <see cref="Leave"/> at the end. Returns false if there are too many.
+    /// </summary>
     public bool TryEnter()
     {
-        if (Interlocked.Increment(ref _streams) <= _most) return true;
+        if (Interlocked.Increment(ref _streams) <= _most)
+            return true;
         Leave();
         return false;
     }
@@ -57,7 +77,8 @@ internal sealed class EventStreams : IDisposable
         return ProblemMapper.Answer(
             StatusCodes.Status429TooManyRequests,
             "busy",
-            $"There are already {_most} listeners, the most that Pbft:Http:EventStreamsMax allows. Close one, or try again after the time in Retry-After.");
+            $"There are already {_most} listeners, the most that Pbft:Http:MaxEventStreams allows. Close one, or try again after the time in Retry-After."
+        );
     }
 
     /// <summary>Sends events to one listener, until it leaves, stops reading, or the silo stops.</summary>
@@ -66,16 +87,17 @@ internal sealed class EventStreams : IDisposable
     public async Task SendAsync(HttpContext context, long after)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, _stopping);
-        var listener = new Listener(after > _history.LastEvent ? 0 : after); // a number from before the silo's restart, so all events are new
+        // A number from before the silo's restart, so all events are new.
+        var listener = new Listener(after > _history.LastEvent ? 0 : after);
         using var timer = new PeriodicTimer(Interval, _time);
         try
         {
             do
             {
                 await GatherAsync(listener);
-                if (listener.Text.WrittenCount > 0) await WriteAsync(context, listener, ending.Token);
-            }
-            while (await timer.WaitForNextTickAsync(ending.Token));
+                if (listener.Text.WrittenCount > 0)
+                    await WriteAsync(context, listener, ending.Token);
+            } while (await timer.WaitForNextTickAsync(ending.Token));
         }
         catch (OperationCanceledException)
         {
@@ -98,19 +120,24 @@ internal sealed class EventStreams : IDisposable
     {
         var now = _time.GetTimestamp();
         var status = await _status.ReadAsync();
-        if (!ReferenceEquals(status, listener.Status)) listener.Add("status", listener.Status = status);
-        if (Listener.IsDue(ref listener.LiveAt, now, LiveInterval, _time)) listener.Add("live", await _live.ReadAsync());
-        foreach (var what in _history.EventsAfter(listener.Last, EventsAtOnceMax))
+        if (!ReferenceEquals(status, listener.Status))
+            listener.Add("status", listener.Status = status);
+        if (Listener.IsDue(ref listener.LiveAt, now, LiveInterval, _time))
+            listener.Add("live", await _live.ReadAsync());
+        foreach (var what in _history.EventsAfter(listener.Last, MaxEventsAtOnce))
         {
             listener.Add("protocol", Encode(what, TraceJson.Default.EventDocument), what.Id);
             listener.Last = what.Id;
         }
 
         var trace = await _trace.ReadAsync();
-        if (trace.Length > 0 && !ReferenceEquals(trace, listener.Trace)) listener.Add("trace", listener.Trace = trace);
+        if (trace.Length > 0 && !ReferenceEquals(trace, listener.Trace))
+            listener.Add("trace", listener.Trace = trace);
 
-        if (listener.Text.WrittenCount > 0) listener.ToldAt = now;
-        else if (Listener.IsDue(ref listener.ToldAt, now, CommentInterval, _time)) listener.Text.Write(": here\n\n"u8);
+        if (listener.Text.WrittenCount > 0)
+            listener.ToldAt = now;
+        else if (Listener.IsDue(ref listener.ToldAt, now, CommentInterval, _time))
+            listener.Text.Write(": here\n\n"u8);
     }
 
     private static async Task WriteAsync(HttpContext context, Listener listener, CancellationToken ending)
@@ -130,7 +157,8 @@ internal sealed class EventStreams : IDisposable
         }
     }
 
-    private static byte[] Encode<T>(T document, JsonTypeInfo<T> type) => JsonSerializer.SerializeToUtf8Bytes(document, type);
+    private static byte[] Encode<T>(T document, JsonTypeInfo<T> type) =>
+        JsonSerializer.SerializeToUtf8Bytes(document, type);
 
     /// <summary>What one listener has got so far.</summary>
     private sealed class Listener(long last)
@@ -149,7 +177,8 @@ internal sealed class EventStreams : IDisposable
 
         public static bool IsDue(ref long at, long now, TimeSpan interval, TimeProvider time)
         {
-            if (at != 0 && time.GetElapsedTime(at, now) < interval) return false;
+            if (at != 0 && time.GetElapsedTime(at, now) < interval)
+                return false;
             at = now;
             return true;
         }
@@ -158,7 +187,8 @@ internal sealed class EventStreams : IDisposable
         public void Add(string name, byte[] json, long? id = null)
         {
             Encoding.UTF8.GetBytes($"event: {name}\n", Text);
-            if (id is { } number) Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"id: {number}\n"), Text);
+            if (id is { } number)
+                Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"id: {number}\n"), Text);
             Text.Write("data: "u8);
             Text.Write(json);
             Text.Write("\n\n"u8);

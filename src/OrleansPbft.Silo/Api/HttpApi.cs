@@ -12,7 +12,9 @@ using OrleansPbft.Links;
 
 namespace OrleansPbft.Silo.Api;
 
-/// <summary>Adds the HTTP API to the host, with JSON, problem details for every error (RFC 9457), OpenAPI and health checks.</summary>
+/// <summary>
+/// Adds the HTTP API to the host, with JSON, problem details for every error (RFC 9457), OpenAPI and health checks.
+/// </summary>
 internal static class HttpApi
 {
     public const string OpenApiPath = "/openapi/v1.json";
@@ -24,12 +26,16 @@ internal static class HttpApi
 
     private const string ReadyTag = "ready";
 
-    /// <summary>The longest refused body that the server still reads to its end. A longer one closes the connection.</summary>
-    private const long DiscardedBytesMax = 16 << 20;
+    /// <summary>
+    /// The longest refused body that the server still reads to its end. A longer one closes the connection.
+    /// </summary>
+    private const long MaxDiscardedBytes = 16 << 20;
 
-    /// <summary>How much the server reads ahead on a connection. Strangers can fill this on every connection, so it is small, but the longest header
-    /// must fit.</summary>
-    private const int ReadAheadBytesMax = 64 << 10;
+    /// <summary>
+    /// How much the server reads ahead on a connection. Strangers can fill this on every connection, so it is small,
+    /// but the longest header must fit.
+    /// </summary>
+    private const int MaxReadAheadBytes = 64 << 10;
 
     public static void AddHttpApi(this WebApplicationBuilder builder, HttpOptions http, bool isFederation)
     {
@@ -37,11 +43,13 @@ internal static class HttpApi
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.AddServerHeader = false;
-            if (!isFederation) kestrel.ConfigureEndpointDefaults(endpoint => endpoint.UsePbftPlaces(http.ConnectionsMax)); // a federation sets up each endpoint itself
+            // A federation sets up each endpoint itself.
+            if (!isFederation)
+                kestrel.ConfigureEndpointDefaults(endpoint => endpoint.UsePbftPlaces(http.MaxConnections));
             kestrel.Limits.RequestHeadersTimeout = http.HeadersTimeout;
             kestrel.Limits.KeepAliveTimeout = http.KeepAliveTimeout;
         });
-        services.Configure<SocketTransportOptions>(static sockets => sockets.MaxReadBufferSize = ReadAheadBytesMax);
+        services.Configure<SocketTransportOptions>(static sockets => sockets.MaxReadBufferSize = MaxReadAheadBytes);
         services.ConfigureHttpJsonOptions(static json =>
         {
             json.SerializerOptions.TypeInfoResolverChain.Insert(0, ApiJson.Default);
@@ -49,23 +57,27 @@ internal static class HttpApi
             json.SerializerOptions.TypeInfoResolverChain.Insert(2, FaultJson.Default);
             json.SerializerOptions.TypeInfoResolverChain.Insert(3, TraceJson.Default);
             json.SerializerOptions.DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull;
-            json.SerializerOptions.UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow; // a misspelt ifVersion must not be ignored
+            // A misspelt ifVersion must not be ignored.
+            json.SerializerOptions.UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow;
             json.SerializerOptions.AllowDuplicateProperties = false;
             json.SerializerOptions.NumberHandling = JsonNumberHandling.Strict;
             json.SerializerOptions.RespectNullableAnnotations = true;
             json.SerializerOptions.RespectRequiredConstructorParameters = true;
         });
-        services.Configure<RouteHandlerOptions>(static routes => routes.ThrowOnBadRequest = true); // so that the answer has the reason
+        // So that the answer has the reason.
+        services.Configure<RouteHandlerOptions>(static routes => routes.ThrowOnBadRequest = true);
         services.AddProblemDetails(static problems => problems.CustomizeProblemDetails = ProblemMapper.Complete);
         services.AddExceptionHandler<ProblemMapper>();
-        services.AddOpenApi("v1", static openApi => openApi.AddDocumentTransformer(static (document, _, _) =>
-        {
-            document.Info.Title = "OrleansPbft";
-            document.Info.Version = SiloHost.Version;
-            document.Info.Description =
-                "A replicated service that stays correct even if f of n = 3f + 1 replicas are faulty. Every answer names the replicas that agreed on it.";
-            return Task.CompletedTask;
-        }));
+        services.AddOpenApi("v1", static openApi => openApi.AddDocumentTransformer(
+                static (document, _, _) =>
+                {
+                    document.Info.Title = "OrleansPbft";
+                    document.Info.Version = SiloHost.Version;
+                    document.Info.Description =
+                        "A replicated service that stays correct even if f of n = 3f + 1 replicas are faulty. Every answer names the replicas that agreed on it.";
+                    return Task.CompletedTask;
+                }
+            ));
         services.AddHealthChecks().AddCheck<QuorumHealthCheck>("quorum", tags: [ReadyTag]);
         services.AddRateLimiter(limiter => Limit(limiter, http));
         services.AddSingleton<ClusterStatus>();
@@ -81,10 +93,21 @@ internal static class HttpApi
         app.Use(RefuseTooLargeAsync);
         app.UseRateLimiter();
         app.MapOpenApi("/openapi/{documentName}.json");
-        app.MapHealthChecks(LivePath, new HealthCheckOptions { Predicate = static _ => false, ResponseWriter = QuorumHealthCheck.WriteAsync });
-        app.MapHealthChecks(ReadyPath, new HealthCheckOptions { Predicate = static check => check.Tags.Contains(ReadyTag), ResponseWriter = QuorumHealthCheck.WriteAsync });
+        app.MapHealthChecks(
+            LivePath,
+            new HealthCheckOptions { Predicate = static _ => false, ResponseWriter = QuorumHealthCheck.WriteAsync }
+        );
+        app.MapHealthChecks(
+            ReadyPath,
+            new HealthCheckOptions
+            {
+                Predicate = static check => check.Tags.Contains(ReadyTag),
+                ResponseWriter = QuorumHealthCheck.WriteAsync,
+            }
+        );
         var cluster = app.Services.GetRequiredService<PbftCluster>();
-        var api = app.MapGroup("").WithMetadata(new RequestSizeLimitAttribute(BodyBytesMax(cluster.Options.RequestBytesMax)));
+        var api = app.MapGroup("")
+            .WithMetadata(new RequestSizeLimitAttribute(MaxBodyBytes(cluster.Options.MaxRequestBytes)));
         api.MapClusterApi();
         api.MapFaultApi();
         api.MapTracesApi();
@@ -95,17 +118,33 @@ internal static class HttpApi
         api.MapGrainsApi();
     }
 
-    /// <summary>The longest body for a request of this size. Base64 makes it a third longer, and JSON escapes even more.</summary>
-    internal static long BodyBytesMax(int requestBytesMax) => (2L * requestBytesMax) + (64 << 10);
+    /// <summary>
+    /// The longest body for a request of this size. Base64 makes it a third longer, and JSON escapes even more.
+    /// </summary>
+    internal static long MaxBodyBytes(int maxRequestBytes) => (2L * maxRequestBytes) + (64 << 10);
 
     /// <summary>Refuses a body whose declared length is too large, but lets the server read it to its end.</summary>
-    /// <remarks>Otherwise the server would close the connection while the caller is still sending, and the caller might never see the answer.</remarks>
+    /// <remarks>
+    /// Otherwise the server would close the connection while the caller is still sending, and the caller might never
+    /// see the answer.
+    /// </remarks>
     private static Task RefuseTooLargeAsync(HttpContext context, RequestDelegate next)
     {
         var limit = context.Features.Get<IHttpMaxRequestBodySizeFeature>();
-        if (limit?.MaxRequestBodySize is not { } most || context.Request.ContentLength is not { } length || length <= most) return next(context);
-        if (length <= DiscardedBytesMax && !limit.IsReadOnly) limit.MaxRequestBodySize = DiscardedBytesMax;
-        return ProblemMapper.WriteAsync(context, StatusCodes.Status413PayloadTooLarge, "too-large", ProblemMapper.TooLarge);
+        if (
+            limit?.MaxRequestBodySize is not { } most
+            || context.Request.ContentLength is not { } length
+            || length <= most
+        )
+            return next(context);
+        if (length <= MaxDiscardedBytes && !limit.IsReadOnly)
+            limit.MaxRequestBodySize = MaxDiscardedBytes;
+        return ProblemMapper.WriteAsync(
+            context,
+            StatusCodes.Status413PayloadTooLarge,
+            "too-large",
+            ProblemMapper.TooLarge
+        );
     }
 
     private static void Limit(RateLimiterOptions limiter, HttpOptions http)
@@ -114,13 +153,19 @@ internal static class HttpApi
         limiter.OnRejected = static (rejected, _) =>
         {
             rejected.HttpContext.Response.Headers.RetryAfter = 1.ToString(CultureInfo.InvariantCulture);
-            return new(ProblemMapper.WriteAsync(
-                rejected.HttpContext,
-                StatusCodes.Status429TooManyRequests,
-                "busy",
-                "This silo already has the most operations under way that Pbft:Http:OperationsInFlightMax allows. Nothing was sent. Try again after the time in Retry-After."));
+            return new(
+                ProblemMapper.WriteAsync(
+                    rejected.HttpContext,
+                    StatusCodes.Status429TooManyRequests,
+                    "busy",
+                    "This silo already has the most operations under way that Pbft:Http:MaxOperationsInFlight allows. Nothing was sent. Try again after the time in Retry-After."
+                )
+            );
         };
-        limiter.AddPolicy(OperationsPolicy, context => RateLimitPartition.GetConcurrencyLimiter(
-            Caller.Of(context).IsOperator, _ => new() { PermitLimit = http.OperationsInFlightMax }));
+        limiter.AddPolicy(OperationsPolicy, context =>
+            RateLimitPartition.GetConcurrencyLimiter(Caller.Of(context).IsOperator, _ =>
+                new() { PermitLimit = http.MaxOperationsInFlight }
+            )
+        );
     }
 }

@@ -5,14 +5,19 @@ using Microsoft.AspNetCore.Http.Features;
 namespace OrleansPbft.Silo.Api;
 
 /// <summary>Reads the key of an entry from the request's path as it was sent.</summary>
-/// <remarks>The framework decodes the path, but leaves <c>%2F</c> and everything that is not UTF-8 encoded. So different keys would look the same.</remarks>
+/// <remarks>
+/// The framework decodes the path, but leaves <c>%2F</c> and everything that is not UTF-8 encoded. So different keys
+/// would look the same.
+/// </remarks>
 internal static class KeyInPath
 {
     private const string Prefix = "/v1/kv/";
 
     /// <summary>Reads the key.</summary>
     /// <param name="context">The request.</param>
-    /// <param name="routed">The key as the framework decoded it, for servers that do not keep the original path.</param>
+    /// <param name="routed">
+    /// The key as the framework decoded it, for servers that do not keep the original path.
+    /// </param>
     /// <exception cref="BadHttpRequestException">The key is not percent-encoded UTF-8.</exception>
     public static string Read(HttpContext context, string routed)
     {
@@ -24,11 +29,18 @@ internal static class KeyInPath
     internal static string Decode(string target)
     {
         var start = target.IndexOf(Prefix, StringComparison.OrdinalIgnoreCase);
-        if (start < 0) throw new BadHttpRequestException($"The path must be {Prefix} and the key, without any escapes before the key.");
-        if (HasDotSegments(target)) throw new BadHttpRequestException("The path has a segment '.' or '..'. For a key of that name use POST /v1/operations.");
+        if (start < 0)
+            throw new BadHttpRequestException(
+                $"The path must be {Prefix} and the key, without any escapes before the key."
+            );
+        if (HasDotSegments(target))
+            throw new BadHttpRequestException(
+                "The path has a segment '.' or '..'. For a key of that name use POST /v1/operations."
+            );
         var encoded = target.AsSpan(start + Prefix.Length);
         var end = encoded.IndexOfAny("/?#");
-        if (end >= 0) encoded = encoded[..end];
+        if (end >= 0)
+            encoded = encoded[..end];
 
         var bytes = new byte[Encoding.UTF8.GetMaxByteCount(encoded.Length)];
         var length = 0;
@@ -43,7 +55,9 @@ internal static class KeyInPath
             var digits = encoded[(i + 1)..];
             if (digits.Length < 2 || !char.IsAsciiHexDigit(digits[0]) || !char.IsAsciiHexDigit(digits[1]))
             {
-                throw new BadHttpRequestException("The key has a '%' that two hexadecimal digits do not follow. Write a percent sign as %25.");
+                throw new BadHttpRequestException(
+                    "The key has a '%' that two hexadecimal digits do not follow. Write a percent sign as %25."
+                );
             }
 
             bytes[length++] = Convert.FromHexString(digits[..2])[0];
@@ -51,17 +65,24 @@ internal static class KeyInPath
         }
 
         var key = bytes.AsSpan(0, length);
-        return Utf8.IsValid(key) ? Encoding.UTF8.GetString(key) : throw new BadHttpRequestException("The key is not UTF-8.");
+        return Utf8.IsValid(key)
+            ? Encoding.UTF8.GetString(key)
+            : throw new BadHttpRequestException("The key is not UTF-8.");
     }
 
-    /// <summary>True if the path has a segment <c>.</c> or <c>..</c>. A proxy in front of the silo could take that for another path.</summary>
+    /// <summary>
+    /// True if the path has a segment <c>.</c> or <c>..</c>. A proxy in front of the silo could take that for another
+    /// path.
+    /// </summary>
     private static bool HasDotSegments(string target)
     {
         var path = target.AsSpan();
-        if (path.IndexOfAny('?', '#') is >= 0 and var end) path = path[..end];
+        if (path.IndexOfAny('?', '#') is >= 0 and var end)
+            path = path[..end];
         foreach (var range in path.Split('/'))
         {
-            if (path[range].ToString().Replace("%2e", ".", StringComparison.OrdinalIgnoreCase) is "." or "..") return true;
+            if (path[range].ToString().Replace("%2e", ".", StringComparison.OrdinalIgnoreCase) is "." or "..")
+                return true;
         }
 
         return false;

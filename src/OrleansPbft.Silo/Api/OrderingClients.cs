@@ -3,13 +3,19 @@ using OrleansPbft.Grains.Clients;
 
 namespace OrleansPbft.Silo.Api;
 
-/// <summary>The clients that all callers of the HTTP API share. They take turns, so that signing uses all cores.</summary>
+/// <summary>
+/// The clients that all callers of the HTTP API share. They take turns, so that signing uses all cores.
+/// </summary>
 internal sealed class OrderingClients(IServiceProvider services, int sessions)
 {
-    private readonly IPbftClient[] _clients = [.. Enumerable.Range(0, sessions).Select(_ => services.GetRequiredService<SiloClient>())];
+    private readonly IPbftClient[] _clients =
+    [
+        .. Enumerable.Range(0, sessions).Select(_ => services.GetRequiredService<SiloClient>()),
+    ];
     private uint _turn;
 
     /// <summary>Gets the client whose turn it is.</summary>
     /// <param name="service">The name of one of the cluster's services.</param>
-    public IPbftClient Next(string service) => _clients[Interlocked.Increment(ref _turn) % (uint)_clients.Length].For(service);
+    public IPbftClient Next(string service) =>
+        _clients[Interlocked.Increment(ref _turn) % (uint)_clients.Length].For(service);
 }

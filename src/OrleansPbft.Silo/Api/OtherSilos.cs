@@ -3,7 +3,10 @@ using OrleansPbft.Grains;
 
 namespace OrleansPbft.Silo.Api;
 
-/// <summary>Asks the other silos of the same Orleans cluster what their replicas recorded. A local cluster and a federation have no others.</summary>
+/// <summary>
+/// Asks the other silos of the same Orleans cluster what their replicas recorded. A local cluster and a federation have
+/// no others.
+/// </summary>
 internal sealed class OtherSilos(PbftCluster cluster, IGrainFactory grains, TimeProvider time)
 {
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(1);
@@ -11,7 +14,9 @@ internal sealed class OtherSilos(PbftCluster cluster, IGrainFactory grains, Time
     /// <summary>Gets what each of them knows of a trace. A silo that does not answer in time is left out.</summary>
     public async Task<TraceDocument[]> FindAsync(string id, CancellationToken cancellationToken)
     {
-        var told = cluster.Elsewhere.Select(replica => grains.AskAsync(replica.Index, replica => replica.GetTrace(id), AnswerTimeout, time, cancellationToken));
+        var told = cluster.Elsewhere.Select(replica =>
+            grains.AskAsync(replica.Index, replica => replica.GetTrace(id), AnswerTimeout, time, cancellationToken)
+        );
         return [.. (await Task.WhenAll(told)).OfType<TraceDocument>()];
     }
 }

@@ -7,11 +7,20 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Silo.Api;
 
-/// <summary>Turns exceptions and errors into problem details (RFC 9457). Only this class maps them to status codes.</summary>
-/// <remarks>The member <c>code</c> is for programs. <c>mayHaveExecuted</c> says whether the operation may have been executed in spite of the error.</remarks>
+/// <summary>
+/// Turns exceptions and errors into problem details (RFC 9457). Only this class maps them to status codes.
+/// </summary>
+/// <remarks>
+/// The member <c>code</c> is for programs. <c>mayHaveExecuted</c> says whether the operation may have been executed in
+/// spite of the error.
+/// </remarks>
 internal sealed class ProblemMapper : IExceptionHandler
 {
-    public async ValueTask<bool> TryHandleAsync(HttpContext context, Exception exception, CancellationToken cancellationToken)
+    public async ValueTask<bool> TryHandleAsync(
+        HttpContext context,
+        Exception exception,
+        CancellationToken cancellationToken
+    )
     {
         switch (exception)
         {
@@ -22,12 +31,20 @@ internal sealed class ProblemMapper : IExceptionHandler
                 await WriteAsync(context, malformed.StatusCode, "malformed", DescribeMalformed(malformed));
                 return true;
             case PbftException failure:
-                if (failure is PbftBusyException busy) context.Response.Headers.RetryAfter = SecondsOf(busy.RetryAfter);
+                if (failure is PbftBusyException busy)
+                    context.Response.Headers.RetryAfter = SecondsOf(busy.RetryAfter);
                 await WriteAsync(context, StatusOf(failure), failure.Code, failure.Message, failure.MayHaveExecuted);
                 return true;
             case OrleansException or TimeoutException:
-                var detail = $"The silo of the replica {(exception is TimeoutException ? "does not answer" : "cannot be reached")}. It may be stopping, or gone.";
-                await WriteAsync(context, StatusCodes.Status503ServiceUnavailable, "unavailable", detail, mayHaveExecuted: true);
+                var detail =
+                    $"The silo of the replica {(exception is TimeoutException ? "does not answer" : "cannot be reached")}. It may be stopping, or gone.";
+                await WriteAsync(
+                    context,
+                    StatusCodes.Status503ServiceUnavailable,
+                    "unavailable",
+                    detail,
+                    mayHaveExecuted: true
+                );
                 return true;
             default:
                 return false; // a defect of the silo, which is logged and answered with 500
@@ -35,28 +52,46 @@ internal sealed class ProblemMapper : IExceptionHandler
     }
 
     /// <summary>Writes one problem.</summary>
-    public static async Task WriteAsync(HttpContext context, int status, string code, string detail, bool? mayHaveExecuted = null)
+    public static async Task WriteAsync(
+        HttpContext context,
+        int status,
+        string code,
+        string detail,
+        bool? mayHaveExecuted = null
+    )
     {
         context.Response.StatusCode = status;
-        await context.RequestServices.GetRequiredService<IProblemDetailsService>().TryWriteAsync(new()
-        {
-            HttpContext = context,
-            ProblemDetails = Describe(status, code, detail, mayHaveExecuted),
-        });
+        await context
+            .RequestServices.GetRequiredService<IProblemDetailsService>()
+            .TryWriteAsync(
+                new() { HttpContext = context, ProblemDetails = Describe(status, code, detail, mayHaveExecuted) }
+            );
     }
 
     /// <summary>Answers with one problem.</summary>
-    public static IResult Answer(int status, string code, string detail, params ReadOnlySpan<KeyValuePair<string, object?>> more)
+    public static IResult Answer(
+        int status,
+        string code,
+        string detail,
+        params ReadOnlySpan<KeyValuePair<string, object?>> more
+    )
     {
         var problem = Describe(status, code, detail, mayHaveExecuted: null);
-        foreach (var (name, value) in more) problem.Extensions[name] = value;
+        foreach (var (name, value) in more)
+            problem.Extensions[name] = value;
         return TypedResults.Problem(problem);
     }
 
     private static ProblemDetails Describe(int status, string code, string detail, bool? mayHaveExecuted)
     {
-        var problem = new ProblemDetails { Status = status, Detail = detail, Extensions = { ["code"] = code } };
-        if (mayHaveExecuted is { } may) problem.Extensions["mayHaveExecuted"] = may;
+        var problem = new ProblemDetails
+        {
+            Status = status,
+            Detail = detail,
+            Extensions = { ["code"] = code },
+        };
+        if (mayHaveExecuted is { } may)
+            problem.Extensions["mayHaveExecuted"] = may;
         return problem;
     }
 
@@ -66,11 +101,23 @@ internal sealed class ProblemMapper : IExceptionHandler
         var problem = context.ProblemDetails;
         var (code, detail) = problem.Status switch
         {
-            StatusCodes.Status404NotFound => ("not-found", $"There is nothing at this path. {HttpApi.OpenApiPath} lists all paths."),
-            StatusCodes.Status405MethodNotAllowed => ("malformed", $"This path does not allow this method. {HttpApi.OpenApiPath} lists all methods."),
+            StatusCodes.Status404NotFound => (
+                "not-found",
+                $"There is nothing at this path. {HttpApi.OpenApiPath} lists all paths."
+            ),
+            StatusCodes.Status405MethodNotAllowed => (
+                "malformed",
+                $"This path does not allow this method. {HttpApi.OpenApiPath} lists all methods."
+            ),
             StatusCodes.Status413PayloadTooLarge => ("too-large", TooLarge),
-            StatusCodes.Status415UnsupportedMediaType => ("malformed", "The body must be JSON. Send it with Content-Type: application/json."),
-            StatusCodes.Status500InternalServerError => ("failure", "The silo failed, and its log says why. It is unknown whether an operation was executed."),
+            StatusCodes.Status415UnsupportedMediaType => (
+                "malformed",
+                "The body must be JSON. Send it with Content-Type: application/json."
+            ),
+            StatusCodes.Status500InternalServerError => (
+                "failure",
+                "The silo failed, and its log says why. It is unknown whether an operation was executed."
+            ),
             _ => ("failure", null),
         };
         problem.Detail ??= detail;
@@ -78,36 +125,45 @@ internal sealed class ProblemMapper : IExceptionHandler
     }
 
     /// <summary>The error for a body that is too large.</summary>
-    public const string TooLarge = "The body is larger than this cluster's RequestBytesMax allows.";
+    public const string TooLarge = "The body is larger than this cluster's MaxRequestBytes allows.";
 
-    // The framework's message names the parameter. The JSON reader's message says where in the body the problem is, but also names .NET types,
-    // which mean nothing to the caller.
+    // The framework's message names the parameter. The JSON reader's message says where in the body the problem is, but
+    // also names .NET types, which mean nothing to the caller.
     private static string DescribeMalformed(BadHttpRequestException malformed)
     {
-        if (malformed.InnerException is not JsonException json) return malformed.Message;
-        var place = json.Path is null ? "" : $" at {json.Path}, line {json.LineNumber + 1}, byte {json.BytePositionInLine}";
+        if (malformed.InnerException is not JsonException json)
+            return malformed.Message;
+        var place = json.Path is null
+            ? ""
+            : $" at {json.Path}, line {json.LineNumber + 1}, byte {json.BytePositionInLine}";
         return $"The body is not the JSON expected here{place}: {DescribeReason(json.Message)}";
     }
 
     private static string DescribeReason(string message)
     {
-        if (message.StartsWith("The JSON value could not be converted", StringComparison.Ordinal)) return "the value has the wrong type.";
-        foreach (var end in (ReadOnlySpan<string>)[" Path: $", " to any .NET member", " encountered during deserialization"])
+        if (message.StartsWith("The JSON value could not be converted", StringComparison.Ordinal))
+            return "the value has the wrong type.";
+        foreach (
+            var end in (ReadOnlySpan<string>)[" Path: $", " to any .NET member", " encountered during deserialization"]
+        )
         {
             var index = message.IndexOf(end, StringComparison.Ordinal);
-            if (index >= 0) return message[..index].TrimEnd('.') + ".";
+            if (index >= 0)
+                return message[..index].TrimEnd('.') + ".";
         }
 
         return message;
     }
 
-    private static int StatusOf(PbftException failure) => failure switch
-    {
-        PbftOperationException { Status: OperationStatus.Rejected } => StatusCodes.Status400BadRequest,
-        PbftOperationException => StatusCodes.Status422UnprocessableEntity,
-        PbftBusyException => StatusCodes.Status429TooManyRequests,
-        _ => StatusCodes.Status503ServiceUnavailable,
-    };
+    private static int StatusOf(PbftException failure) =>
+        failure switch
+        {
+            PbftOperationException { Status: OperationStatus.Rejected } => StatusCodes.Status400BadRequest,
+            PbftOperationException => StatusCodes.Status422UnprocessableEntity,
+            PbftBusyException => StatusCodes.Status429TooManyRequests,
+            _ => StatusCodes.Status503ServiceUnavailable,
+        };
 
-    private static string SecondsOf(TimeSpan wait) => Math.Max(1, (long)Math.Ceiling(wait.TotalSeconds)).ToString(CultureInfo.InvariantCulture);
+    private static string SecondsOf(TimeSpan wait) =>
+        Math.Max(1, (long)Math.Ceiling(wait.TotalSeconds)).ToString(CultureInfo.InvariantCulture);
 }

@@ -6,19 +6,33 @@ using OrleansPbft.Links;
 
 namespace OrleansPbft.Silo.Api;
 
-/// <summary>Reports the silo as ready if it can get answers, which needs a working quorum that includes the primary.</summary>
-/// <remarks>In a federation the silo's own replica must work, and must have links to enough others for a quorum.</remarks>
-internal sealed class QuorumHealthCheck(ClusterStatus status, PbftCluster cluster, IServiceProvider services) : IHealthCheck
+/// <summary>
+/// Reports the silo as ready if it can get answers, which needs a working quorum that includes the primary.
+/// </summary>
+/// <remarks>
+/// In a federation the silo's own replica must work, and must have links to enough others for a quorum.
+/// </remarks>
+internal sealed class QuorumHealthCheck(ClusterStatus status, PbftCluster cluster, IServiceProvider services)
+    : IHealthCheck
 {
-    public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+    public async Task<HealthCheckResult> CheckHealthAsync(
+        HealthCheckContext context,
+        CancellationToken cancellationToken = default
+    )
     {
         var now = await status.ReadAsync(cancellationToken);
-        var working = now.Replicas.Where(static replica => replica.State == nameof(ReplicaCondition.Normal)).Select(static replica => replica.Id).ToArray();
+        var working = now
+            .Replicas.Where(static replica => replica.State == nameof(ReplicaCondition.Normal))
+            .Select(static replica => replica.Id)
+            .ToArray();
         if (services.GetService<ReplicaLinks>() is { } links)
         {
-            var told = $"replica {cluster.Hosted[0].Index} {(working.Length == 1 ? "works" : "does not work")}, "
+            var told =
+                $"replica {cluster.Hosted[0].Index} {(working.Length == 1 ? "works" : "does not work")}, "
                 + $"with links to {links.Open} of {now.N - 1} others, and {now.Quorum - 1} are needed";
-            return working.Length == 1 && links.Open >= now.Quorum - 1 ? HealthCheckResult.Healthy(told) : HealthCheckResult.Unhealthy(told);
+            return working.Length == 1 && links.Open >= now.Quorum - 1
+                ? HealthCheckResult.Healthy(told)
+                : HealthCheckResult.Unhealthy(told);
         }
 
         var description = $"{working.Length} of {now.N} replicas work, {now.Quorum} are needed; primary {now.Primary}";
@@ -33,6 +47,11 @@ internal sealed class QuorumHealthCheck(ClusterStatus status, PbftCluster cluste
         context.Response.ContentType = "application/json; charset=utf-8";
         var detail = string.Join("; ", report.Entries.Values.Select(static entry => entry.Description));
         var document = new HealthDocument(report.Status.ToString(), detail.Length > 0 ? detail : "the process answers");
-        return JsonSerializer.SerializeAsync(context.Response.Body, document, ApiJson.Default.HealthDocument, context.RequestAborted);
+        return JsonSerializer.SerializeAsync(
+            context.Response.Body,
+            document,
+            ApiJson.Default.HealthDocument,
+            context.RequestAborted
+        );
     }
 }

@@ -6,7 +6,12 @@ using OrleansPbft.Grains;
 namespace OrleansPbft.Silo.Api;
 
 /// <summary>Makes the replicas of this silo faulty on purpose, and asks them for their faults.</summary>
-internal sealed class ReplicaFaults(PbftCluster cluster, IGrainFactory grains, IOptions<PbftOptions> options, TimeProvider time)
+internal sealed class ReplicaFaults(
+    PbftCluster cluster,
+    IGrainFactory grains,
+    IOptions<PbftOptions> options,
+    TimeProvider time
+)
 {
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(2);
 
@@ -17,21 +22,45 @@ internal sealed class ReplicaFaults(PbftCluster cluster, IGrainFactory grains, I
     public IResult? FindMissing(int id) => ClusterApi.FindMissing(id, cluster);
 
     public Task<FaultDocument[]> ReadAsync(CancellationToken cancellationToken) =>
-        Task.WhenAll(cluster.Callable.Select(async id =>
-        {
-            var answer = await grains.AskAsync<FaultDocument>(id.Index, async replica => await replica.GetFault(), AnswerTimeout, time, cancellationToken);
-            return answer ?? new() { Replica = id.Index, Mode = null, Acts = 0 }; // no answer, so no known fault
-        }));
+        Task.WhenAll(
+            cluster.Callable.Select(async id =>
+            {
+                var answer = await grains.AskAsync<FaultDocument>(
+                    id.Index,
+                    async replica => await replica.GetFault(),
+                    AnswerTimeout,
+                    time,
+                    cancellationToken
+                );
+                return answer
+                    ?? new()
+                    {
+                        Replica = id.Index,
+                        Mode = null,
+                        Acts = 0,
+                    }; // no answer, so no known fault
+            })
+        );
 
     public Task<FaultDocument> ReadAsync(int id, CancellationToken cancellationToken) =>
         grains.GetGrain<IReplicaGrain>(id).GetFault().WaitAsync(AnswerTimeout, time, cancellationToken);
 
     public async Task<FaultAnswer> SetAsync(int id, Fault? fault, CancellationToken cancellationToken)
     {
-        await grains.GetGrain<IReplicaGrain>(id).SetFault(fault?.ToString()).WaitAsync(AnswerTimeout, time, cancellationToken);
+        await grains
+            .GetGrain<IReplicaGrain>(id)
+            .SetFault(fault?.ToString())
+            .WaitAsync(AnswerTimeout, time, cancellationToken);
         var replicas = await ReadAsync(cancellationToken);
         var (faulty, tolerated, warning) = Judge(replicas);
-        return new() { Replica = id, Mode = replicas.Single(replica => replica.Replica == id).Mode, Faulty = faulty, Tolerated = tolerated, Warning = warning };
+        return new()
+        {
+            Replica = id,
+            Mode = replicas.Single(replica => replica.Replica == id).Mode,
+            Faulty = faulty,
+            Tolerated = tolerated,
+            Warning = warning,
+        };
     }
 
     /// <summary>Counts the faulty replicas, and warns if they are more than the cluster tolerates.</summary>
@@ -39,10 +68,11 @@ internal sealed class ReplicaFaults(PbftCluster cluster, IGrainFactory grains, I
     {
         var faulty = replicas.Count(static replica => replica.Mode is not null);
         var size = cluster.Options.Cluster;
-        var warning = faulty <= size.MaxFaulty
-            ? null
-            : $"{faulty} replicas are faulty, and n = {size.Replicas} tolerates {size.MaxFaulty}. The cluster may stop or give wrong answers. "
-                + $"Heal {faulty - size.MaxFaulty} or more.";
+        var warning =
+            faulty <= size.MaxFaulty
+                ? null
+                : $"{faulty} replicas are faulty, and n = {size.Replicas} tolerates {size.MaxFaulty}. The cluster may stop or give wrong answers. "
+                    + $"Heal {faulty - size.MaxFaulty} or more.";
         return (faulty, size.MaxFaulty, warning);
     }
 }

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Silo.Api;
 
-/// <summary>Keeps an answer for a short time, so that many listeners cost no more than one. While the content does not change, it returns the same array.</summary>
+/// <summary>
+/// Keeps an answer for a short time, so that many listeners cost no more than one. While the content does not change,
+/// it returns the same array.
+/// </summary>
 /// <param name="lifetime">How long to keep an answer.</param>
 /// <param name="time">The clock.</param>
 /// <param name="ask">Makes a new answer.</param>
@@ -16,10 +19,12 @@ internal sealed class SharedAnswer(TimeSpan lifetime, TimeProvider time, Func<Ta
         try
         {
             var now = time.GetTimestamp();
-            if (_answer is not null && time.GetElapsedTime(_askedAt, now) < lifetime) return _answer;
+            if (_answer is not null && time.GetElapsedTime(_askedAt, now) < lifetime)
+                return _answer;
             var answer = await ask();
             _askedAt = now;
-            if (_answer is null || !answer.AsSpan().SequenceEqual(_answer)) _answer = answer;
+            if (_answer is null || !answer.AsSpan().SequenceEqual(_answer))
+                _answer = answer;
             return _answer;
         }
         finally

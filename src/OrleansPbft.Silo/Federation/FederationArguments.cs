@@ -11,7 +11,9 @@ internal sealed record FederationArguments(string? Folder, int? Replica, string[
     private const string FolderOption = "--config";
     private const string ReplicaOption = "--replica";
 
-    /// <summary>Takes the two options out of the arguments. The value is the next argument, or follows an equals sign.</summary>
+    /// <summary>
+    /// Takes the two options out of the arguments. The value is the next argument, or follows an equals sign.
+    /// </summary>
     /// <param name="arguments">The command line.</param>
     /// <param name="problems">Receives a sentence for each problem.</param>
     public static FederationArguments Parse(IReadOnlyList<string> arguments, List<string> problems)
@@ -21,7 +23,8 @@ internal sealed record FederationArguments(string? Folder, int? Replica, string[
         string? replica = null;
         for (var i = 0; i < arguments.Count; i++)
         {
-            if (!TryTake(FolderOption, ref folder) && !TryTake(ReplicaOption, ref replica)) settings.Add(arguments[i]);
+            if (!TryTake(FolderOption, ref folder) && !TryTake(ReplicaOption, ref replica))
+                settings.Add(arguments[i]);
 
             bool TryTake(string option, ref string? value)
             {
@@ -31,18 +34,26 @@ internal sealed record FederationArguments(string? Folder, int? Replica, string[
                     return true;
                 }
 
-                if (arguments[i] != option) return false;
-                if (i + 1 < arguments.Count && !arguments[i + 1].StartsWith("--", StringComparison.Ordinal)) value = arguments[++i];
-                else problems.Add($"{option} has no value. Write: --replica 2 --config cluster/replica-2");
+                if (arguments[i] != option)
+                    return false;
+                if (i + 1 < arguments.Count && !arguments[i + 1].StartsWith("--", StringComparison.Ordinal))
+                    value = arguments[++i];
+                else
+                    problems.Add($"{option} has no value. Write: --replica 2 --config cluster/replica-2");
                 return true;
             }
         }
 
-        int? id = int.TryParse(replica, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
-        if (replica is not null && id is null) problems.Add($"--replica ('{replica}') must be the number of a replica, such as 2.");
+        int? id = int.TryParse(replica, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+            ? number
+            : null;
+        if (replica is not null && id is null)
+            problems.Add($"--replica ('{replica}') must be the number of a replica, such as 2.");
         if (replica is not null && folder is null)
         {
-            problems.Add("--replica is for a federation. Give --config and the folder of the organisation too. For more replicas in one process: --Pbft:Replicas=7");
+            problems.Add(
+                "--replica is for a federation. Give --config and the folder of the organisation too. For more replicas in one process: --Pbft:Replicas=7"
+            );
         }
 
         return new(folder, id, [.. settings]);

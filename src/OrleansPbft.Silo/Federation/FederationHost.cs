@@ -12,75 +12,114 @@ using OrleansPbft.Silo.Api;
 
 namespace OrleansPbft.Silo.Federation;
 
-/// <summary>Sets up the silo of one organisation in a federation (shape S3). It has one replica, and one port for links to peers and for clients.</summary>
+/// <summary>
+/// Sets up the silo of one organisation in a federation (shape S3). It has one replica, and one port for links to peers
+/// and for clients.
+/// </summary>
 internal static class FederationHost
 {
-    /// <summary>Adds what a federation has in place of the services of a local cluster. Call this before <c>AddPbft</c>, which adds the rest.</summary>
+    /// <summary>
+    /// Adds what a federation has in place of the services of a local cluster. Call this before <c>AddPbft</c>, which
+    /// adds the rest.
+    /// </summary>
     public static void AddFederation(this IServiceCollection services, ReplicaFolder folder, Settings settings)
     {
         services.AddSingleton(provider => new LinkIdentity(
-            folder.Replica, folder.File.Membership, folder.File.Addresses, folder.Certificate, provider.GetRequiredService<PbftCluster>().Opener.Limits));
+            folder.Replica,
+            folder.File.Membership,
+            folder.File.Addresses,
+            folder.Certificate,
+            provider.GetRequiredService<PbftCluster>().Opener.Limits
+        ));
         services.AddSingleton<IPeerInbox>(provider => new PeerInbox(folder.Replica, provider));
         services.AddSingleton<IPeers, FederationPeers>();
         services.AddSingleton(provider => new ClusterConnection(
-            folder.File, folder.ClientKeys, verifier: provider.GetRequiredService<PbftCluster>().Verifier, time: provider.GetRequiredService<TimeProvider>()));
-        services.AddSingleton(provider => new RemoteCluster(provider.GetRequiredService<ClusterConnection>(), folder.ClientKeys, provider.GetRequiredService<AnswerWatch>()));
+            folder.File,
+            folder.ClientKeys,
+            verifier: provider.GetRequiredService<PbftCluster>().Verifier,
+            time: provider.GetRequiredService<TimeProvider>()
+        ));
+        services.AddSingleton(provider => new RemoteCluster(
+            provider.GetRequiredService<ClusterConnection>(),
+            folder.ClientKeys,
+            provider.GetRequiredService<AnswerWatch>()
+        ));
         services.AddPbftReplicaLinks(settings.BindLinks);
     }
 
     /// <summary>Listens for peers and clients over TLS, and for the operator at the usual addresses.</summary>
     public static void ListenForFederation(this WebApplicationBuilder builder, ReplicaFolder folder, Settings settings)
     {
-        // TLS must be set up by code, and then all addresses must be. A setting with addresses would only cause a warning. The value here is not empty,
-        // because the server would then look for the setting elsewhere.
+        // TLS must be set up by code, and then all addresses must be. A setting with addresses would only cause a
+        // warning. The value here is not empty, because the server would then look for the setting elsewhere.
         builder.Configuration.AddInMemoryCollection([KeyValuePair.Create(WebHostDefaults.ServerUrlsKey, (string?)";")]);
         var listen = settings.Listen ?? folder.File.Addresses[folder.Replica.Index];
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
-            foreach (var url in settings.Urls) Listen(kestrel, new(url.IdnHost, url.Port), endpoint => endpoint.UsePbftPlaces(settings.Http.ConnectionsMax));
-            Listen(kestrel, listen, endpoint => endpoint.UsePbftTls(folder.Certificate, settings.Http.ConnectionsMax));
+            foreach (var url in settings.Urls)
+                Listen(kestrel, new(url.IdnHost, url.Port), endpoint =>
+                    endpoint.UsePbftPlaces(settings.Http.MaxConnections)
+                );
+            Listen(kestrel, listen, endpoint => endpoint.UsePbftTls(folder.Certificate, settings.Http.MaxConnections));
         });
     }
 
-    /// <summary>Limits what others can reach. Over TLS there are only the links, the client port and this replica's status. Everything else is for the
-    /// operator.</summary>
+    /// <summary>
+    /// Limits what others can reach. Over TLS there are only the links, the client port and this replica's status.
+    /// Everything else is for the operator.
+    /// </summary>
     public static void UseFederation(this WebApplication app, ReplicaFolder folder)
     {
         var status = new PathString($"/v1/replicas/{folder.Replica.Index}");
         var asked = new StatusForOthers();
-        app.Use((context, next) =>
-        {
-            var path = context.Request.Path;
-            if (Caller.Of(context).IsOverTls)
+        app.Use(
+            (context, next) =>
             {
-                if (path == LinkFrame.ClientPath || path == ReplicaLinkExtensions.Path) return next(context);
-                return path == status && HttpMethods.IsGet(context.Request.Method)
-                    ? asked.ServeAsync(context, next)
-                    : ProblemMapper.WriteAsync(context, StatusCodes.Status404NotFound, "not-found", "There is nothing here for others.");
-            }
+                var path = context.Request.Path;
+                if (Caller.Of(context).IsOverTls)
+                {
+                    if (path == LinkFrame.ClientPath || path == ReplicaLinkExtensions.Path)
+                        return next(context);
+                    return path == status && HttpMethods.IsGet(context.Request.Method)
+                        ? asked.ServeAsync(context, next)
+                        : ProblemMapper.WriteAsync(
+                            context,
+                            StatusCodes.Status404NotFound,
+                            "not-found",
+                            "There is nothing here for others."
+                        );
+                }
 
-            return path != LinkFrame.ClientPath
-                ? next(context)
-                : ProblemMapper.WriteAsync(
-                    context,
-                    StatusCodes.Status409Conflict,
-                    "federation",
-                    "This silo has only one replica of a federation, and one replica alone cannot be trusted. Connect to all of them with --config and a client's folder.");
-        });
+                return path != LinkFrame.ClientPath
+                    ? next(context)
+                    : ProblemMapper.WriteAsync(
+                        context,
+                        StatusCodes.Status409Conflict,
+                        "federation",
+                        "This silo has only one replica of a federation, and one replica alone cannot be trusted. Connect to all of them with --config and a client's folder."
+                    );
+            }
+        );
         app.MapPbftReplicaLinks();
     }
 
     private static void Listen(KestrelServerOptions kestrel, ReplicaAddress address, Action<ListenOptions> configure)
     {
-        if (IPAddress.TryParse(address.Host, out var ip)) kestrel.Listen(ip, address.Port, configure);
-        else if (string.Equals(address.Host, "localhost", StringComparison.OrdinalIgnoreCase)) kestrel.ListenLocalhost(address.Port, configure);
-        else kestrel.ListenAnyIP(address.Port, configure);
+        if (IPAddress.TryParse(address.Host, out var ip))
+            kestrel.Listen(ip, address.Port, configure);
+        else if (string.Equals(address.Host, "localhost", StringComparison.OrdinalIgnoreCase))
+            kestrel.ListenLocalhost(address.Port, configure);
+        else
+            kestrel.ListenAnyIP(address.Port, configure);
     }
 
-    /// <summary>Answers requests of others for the replica's status, but only a few at a time, because an answer costs more than a request.</summary>
+    /// <summary>
+    /// Answers requests of others for the replica's status, but only a few at a time, because an answer costs more than
+    /// a request.
+    /// </summary>
     private sealed class StatusForOthers
     {
-        private const int AtOnceMax = 8;
+        private const int MaxAtOnce = 8;
 
         private int _atOnce;
 
@@ -88,8 +127,15 @@ internal static class FederationHost
         {
             try
             {
-                if (Interlocked.Increment(ref _atOnce) <= AtOnceMax) await next(context);
-                else await ProblemMapper.WriteAsync(context, StatusCodes.Status429TooManyRequests, "busy", "Too many ask for the status of this replica. Try again later.");
+                if (Interlocked.Increment(ref _atOnce) <= MaxAtOnce)
+                    await next(context);
+                else
+                    await ProblemMapper.WriteAsync(
+                        context,
+                        StatusCodes.Status429TooManyRequests,
+                        "busy",
+                        "Too many ask for the status of this replica. Try again later."
+                    );
             }
             finally
             {

@@ -66,7 +66,7 @@ function showStatus(status) {
 function showState(state) {
   const words = {
     live: ['live', ''],
-    polling: ['every 2 s', 'This silo already has the most event streams that Pbft:Http:EventStreamsMax allows. The page asks it every 2 s instead.'],
+    polling: ['every 2 s', 'This silo already has the most event streams that Pbft:Http:MaxEventStreams allows. The page asks it every 2 s instead.'],
     off: ['every 2 s', 'This silo records nothing (Pbft:Telemetry:Recorder is false), so there are no diagrams and no rates.'],
     lost: ['reconnecting', 'The silo does not answer. Reconnecting. You see its last known state.'],
   }[state];

@@ -7,9 +7,9 @@ import { marks, messageKinds, nameOf, shout } from './kinds.js';
 import { layOut } from './sequence-layout.js';
 import { describe, drawSequence, drawWaterfall, highlight, phasesOf, showStep } from './sequence.js';
 
-const zoomMax = 64;
+const maxZoom = 64;
 const playMs = 900;
-const tableRowsMax = 2000; // n = 31 has 1,900 messages, and nobody reads more than this
+const maxTableRows = 2000; // n = 31 has 1,900 messages, and nobody reads more than this
 
 export class ProtocolPanel {
   #trace = null;
@@ -185,11 +185,11 @@ export class ProtocolPanel {
 
   #setZoom(zoom) {
     const middle = (this.scroller.scrollLeft + this.scroller.clientWidth / 2) / this.scroller.scrollWidth;
-    this.#zoom = Math.min(zoomMax, Math.max(1, zoom));
+    this.#zoom = Math.min(maxZoom, Math.max(1, zoom));
     this.#draw();
     this.scroller.scrollLeft = middle * this.scroller.scrollWidth - this.scroller.clientWidth / 2;
     setText(byId('zoom-level'), `${this.#zoom}×`);
-    byId('zoom-in').disabled = this.#zoom === zoomMax;
+    byId('zoom-in').disabled = this.#zoom === maxZoom;
     byId('zoom-out').disabled = this.#zoom === 1;
   }
 
@@ -218,7 +218,7 @@ export class ProtocolPanel {
     const { messages } = this.#trace;
     setText(byId('message-count'), plural(messages.length, 'message'));
     if (!details.open) return; // the table is closed
-    const rows = messages.slice(0, tableRowsMax).map((message) => el('tr', {},
+    const rows = messages.slice(0, maxTableRows).map((message) => el('tr', {},
       el('td', {}, message.kind), el('td', {}, nameOf(message.from)), el('td', {}, nameOf(message.to)),
       el('td', { class: 'number' }, duration(message.sentUs)), el('td', { class: 'number' }, duration(message.arrivedUs)),
       el('td', {}, [message.mark, message.note].filter(Boolean).join(': '))));

@@ -7,9 +7,9 @@ const gutter = 88; // the names of the lanes
 const rightMargin = 28;
 const bandHeight = 30;
 const bottom = 30; // the time axis
-const widthMin = 330; // in a narrower window the diagram scrolls
-const laneGapMax = 60;
-const laneGapMin = 19;
+const minWidth = 330; // in a narrower window the diagram scrolls
+const maxLaneGap = 60;
+const minLaneGap = 19;
 const laneGapTight = 30; // below this, names are short and signs small
 const diagramHeight = 370;
 const tickRoom = 110;
@@ -21,11 +21,11 @@ const kindOrder = Object.keys(messageKinds);
  *  options.even makes all phases equally wide. Otherwise their width shows how long they took. */
 export function layOut(trace, options) {
   const lanes = lanesOf(trace);
-  const laneGap = Math.max(laneGapMin, Math.min(laneGapMax, diagramHeight / Math.max(1, lanes.length - 1)));
+  const laneGap = Math.max(minLaneGap, Math.min(maxLaneGap, diagramHeight / Math.max(1, lanes.length - 1)));
   const isTight = laneGap < laneGapTight;
   const laneY = new Map(lanes.map((lane, index) => [lane, bandHeight + 22 + index * laneGap]));
   const height = bandHeight + 22 + (lanes.length - 1) * laneGap + 22 + bottom;
-  const width = Math.max(widthMin, options.width / options.scale) * options.zoom;
+  const width = Math.max(minWidth, options.width / options.scale) * options.zoom;
   const messages = complete(trace);
   const starts = startsOf(messages);
   const time = timeScale(trace, messages, starts, options.even, gutter + 14, width - rightMargin);

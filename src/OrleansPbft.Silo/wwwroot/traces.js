@@ -8,7 +8,7 @@ const kept = 60;
 
 /** How often a trace that is not complete is loaded again, because more of it may still come. */
 const againMs = 400;
-const againMax = 12;
+const maxAttempts = 12;
 
 /** How often the shown trace changes at most while the newest is followed. A busy cluster makes a thousand traces a second. */
 const followMs = 1500;
@@ -128,7 +128,7 @@ export class TraceStrip {
     const asked = ++this.#asking;
     this.#selected = id;
     this.#mark();
-    for (let attempt = 0; attempt < againMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       try {
         const trace = await read(`/v1/traces/${encodeURIComponent(id)}`);
         if (asked !== this.#asking) return;

@@ -7,12 +7,16 @@ internal sealed class AccusationChecker(Func<ReplicaId, bool> isHonest, Simulati
 {
     public void Accused(ReplicaId by, Evidence evidence)
     {
-        if (isHonest(evidence.Accused)) throw new SimulationFailedException($"Accusation: {by} accused an honest replica: {evidence}.");
+        if (isHonest(evidence.Accused))
+            throw new SimulationFailedException($"Accusation: {by} accused an honest replica: {evidence}.");
         report.Count(Occurrence.EvidenceFound);
     }
 
     public void Diverged(ReplicaId replica, SequenceNumber sequence)
     {
-        if (isHonest(replica)) throw new SimulationFailedException($"Accusation: the honest {replica} found its state diverged at {sequence}.");
+        if (isHonest(replica))
+            throw new SimulationFailedException(
+                $"Accusation: the honest {replica} found its state diverged at {sequence}."
+            );
     }
 }

@@ -20,17 +20,21 @@ internal sealed class AgreedTimeChecker(ProtocolOptions options, IReadOnlyList<L
 
     public void Executed(SequenceNumber sequence, Batch batch, Instant now)
     {
-        if (_witnesses < 1 || batch.Digest == BatchEncoding.Null.Digest) return;
+        if (_witnesses < 1 || batch.Digest == BatchEncoding.Null.Digest)
+            return;
 
         var submitted = batch.Requests.Select(request => _submittedAt[request.Id]).Append(VirtualTime.Start).Max();
         var earliest = honest.Select(clock => clock.Shown(submitted).Plus(Steps(clock).Min())).Order();
         var latest = honest.Select(clock => clock.Shown(now).Plus(Steps(clock).Max())).OrderDescending();
-        if (batch.Timestamp < earliest.ElementAt(_witnesses - 1).Plus(-options.TimestampSkewMax)
-            || batch.Timestamp > latest.ElementAt(_witnesses - 1).Plus(options.TimestampSkewMax))
+        if (
+            batch.Timestamp < earliest.ElementAt(_witnesses - 1).Plus(-options.MaxTimestampSkew)
+            || batch.Timestamp > latest.ElementAt(_witnesses - 1).Plus(options.MaxTimestampSkew)
+        )
         {
             throw new SimulationFailedException(
                 $"Agreed time: the batch at {sequence} is dated {batch.Timestamp.Since(now).TotalSeconds:+0.0;-0.0} s "
-                + "from now, which too few honest clocks allow.");
+                    + "from now, which too few honest clocks allow."
+            );
         }
     }
 

@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>Agreement (PBFT 3, 4.2): honest replicas execute the same batch at each sequence number, without gaps.</summary>
+/// <summary>
+/// Agreement (PBFT 3, 4.2): honest replicas execute the same batch at each sequence number, without gaps.
+/// </summary>
 internal sealed class AgreementChecker(SimulationReport report)
 {
     private readonly List<Batch> _agreed = []; // at index n - 1
@@ -11,20 +13,28 @@ internal sealed class AgreementChecker(SimulationReport report)
     /// <summary>All executed batches, in order.</summary>
     public IReadOnlyList<Batch> History => _agreed;
 
-    /// <summary>Notes that a replica has the state after <paramref name="sequence"/> without executing its way there. It fetched the state, or
-    /// restarted from its journal.</summary>
-    /// <remarks>A journal can lead further than the replica had executed. A replica with a wrong state executes nothing, but still keeps what is
-    /// committed. Whatever it executes again is compared again.</remarks>
+    /// <summary>
+    /// Notes that a replica has the state after <paramref name="sequence"/> without executing its way there. It fetched
+    /// the state, or restarted from its journal.
+    /// </summary>
+    /// <remarks>
+    /// A journal can lead further than the replica had executed. A replica with a wrong state executes nothing, but
+    /// still keeps what is committed. Whatever it executes again is compared again.
+    /// </remarks>
     public void Restored(ReplicaId replica, SequenceNumber sequence)
     {
-        if (sequence.Value > _agreed.Count) throw new SimulationFailedException($"Agreement: {replica} has the state at {sequence}, which nobody has executed.");
+        if (sequence.Value > _agreed.Count)
+            throw new SimulationFailedException(
+                $"Agreement: {replica} has the state at {sequence}, which nobody has executed."
+            );
         _executed[replica] = sequence;
     }
 
     public void Executed(ReplicaId replica, SequenceNumber sequence, Batch batch)
     {
         var before = _executed.GetValueOrDefault(replica);
-        if (sequence != before.Next) throw new SimulationFailedException($"Agreement: {replica} executed {sequence} after {before}.");
+        if (sequence != before.Next)
+            throw new SimulationFailedException($"Agreement: {replica} executed {sequence} after {before}.");
         _executed[replica] = sequence;
 
         if (sequence.Value > _agreed.Count)
@@ -37,7 +47,9 @@ internal sealed class AgreementChecker(SimulationReport report)
         var agreed = _agreed[(int)sequence.Value - 1];
         if (batch.Digest != agreed.Digest || !batch.Encoding.Span.SequenceEqual(agreed.Encoding.Span))
         {
-            throw new SimulationFailedException($"Agreement: {replica} executed d:{batch.Digest} at {sequence}, another executed d:{agreed.Digest}.");
+            throw new SimulationFailedException(
+                $"Agreement: {replica} executed d:{batch.Digest} at {sequence}, another executed d:{agreed.Digest}."
+            );
         }
     }
 }

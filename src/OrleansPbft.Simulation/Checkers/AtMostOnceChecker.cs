@@ -10,13 +10,16 @@ internal sealed class AtMostOnceChecker
     /// <summary>True if the replica has applied any part of the request.</summary>
     public bool WasApplied(ReplicaId replica, RequestId request) => By(replica).ContainsKey((request, 0));
 
-    /// <summary>Notes that the replica lost everything after <paramref name="sequence"/>, so it has to apply that again.</summary>
+    /// <summary>
+    /// Notes that the replica lost everything after <paramref name="sequence"/>, so it has to apply that again.
+    /// </summary>
     public void Restarted(ReplicaId replica, SequenceNumber sequence)
     {
         var applied = By(replica);
         foreach (var (part, at) in applied)
         {
-            if (at > sequence) applied.Remove(part);
+            if (at > sequence)
+                applied.Remove(part);
         }
     }
 
@@ -25,13 +28,16 @@ internal sealed class AtMostOnceChecker
     {
         if (!By(replica).TryAdd((request, index), sequence))
         {
-            throw new SimulationFailedException($"At most once: {replica} applied operation {index} of {request} twice.");
+            throw new SimulationFailedException(
+                $"At most once: {replica} applied operation {index} of {request} twice."
+            );
         }
     }
 
     private Dictionary<(RequestId Request, int Index), SequenceNumber> By(ReplicaId replica)
     {
-        if (!_applied.TryGetValue(replica, out var applied)) _applied.Add(replica, applied = []);
+        if (!_applied.TryGetValue(replica, out var applied))
+            _applied.Add(replica, applied = []);
         return applied;
     }
 }

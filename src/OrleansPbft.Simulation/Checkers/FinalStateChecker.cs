@@ -5,7 +5,10 @@ using OrleansPbft.Simulation.Cluster;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>At the end, a correct replica's store must hold exactly what the agreed order gives when every request is executed once.</summary>
+/// <summary>
+/// At the end, a correct replica's store must hold exactly what the agreed order gives when every request is executed
+/// once.
+/// </summary>
 /// <remarks>Everything that was acknowledged is in that order (<see cref="ReplyChecker"/>). So
 /// no crash loses or repeats an acknowledged write.</remarks>
 internal sealed class FinalStateChecker
@@ -17,7 +20,8 @@ internal sealed class FinalStateChecker
     {
         _report = report;
         _model = new(options);
-        for (var i = 0; i < history.Count; i++) _model.Execute(i + 1, history[i]);
+        for (var i = 0; i < history.Count; i++)
+            _model.Execute(i + 1, history[i]);
     }
 
     public void Check(SimulatedReplica replica)

@@ -3,11 +3,15 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Simulation.Checkers;
 
 /// <summary>A model of sessions and store as the rules describe them, with the simplest data structures.</summary>
-/// <remarks>It does not count work. In a simulation, either every request reaches its client's limit for a batch, or none does.</remarks>
+/// <remarks>
+/// It does not count work. In a simulation, either every request reaches its client's limit for a batch, or none does.
+/// </remarks>
 internal sealed class HistoryModel(ProtocolOptions options)
 {
     private readonly HashSet<ClientId> _served = []; // in the current batch
-    private readonly Dictionary<(ClientId Client, SessionId Id), long> _highest = []; // of every session that there ever was
+
+    // Of every session that there ever was.
+    private readonly Dictionary<(ClientId Client, SessionId Id), long> _highest = [];
     private readonly Dictionary<RequestId, (long Sequence, IReadOnlyList<ModelResult> Results)> _outcomes = [];
     private readonly HashSet<RequestId> _tooEarly = [];
     private readonly ModelStore _store = new();
@@ -29,38 +33,47 @@ internal sealed class HistoryModel(ProtocolOptions options)
 
     public void Execute(long sequence, Batch batch)
     {
-        if (!batch.Requests.IsEmpty) _time = Math.Max(batch.Timestamp.Microseconds, _time + 1);
+        if (!batch.Requests.IsEmpty)
+            _time = Math.Max(batch.Timestamp.Microseconds, _time + 1);
         _served.Clear();
-        foreach (var request in batch.Requests) Execute(sequence, request);
+        foreach (var request in batch.Requests)
+            Execute(sequence, request);
     }
 
     private void Execute(long sequence, Request request)
     {
         var (client, session, number) = request.Id;
         var highest = _highest.GetValueOrDefault((client, session));
-        if (_outcomes.ContainsKey(request.Id) || HasExpired(request.Id) || number <= highest - options.SessionWindow) return;
+        if (_outcomes.ContainsKey(request.Id) || HasExpired(request.Id) || number <= highest - options.SessionWindow)
+            return;
         if (session.Expiry > new Instant(_time).Plus(options.MaxSessionLifetime))
         {
             _tooEarly.Add(request.Id);
             return;
         }
 
-        if (number > highest + options.SessionWindow) return;
-        if (_served.Contains(client) && options.ClientWorkMax == 1)
+        if (number > highest + options.SessionWindow)
+            return;
+        if (_served.Contains(client) && options.MaxClientWork == 1)
         {
             Deferred++;
             return;
         }
 
-        if (highest == 0 && !HasRoomFor(client)) return;
+        if (highest == 0 && !HasRoomFor(client))
+            return;
         _served.Add(client);
         _highest[(client, session)] = Math.Max(highest, number);
-        _outcomes.Add(request.Id, (sequence, [.. request.Operations.Select(operation => _store.Apply(operation.Span))]));
+        _outcomes.Add(
+            request.Id,
+            (sequence, [.. request.Operations.Select(operation => _store.Apply(operation.Span))])
+        );
     }
 
     private bool HasRoomFor(ClientId client)
     {
         var live = _highest.Keys.Where(session => session.Id.Expiry.Microseconds > _time).ToArray();
-        return live.Length < options.SessionsMax && live.Count(session => session.Client == client) < Math.Ceiling(options.SessionsMax / 4.0);
+        return live.Length < options.MaxSessions
+            && live.Count(session => session.Client == client) < Math.Ceiling(options.MaxSessions / 4.0);
     }
 }

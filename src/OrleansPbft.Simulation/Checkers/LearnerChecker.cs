@@ -2,8 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>A replica that lost its journal must send nothing that others count on until it takes part. It may take part only beyond everything that
-/// it ever sent.</summary>
+/// <summary>
+/// A replica that lost its journal must send nothing that others count on until it takes part. It may take part only
+/// beyond everything that it ever sent.
+/// </summary>
 internal sealed class LearnerChecker(SimulationReport report)
 {
     private readonly HashSet<ReplicaId> _learning = [];
@@ -13,19 +15,25 @@ internal sealed class LearnerChecker(SimulationReport report)
     /// <summary>Notes that the replica started without its journal.</summary>
     public void Joined(ReplicaId replica) => _learning.Add(replica);
 
-    /// <summary>Checks a replica that takes part again, in <paramref name="view"/> and beyond <paramref name="sequence"/>.</summary>
+    /// <summary>
+    /// Checks a replica that takes part again, in <paramref name="view"/> and beyond <paramref name="sequence"/>.
+    /// </summary>
     public void RecoveryCompleted(ReplicaId replica, IncarnationStage stage, View view, SequenceNumber sequence)
     {
         _learning.Remove(replica);
         var isNew = stage == IncarnationStage.Original;
         if (_said.TryGetValue(replica, out var said) && (isNew || sequence < said))
         {
-            throw new SimulationFailedException($"Learner: {replica} takes part{(isNew ? " as if it were new" : $" beyond {sequence}")}, and spoke at {said}.");
+            throw new SimulationFailedException(
+                $"Learner: {replica} takes part{(isNew ? " as if it were new" : $" beyond {sequence}")}, and spoke at {said}."
+            );
         }
 
         if (view < _leftFor.GetValueOrDefault(replica))
         {
-            throw new SimulationFailedException($"Learner: {replica} takes part in {view}, and sent a VIEW-CHANGE for {_leftFor[replica]}.");
+            throw new SimulationFailedException(
+                $"Learner: {replica} takes part in {view}, and sent a VIEW-CHANGE for {_leftFor[replica]}."
+            );
         }
 
         report.Count(isNew ? Occurrence.LearnersNew : Occurrence.LearnersReturned);
@@ -34,15 +42,23 @@ internal sealed class LearnerChecker(SimulationReport report)
     /// <summary>Checks a replica that wants to answer a client.</summary>
     public void Answers(ReplicaId replica)
     {
-        if (_learning.Contains(replica)) throw new SimulationFailedException($"Learner: {replica} does not take part, and answers a client.");
+        if (_learning.Contains(replica))
+            throw new SimulationFailedException($"Learner: {replica} does not take part, and answers a client.");
     }
 
     /// <summary>Checks a message that a replica wants to send to its peers.</summary>
     public void Says(ReplicaId replica, in Input message)
     {
-        if (!_learning.Contains(replica) || message.Kind is InputKind.Status or InputKind.FetchBatch or InputKind.FetchChunks) return;
-        if (message.Kind == InputKind.Chunks && message.Chunks.Items.IsEmpty) return; // an answer that it has none
-        if (message is { Kind: InputKind.Suspect, Suspect.IsFinal: false }) return; // a lease, which binds it to nothing
+        if (
+            !_learning.Contains(replica)
+            || message.Kind is InputKind.Status or InputKind.FetchBatch or InputKind.FetchChunks
+        )
+            return;
+        if (message.Kind == InputKind.Chunks && message.Chunks.Items.IsEmpty)
+            return; // an answer that it has none
+        // A lease, which binds it to nothing.
+        if (message is { Kind: InputKind.Suspect, Suspect.IsFinal: false })
+            return;
         throw new SimulationFailedException($"Learner: {replica} does not take part, and says {message}.");
     }
 
@@ -55,7 +71,9 @@ internal sealed class LearnerChecker(SimulationReport report)
             InputKind.PrePrepare when message.PrePrepare.Sender == replica => message.PrePrepare.Sequence,
             _ => null,
         };
-        if (said > _said.GetValueOrDefault(replica)) _said[replica] = said.Value;
-        if (message.Kind == InputKind.ViewChange && message.ViewChange.View > _leftFor.GetValueOrDefault(replica)) _leftFor[replica] = message.ViewChange.View;
+        if (said > _said.GetValueOrDefault(replica))
+            _said[replica] = said.Value;
+        if (message.Kind == InputKind.ViewChange && message.ViewChange.View > _leftFor.GetValueOrDefault(replica))
+            _leftFor[replica] = message.ViewChange.View;
     }
 }

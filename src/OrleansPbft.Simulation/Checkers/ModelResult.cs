@@ -5,7 +5,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Simulation.Checkers;
 
 /// <summary>The expected result of one operation.</summary>
-/// <param name="Outcome">The service's outcome, or <see cref="KeyValueOutcome.None"/> if it must refuse the operation.</param>
+/// <param name="Outcome">
+/// The service's outcome, or <see cref="KeyValueOutcome.None"/> if it must refuse the operation.
+/// </param>
 /// <param name="Version">The version in the result.</param>
 /// <param name="Value">The value in the result.</param>
 internal sealed record ModelResult(KeyValueOutcome Outcome, long Version = 0, string Value = "")
@@ -15,8 +17,11 @@ internal sealed record ModelResult(KeyValueOutcome Outcome, long Version = 0, st
     /// <summary>Decodes an actual result. Null if it is not valid.</summary>
     public static ModelResult? Of(in OperationResult actual)
     {
-        if (actual.Status != OperationStatus.Done) return Rejected;
-        return KeyValueResult.TryRead(actual.Data, out var result) ? new(result.Outcome, result.Version, Encoding.UTF8.GetString(result.Value.Span)) : null;
+        if (actual.Status != OperationStatus.Done)
+            return Rejected;
+        return KeyValueResult.TryRead(actual.Data, out var result)
+            ? new(result.Outcome, result.Version, Encoding.UTF8.GetString(result.Value.Span))
+            : null;
     }
 
     /// <summary>Says how <paramref name="actual"/> differs from this. Null if it does not.</summary>
@@ -28,12 +33,16 @@ internal sealed record ModelResult(KeyValueOutcome Outcome, long Version = 0, st
             return isRejected && actual.Status == OperationStatus.Rejected ? null : $"{actual.Status}, expected {this}";
         }
 
-        if (!KeyValueResult.TryRead(actual.Data, out var result)) return "a result that makes no sense";
+        if (!KeyValueResult.TryRead(actual.Data, out var result))
+            return "a result that makes no sense";
         var value = Encoding.UTF8.GetString(result.Value.Span);
         return result.Outcome == Outcome && result.Version == Version && value == Value
             ? null
             : $"{new ModelResult(result.Outcome, result.Version, value)}, expected {this}";
     }
 
-    public override string ToString() => Outcome == KeyValueOutcome.None ? "a refusal" : $"{Outcome} version {Version} '{WorkloadOperation.Shorten(Value)}'";
+    public override string ToString() =>
+        Outcome == KeyValueOutcome.None
+            ? "a refusal"
+            : $"{Outcome} version {Version} '{WorkloadOperation.Shorten(Value)}'";
 }

@@ -19,16 +19,26 @@ internal sealed class ModelStore
             case WorkloadOperationKind.Get:
                 return exists ? new(KeyValueOutcome.Found, entry.Version, entry.Value) : new(KeyValueOutcome.NotFound);
             case WorkloadOperationKind.Put:
-                if (operation.IfVersion is { } expected && expected != entry.Version) return new(KeyValueOutcome.VersionMismatch, entry.Version);
+                if (operation.IfVersion is { } expected && expected != entry.Version)
+                    return new(KeyValueOutcome.VersionMismatch, entry.Version);
                 return new(KeyValueOutcome.Written, Write(operation.Key, operation.Value));
             case WorkloadOperationKind.Delete:
-                if (!exists) return new(KeyValueOutcome.NotFound);
+                if (!exists)
+                    return new(KeyValueOutcome.NotFound);
                 _entries.Remove(operation.Key);
                 _revision++;
                 return new(KeyValueOutcome.Deleted, entry.Version);
             case WorkloadOperationKind.Increment:
                 var number = 0L;
-                if (exists && !long.TryParse(entry.Value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out number))
+                if (
+                    exists
+                    && !long.TryParse(
+                        entry.Value,
+                        NumberStyles.AllowLeadingSign,
+                        CultureInfo.InvariantCulture,
+                        out number
+                    )
+                )
                 {
                     return new(KeyValueOutcome.NotANumber, entry.Version);
                 }

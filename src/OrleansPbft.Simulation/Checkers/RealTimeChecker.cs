@@ -16,9 +16,11 @@ internal sealed class RealTimeChecker
         if (sequence <= _submittedAfter[request])
         {
             throw new SimulationFailedException(
-                $"Real time: {request} was executed at {sequence}, yet a result of {_submittedAfter[request]} was accepted before it was submitted.");
+                $"Real time: {request} was executed at {sequence}, yet a result of {_submittedAfter[request]} was accepted before it was submitted."
+            );
         }
 
-        if (sequence > _lastAccepted) _lastAccepted = sequence;
+        if (sequence > _lastAccepted)
+            _lastAccepted = sequence;
     }
 }

@@ -18,11 +18,13 @@ internal sealed class ReplyChecker(SimulationReport report)
     public void Check(IReadOnlyList<Batch> history, ProtocolOptions options)
     {
         var model = new HistoryModel(options);
-        for (var i = 0; i < history.Count; i++) model.Execute(i + 1, history[i]);
+        for (var i = 0; i < history.Count; i++)
+            model.Execute(i + 1, history[i]);
         report.Count(Occurrence.RequestsDeferred, model.Deferred);
         foreach (var (request, reply) in _accepted)
         {
-            if (Problem(request, reply, model) is { } problem) throw new SimulationFailedException($"Replies: {request}: {problem}.");
+            if (Problem(request, reply, model) is { } problem)
+                throw new SimulationFailedException($"Replies: {request}: {problem}.");
             report.Count(Occurrence.ResultsCompared);
         }
     }
@@ -32,15 +34,19 @@ internal sealed class ReplyChecker(SimulationReport report)
         switch (reply.Status)
         {
             case ReplyStatus.Executed:
-                if (model.OutcomeOf(request) is not { } outcome) return "a result was accepted of what the order does not execute";
-                if (outcome.Sequence != reply.Sequence.Value) return $"a result of {reply.Sequence} was accepted; it was executed at n{outcome.Sequence}";
+                if (model.OutcomeOf(request) is not { } outcome)
+                    return "a result was accepted of what the order does not execute";
+                if (outcome.Sequence != reply.Sequence.Value)
+                    return $"a result of {reply.Sequence} was accepted; it was executed at n{outcome.Sequence}";
                 return Compare(outcome.Results, reply.Results);
             case ReplyStatus.SessionExpired when model.OutcomeOf(request) is not null:
                 return "it was said to have expired unexecuted, but the order executes it";
             case ReplyStatus.SessionExpired or ReplyStatus.SessionUnknown:
                 return model.HasExpired(request) ? null : "the session was said to be gone before its expiry";
             case ReplyStatus.ExpiryTooFar:
-                return model.WasTooEarly(request) ? null : "the session's expiry was said to be too far ahead, but it was not";
+                return model.WasTooEarly(request)
+                    ? null
+                    : "the session's expiry was said to be too far ahead, but it was not";
             default:
                 return $"the accepted status {reply.Status} cannot be that of a correct client's request";
         }
@@ -48,11 +54,14 @@ internal sealed class ReplyChecker(SimulationReport report)
 
     private static string? Compare(IReadOnlyList<ModelResult> expected, ReadOnlyMemory<byte> encoding)
     {
-        if (!OperationResults.TryRead(encoding, out var actual)) return "the results make no sense";
-        if (actual.Length != expected.Count) return $"{actual.Length} results for {expected.Count} operations";
+        if (!OperationResults.TryRead(encoding, out var actual))
+            return "the results make no sense";
+        if (actual.Length != expected.Count)
+            return $"{actual.Length} results for {expected.Count} operations";
         for (var i = 0; i < actual.Length; i++)
         {
-            if (expected[i].Differs(actual[i]) is { } difference) return $"operation {i}: {difference}";
+            if (expected[i].Differs(actual[i]) is { } difference)
+                return $"operation {i}: {difference}";
         }
 
         return null;

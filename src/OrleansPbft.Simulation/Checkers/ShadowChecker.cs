@@ -4,14 +4,22 @@ using OrleansPbft.Simulation.Cluster;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>A correct replica must be able to account for everything that it sent, even if it crashes at any moment.</summary>
+/// <summary>
+/// A correct replica must be able to account for everything that it sent, even if it crashes at any moment.
+/// </summary>
 /// <remarks>To check this, a shadow of the replica starts from what is durable now.</remarks>
 /// <param name="options">The cluster's options.</param>
 /// <param name="cluster">The cluster's id.</param>
 /// <param name="hasIncarnations">True if a replica with an empty disk starts as a learner.</param>
 /// <param name="accounts">Knows what each replica has sent.</param>
 /// <param name="report">Counts the shadows.</param>
-internal sealed class ShadowChecker(ProtocolOptions options, ClusterId cluster, bool hasIncarnations, VoteAccountChecker accounts, SimulationReport report)
+internal sealed class ShadowChecker(
+    ProtocolOptions options,
+    ClusterId cluster,
+    bool hasIncarnations,
+    VoteAccountChecker accounts,
+    SimulationReport report
+)
 {
     private readonly Dictionary<ReplicaId, (SequenceNumber Sequence, string Said)> _vouched = [];
 
@@ -19,42 +27,53 @@ internal sealed class ShadowChecker(ProtocolOptions options, ClusterId cluster, 
     /// <paramref name="sequence"/>, or about the result of an operation there.</summary>
     public void Vouched(ReplicaId replica, SequenceNumber sequence, string said)
     {
-        if (sequence > _vouched.GetValueOrDefault(replica).Sequence) _vouched[replica] = (sequence, said);
+        if (sequence > _vouched.GetValueOrDefault(replica).Sequence)
+            _vouched[replica] = (sequence, said);
     }
 
     /// <summary>Notes that the replica lost its disk. It can no longer prove anything that it sent before.</summary>
     public void LostDisk(ReplicaId replica) => _vouched.Remove(replica);
 
-    /// <summary>Starts a shadow of the replica, makes it leave its view, and checks the VIEW-CHANGE that it then sends.</summary>
+    /// <summary>
+    /// Starts a shadow of the replica, makes it leave its view, and checks the VIEW-CHANGE that it then sends.
+    /// </summary>
     public void Check(SimulatedReplica replica, Instant now)
     {
         var disk = replica.Disk.Copy();
         disk.Crash();
         disk.Open(out var records);
-        if (hasIncarnations && !records.Any()) return; // a learner sends nothing that needs proof
+        if (hasIncarnations && !records.Any())
+            return; // a learner sends nothing that needs proof
         var shadow = new Replica(replica.Id, options, new(options, cluster, new KeyValueStore()));
         shadow.Recover(records);
         var outbox = new Outbox();
         shadow.Start(now, outbox);
-        if (shadow.IsRecovering) return;
+        if (shadow.IsRecovering)
+            return;
         RequireRebuilt(replica.Id, shadow.LastExecuted);
 
         var view = shadow.View;
-        foreach (var peer in options.Cluster.All.Without(replica.Id)) shadow.Step(now, Input.Of(new Suspect(view, peer) { IsFinal = true }), outbox);
+        foreach (var peer in options.Cluster.All.Without(replica.Id))
+            shadow.Step(now, Input.Of(new Suspect(view, peer) { IsFinal = true }), outbox);
         foreach (ref readonly var effect in outbox.Effects)
         {
-            if (effect.Kind == EffectKind.Broadcast && !effect.IsVote && effect.Message is ViewChange own) accounts.WouldMake(replica.Id, own);
+            if (effect.Kind == EffectKind.Broadcast && !effect.IsVote && effect.Message is ViewChange own)
+                accounts.WouldMake(replica.Id, own);
         }
 
         report.Count(Occurrence.ShadowsStarted);
     }
 
-    /// <summary>Requires that a replica could execute far enough from its disk. It reached <paramref name="executed"/>.</summary>
+    /// <summary>
+    /// Requires that a replica could execute far enough from its disk. It reached <paramref name="executed"/>.
+    /// </summary>
     public void RequireRebuilt(ReplicaId replica, SequenceNumber executed)
     {
         if (_vouched.TryGetValue(replica, out var last) && executed < last.Sequence)
         {
-            throw new SimulationFailedException($"Proof: {replica} sent {last.Said}, and from its disk the state can be rebuilt up to {executed} only.");
+            throw new SimulationFailedException(
+                $"Proof: {replica} sent {last.Said}, and from its disk the state can be rebuilt up to {executed} only."
+            );
         }
     }
 }

@@ -2,8 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>Equal histories must give equal states. So all honest replicas have the same digest at a sequence number, in
-/// CHECKPOINTs, too.</summary>
+/// <summary>
+/// Equal histories must give equal states. So all honest replicas have the same digest at a sequence number, in
+/// CHECKPOINTs, too.
+/// </summary>
 internal sealed class StateDigestChecker(SimulationReport report)
 {
     private readonly Dictionary<SequenceNumber, (Digest Digest, ReplicaId Of)> _digests = [];
@@ -17,10 +19,13 @@ internal sealed class StateDigestChecker(SimulationReport report)
             return;
         }
 
-        if (known.Of != replica) report.Count(Occurrence.DigestsCompared);
+        if (known.Of != replica)
+            report.Count(Occurrence.DigestsCompared);
         if (known.Digest != digest)
         {
-            throw new SimulationFailedException($"State: after {sequence} {replica} has d:{digest}, {known.Of} has d:{known.Digest}.");
+            throw new SimulationFailedException(
+                $"State: after {sequence} {replica} has d:{digest}, {known.Of} has d:{known.Digest}."
+            );
         }
     }
 }

@@ -3,8 +3,13 @@ using OrleansPbft.Simulation.Cluster;
 
 namespace OrleansPbft.Simulation.Checkers;
 
-/// <summary>Validity: exactly what clients submitted is executed, operation by operation, in the order of the batch.</summary>
-/// <remarks>All bytes must be equal, except the seal. MACs and signatures can be damaged on the way, and it is still the same request.</remarks>
+/// <summary>
+/// Validity: exactly what clients submitted is executed, operation by operation, in the order of the batch.
+/// </summary>
+/// <remarks>
+/// All bytes must be equal, except the seal. MACs and signatures can be damaged on the way, and it is still the same
+/// request.
+/// </remarks>
 internal sealed class ValidityChecker
 {
     // Faulty clients submit several requests with the same number.
@@ -12,14 +17,18 @@ internal sealed class ValidityChecker
 
     public void Submitted(Request request)
     {
-        if (!_submitted.TryGetValue(request.Id, out var requests)) _submitted.Add(request.Id, requests = []);
+        if (!_submitted.TryGetValue(request.Id, out var requests))
+            _submitted.Add(request.Id, requests = []);
         requests.Add(request);
     }
 
     /// <summary>Checks a request in a batch that a replica executed.</summary>
     public void Ordered(ReplicaId replica, Request request)
     {
-        if (!_submitted.TryGetValue(request.Id, out var requests) || !requests.Exists(one => SealedPart.Of(one).SequenceEqual(SealedPart.Of(request))))
+        if (
+            !_submitted.TryGetValue(request.Id, out var requests)
+            || !requests.Exists(one => SealedPart.Of(one).SequenceEqual(SealedPart.Of(request)))
+        )
         {
             throw new SimulationFailedException($"Validity: {replica} executed {request.Id}, which nobody submitted.");
         }
@@ -30,7 +39,9 @@ internal sealed class ValidityChecker
     {
         if (index >= request.Operations.Length || !request.Operations[index].Span.SequenceEqual(operation))
         {
-            throw new SimulationFailedException($"Validity: {replica} applied as operation {index} of {request.Id} what its client did not submit.");
+            throw new SimulationFailedException(
+                $"Validity: {replica} applied as operation {index} of {request.Id} what its client did not submit."
+            );
         }
     }
 }

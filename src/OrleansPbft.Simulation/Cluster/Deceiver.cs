@@ -59,7 +59,8 @@ internal sealed class Deceiver : Behaviour
         {
             case Checkpoint own:
                 TellSome(to, own, own.Sequence.Value, Occurrence.CheckpointsToSomeOnly, envelopes);
-                if (_takesBack) TakeBack(to, own, envelopes);
+                if (_takesBack)
+                    TakeBack(to, own, envelopes);
                 break;
             case Suspect own:
                 TellSome(to, own, own.View.Number, Occurrence.SuspectsToSomeOnly, envelopes);
@@ -69,18 +70,36 @@ internal sealed class Deceiver : Behaviour
                 Tell(to, PastOf(own), envelopes);
                 break;
             case NewView own:
-                ProposeEarly(to, own.View, Enumerable.Range(1, own.Decision.Reproposals.Length).Select(i => own.Decision.Start.Sequence.Plus(i)), envelopes);
-                if (_proposesEarly) _late = DecidedFromItsPast(own);
-                else TellSome(to, DecidedFromItsPast(own), own.View.Number, Occurrence.NewViewsToSomeOnly, envelopes);
+                ProposeEarly(
+                    to,
+                    own.View,
+                    Enumerable
+                        .Range(1, own.Decision.Reproposals.Length)
+                        .Select(i => own.Decision.Start.Sequence.Plus(i)),
+                    envelopes
+                );
+                if (_proposesEarly)
+                    _late = DecidedFromItsPast(own);
+                else
+                    TellSome(to, DecidedFromItsPast(own), own.View.Number, Occurrence.NewViewsToSomeOnly, envelopes);
                 break;
             case Chunks own:
                 Tell(to, Answer(own), envelopes);
                 break;
             case Status own:
-                if (_late is not null) TellSome(Context.Cluster.All.Without(Context.Self), _late, _late.View.Number, Occurrence.NewViewsToSomeOnly, envelopes);
+                if (_late is not null)
+                    TellSome(
+                        Context.Cluster.All.Without(Context.Self),
+                        _late,
+                        _late.View.Number,
+                        Occurrence.NewViewsToSomeOnly,
+                        envelopes
+                    );
                 _late = null;
-                foreach (var peer in to) Post(peer, Context.Seals.Seal(StatusFor(peer, own)), envelopes);
-                if (_suspects) SuspectWithoutCause(to, own.View, envelopes);
+                foreach (var peer in to)
+                    Post(peer, Context.Seals.Seal(StatusFor(peer, own)), envelopes);
+                if (_suspects)
+                    SuspectWithoutCause(to, own.View, envelopes);
                 break;
             default:
                 base.Distort(to, effect, envelopes);
@@ -88,21 +107,35 @@ internal sealed class Deceiver : Behaviour
         }
     }
 
-    /// <summary>True if it favours a peer in some matter. It stays with its choice for a while, so that some peers are deceived for long.</summary>
+    /// <summary>
+    /// True if it favours a peer in some matter. It stays with its choice for a while, so that some peers are deceived
+    /// for long.
+    /// </summary>
     private bool Favours(ReplicaId peer, int topic, long number) =>
-        !_favours || new Prng(_salt + ((ulong)peer.Index << 56) + ((ulong)topic << 48) + (ulong)(number / _favourFor)).Chance(500);
+        !_favours
+        || new Prng(_salt + ((ulong)peer.Index << 56) + ((ulong)topic << 48) + (ulong)(number / _favourFor)).Chance(
+            500
+        );
 
     private void Tell(ReplicaSet to, IPeerMessage message, ICollection<PeerEnvelope> envelopes)
     {
         var envelope = Context.Seals.Seal(message);
-        foreach (var peer in to) Post(peer, envelope, envelopes);
+        foreach (var peer in to)
+            Post(peer, envelope, envelopes);
     }
 
-    private void TellSome(ReplicaSet to, IPeerMessage message, long number, Occurrence occurrence, ICollection<PeerEnvelope> envelopes)
+    private void TellSome(
+        ReplicaSet to,
+        IPeerMessage message,
+        long number,
+        Occurrence occurrence,
+        ICollection<PeerEnvelope> envelopes
+    )
     {
         var told = Favoured(to, (int)message.Kind, number);
         Tell(told, message, envelopes);
-        if (told != to) Count(occurrence);
+        if (told != to)
+            Count(occurrence);
     }
 
     private ReplicaSet Favoured(ReplicaSet of, int topic, long number)
@@ -110,7 +143,8 @@ internal sealed class Deceiver : Behaviour
         var favoured = ReplicaSet.Empty;
         foreach (var peer in of)
         {
-            if (Favours(peer, topic, number)) favoured = favoured.With(peer);
+            if (Favours(peer, topic, number))
+                favoured = favoured.With(peer);
         }
 
         return favoured;
@@ -119,9 +153,11 @@ internal sealed class Deceiver : Behaviour
     private void Vote(ReplicaSet to, Vote vote, ICollection<PeerEnvelope> envelopes)
     {
         var told = Favoured(to, (int)vote.Phase, vote.Sequence.Value);
-        if (told != to) Count(Occurrence.VotesToSomeOnly);
+        if (told != to)
+            Count(Occurrence.VotesToSomeOnly);
         var envelope = Context.Seals.Seal(vote);
-        foreach (var peer in told) Post(peer, envelope, envelopes);
+        foreach (var peer in told)
+            Post(peer, envelope, envelopes);
     }
 
     private void TakeBack(ReplicaSet to, Checkpoint own, ICollection<PeerEnvelope> envelopes)
@@ -133,35 +169,56 @@ internal sealed class Deceiver : Behaviour
     private void SuspectWithoutCause(ReplicaSet to, View view, ICollection<PeerEnvelope> envelopes)
     {
         Count(Occurrence.SuspectsToSomeOnly);
-        Tell(Favoured(to, OtherTopics + 1, view.Number), new Suspect(view, Context.Self) { At = _now(), IsFinal = _claimsLaterViews }, envelopes);
+        Tell(
+            Favoured(to, OtherTopics + 1, view.Number),
+            new Suspect(view, Context.Self) { At = _now(), IsFinal = _claimsLaterViews },
+            envelopes
+        );
     }
 
-    /// <summary>Before its NEW-VIEW, proposes other batches at the sequence numbers for which that will choose, and commits to them.</summary>
-    private void ProposeEarly(ReplicaSet to, View view, IEnumerable<SequenceNumber> chosen, ICollection<PeerEnvelope> envelopes)
+    /// <summary>
+    /// Before its NEW-VIEW, proposes other batches at the sequence numbers for which that will choose, and commits to
+    /// them.
+    /// </summary>
+    private void ProposeEarly(
+        ReplicaSet to,
+        View view,
+        IEnumerable<SequenceNumber> chosen,
+        ICollection<PeerEnvelope> envelopes
+    )
     {
-        if (!_proposesEarly || Context.Cluster.PrimaryOf(view) != Context.Self) return;
+        if (!_proposesEarly || Context.Cluster.PrimaryOf(view) != Context.Self)
+            return;
         var deceived = view.Number % 2 == 0 ? to : Favoured(to, OtherTopics + 2, view.Number);
         foreach (var sequence in chosen)
         {
             if (!_early.TryGetValue((view, sequence), out var proposal))
             {
-                _early.Add((view, sequence), proposal = new(view, sequence, BatchEncoding.Encode(_now(), []), Context.Self));
+                _early.Add(
+                    (view, sequence),
+                    proposal = new(view, sequence, BatchEncoding.Encode(_now(), []), Context.Self)
+                );
             }
 
             Count(Occurrence.ProposedBeforeNewView);
             Tell(deceived, proposal, envelopes);
             var commit = Context.Seals.Seal(new Vote(VotePhase.Commit, view, sequence, proposal.Digest, Context.Self));
-            foreach (var peer in deceived) Post(peer, commit, envelopes);
+            foreach (var peer in deceived)
+                Post(peer, commit, envelopes);
         }
     }
 
-    /// <summary>What it claims about its past. For one view the claim never changes, just as the truth would not.</summary>
+    /// <summary>
+    /// What it claims about its past. For one view the claim never changes, just as the truth would not.
+    /// </summary>
     private ViewChange PastOf(ViewChange truth)
     {
-        if (!_changesItsPast) return truth;
+        if (!_changesItsPast)
+            return truth;
         var before = new View(truth.View.Number - 1);
         var (stable, occurrence) = (truth.Certificate, Occurrence.PastForgotten);
-        ImmutableArray<LogEntry> prepared = [], proposed = [];
+        ImmutableArray<LogEntry> prepared = [],
+            proposed = [];
         switch (new Prng(_salt + (ulong)truth.View.Number).Between(0, 4))
         {
             case 0:
@@ -176,7 +233,11 @@ internal sealed class Deceiver : Behaviour
                 break;
             case 3 when truth.StableCheckpoint > SequenceNumber.Zero:
                 occurrence = Occurrence.PastWithFalseWindow; // it alone has signed its stable checkpoint
-                var invented = new Checkpoint(truth.StableCheckpoint.Plus(_options.LogWindow), truth.Certificate.Digest, Context.Self);
+                var invented = new Checkpoint(
+                    truth.StableCheckpoint.Plus(_options.LogWindow),
+                    truth.Certificate.Digest,
+                    Context.Self
+                );
                 stable = new(new(invented.Sequence, invented.Digest), [invented]);
                 break;
             default:
@@ -190,34 +251,48 @@ internal sealed class Deceiver : Behaviour
     /// <summary>As the primary, decides with its own false VIEW-CHANGE, if that gives any decision.</summary>
     private NewView DecidedFromItsPast(NewView truth)
     {
-        ImmutableArray<ViewChange> set = [.. truth.ViewChanges.Select(one => one.Sender == Context.Self ? PastOf(one) : one)];
-        return ViewChangeDecision.Decide(Context.Cluster, set) is { } decision ? new(truth.View, set, decision, Context.Self) : truth;
+        ImmutableArray<ViewChange> set =
+        [
+            .. truth.ViewChanges.Select(one => one.Sender == Context.Self ? PastOf(one) : one),
+        ];
+        return ViewChangeDecision.Decide(Context.Cluster, set) is { } decision
+            ? new(truth.View, set, decision, Context.Self)
+            : truth;
     }
 
     private Chunks Answer(Chunks truth)
     {
-        if (truth.Items.IsEmpty) return truth;
+        if (truth.Items.IsEmpty)
+            return truth;
         if (Context.Random.Chance(_nothingPerMille))
         {
             Count(Occurrence.ChunksWithheld);
             return truth with { Items = [] };
         }
 
-        if (!Context.Random.Chance(_damagedPerMille)) return truth;
+        if (!Context.Random.Chance(_damagedPerMille))
+            return truth;
         Count(Occurrence.ChunksDamaged);
-        return truth with { Items = [.. truth.Items.Select(static chunk => chunk with { Bytes = Falsehood.Of(chunk.Bytes) })] };
+        return truth with
+        {
+            Items = [.. truth.Items.Select(static chunk => chunk with { Bytes = Falsehood.Of(chunk.Bytes) })],
+        };
     }
 
     /// <summary>Lies about where it stands, and about what it knows of learners.</summary>
     private Status StatusFor(ReplicaId to, Status truth)
     {
-        if (!truth.Incarnations.IsEmpty) _incarnations = truth.Incarnations;
-        if (!Context.Random.Chance(_falseStatusPerMille)) return truth;
-        if (truth.Echo != 0) Count(Occurrence.FalseStatusesToLearners);
+        if (!truth.Incarnations.IsEmpty)
+            _incarnations = truth.Incarnations;
+        if (!Context.Random.Chance(_falseStatusPerMille))
+            return truth;
+        if (truth.Echo != 0)
+            Count(Occurrence.FalseStatusesToLearners);
         var ahead = Context.Random.Pick(0, 1, 4, 1000) * _options.CheckpointInterval;
         var vouches = truth.Echo != 0 && !_incarnations.IsEmpty && Context.Random.Chance(500);
         var isAhead = _claimsLaterViews && Favours(to, OtherTopics + 3, truth.View.Number);
-        if (isAhead) Count(Occurrence.LaterViewsClaimed);
+        if (isAhead)
+            Count(Occurrence.LaterViewsClaimed);
         return truth with
         {
             View = new(truth.View.Number + (isAhead ? Context.Random.Pick(1, 2, 1000) : 0)),

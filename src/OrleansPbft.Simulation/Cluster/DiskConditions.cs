@@ -9,10 +9,10 @@ namespace OrleansPbft.Simulation.Cluster;
 internal sealed record DiskConditions
 {
     /// <summary>The size of a segment in bytes.</summary>
-    public int SegmentBytes { get; init; } = JournalOptions.SegmentBytesMin;
+    public int SegmentBytes { get; init; } = JournalOptions.MinSegmentBytes;
 
     /// <summary>How many bytes must be appended before the next snapshot is written.</summary>
-    public long SnapshotLogBytesMin { get; init; }
+    public long MinSnapshotLogBytes { get; init; }
 
     /// <summary>How many bytes of a snapshot are written with each flush.</summary>
     public int SnapshotStepBytes { get; init; } = 4096;
@@ -24,8 +24,10 @@ internal sealed record DiskConditions
     public Func<IReplicaJournal, IReplicaJournal> Journal { get; init; } = static journal => journal;
 
     /// <summary>Changes the records that the replica recovers.</summary>
-    public Func<IEnumerable<JournalRecord>, IEnumerable<JournalRecord>> Recovery { get; init; } = static records => records;
+    public Func<IEnumerable<JournalRecord>, IEnumerable<JournalRecord>> Recovery { get; init; } =
+        static records => records;
 
     /// <inheritdoc/>
-    public override string ToString() => $"journals in segments of {SegmentBytes} B, a snapshot each {SnapshotLogBytesMin} B in steps of {SnapshotStepBytes} B";
+    public override string ToString() =>
+        $"journals in segments of {SegmentBytes} B, a snapshot each {MinSnapshotLogBytes} B in steps of {SnapshotStepBytes} B";
 }

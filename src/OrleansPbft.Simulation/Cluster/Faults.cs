@@ -5,21 +5,54 @@ internal static class Faults
 {
     private static readonly FaultKind[] OfReplicas =
     [
-        FaultKind.Silent, FaultKind.CrashStop, FaultKind.Slow, FaultKind.ClockFarOff, FaultKind.CorruptState, FaultKind.WrongVotes, FaultKind.WrongCheckpoints,
-        FaultKind.Wrong, FaultKind.Lie, FaultKind.Stuck, FaultKind.Censor, FaultKind.Drop, FaultKind.Replay, FaultKind.ProposeAsBackup,
-        FaultKind.Equivocate, FaultKind.Equivocate, FaultKind.OrderTwice, FaultKind.Twins, FaultKind.WrongNewViews,
-        FaultKind.SpoilRequests, FaultKind.SpoilRequests, FaultKind.ReplayRequests, FaultKind.InventTimestamps,
-        FaultKind.Deceive, FaultKind.Deceive, FaultKind.Deceive, FaultKind.Deceive, FaultKind.Deceive, FaultKind.Deceive,
+        FaultKind.Silent,
+        FaultKind.CrashStop,
+        FaultKind.Slow,
+        FaultKind.ClockFarOff,
+        FaultKind.CorruptState,
+        FaultKind.WrongVotes,
+        FaultKind.WrongCheckpoints,
+        FaultKind.Wrong,
+        FaultKind.Lie,
+        FaultKind.Stuck,
+        FaultKind.Censor,
+        FaultKind.Drop,
+        FaultKind.Replay,
+        FaultKind.ProposeAsBackup,
+        FaultKind.Equivocate,
+        FaultKind.Equivocate,
+        FaultKind.OrderTwice,
+        FaultKind.Twins,
+        FaultKind.WrongNewViews,
+        FaultKind.SpoilRequests,
+        FaultKind.SpoilRequests,
+        FaultKind.ReplayRequests,
+        FaultKind.InventTimestamps,
+        FaultKind.Deceive,
+        FaultKind.Deceive,
+        FaultKind.Deceive,
+        FaultKind.Deceive,
+        FaultKind.Deceive,
+        FaultKind.Deceive,
     ];
 
     /// <summary>The faults that do the most harm if there are more than the cluster tolerates.</summary>
-    public static ReadOnlySpan<FaultKind> Lies => [FaultKind.Wrong, FaultKind.Wrong, FaultKind.Lie, FaultKind.Equivocate, FaultKind.WrongCheckpoints];
+    public static ReadOnlySpan<FaultKind> Lies =>
+        [FaultKind.Wrong, FaultKind.Wrong, FaultKind.Lie, FaultKind.Equivocate, FaultKind.WrongCheckpoints];
 
     /// <summary>True if everything that the replica executes and signs is still correct. It may be late or absent,
     /// refuse, or repeat itself, but it does not lie.</summary>
     public static bool IsHonest(this FaultKind fault) =>
-        fault is FaultKind.None or FaultKind.Silent or FaultKind.CrashStop or FaultKind.Slow or FaultKind.ClockFarOff or FaultKind.OrderTwice
-            or FaultKind.Censor or FaultKind.Drop or FaultKind.DamagedDisk;
+        fault
+            is FaultKind.None
+                or FaultKind.Silent
+                or FaultKind.CrashStop
+                or FaultKind.Slow
+                or FaultKind.ClockFarOff
+                or FaultKind.OrderTwice
+                or FaultKind.Censor
+                or FaultKind.Drop
+                or FaultKind.DamagedDisk;
 
     /// <summary>Draws a fault of a replica. Forgery and damage are drawn only if real seals reveal them.</summary>
     public static FaultKind Draw(Prng random, bool isSigned) =>

@@ -2,11 +2,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Cluster;
 
-/// <summary>A client with its own key that misbehaves. It sends different requests with the same number, requests to backups only, garbage, floods,
-/// and requests in other clients' sessions. None of this may harm anybody else.</summary>
+/// <summary>
+/// A client with its own key that misbehaves. It sends different requests with the same number, requests to backups
+/// only, garbage, floods, and requests in other clients' sessions. None of this may harm anybody else.
+/// </summary>
 internal sealed class FaultyClient
 {
-    private const int ActsMax = 200;
+    private const int MaxActs = 200;
 
     private readonly SimulatedCluster _cluster;
     private readonly IReadOnlyList<SimulatedClient> _victims;
@@ -26,7 +28,13 @@ internal sealed class FaultyClient
     /// <param name="victims">Correct clients, whose sessions it tries to use.</param>
     /// <param name="workload">Draws its operations.</param>
     /// <param name="random">Draws what it does.</param>
-    public FaultyClient(SimulatedCluster cluster, int number, IReadOnlyList<SimulatedClient> victims, Workload workload, Prng random)
+    public FaultyClient(
+        SimulatedCluster cluster,
+        int number,
+        IReadOnlyList<SimulatedClient> victims,
+        Workload workload,
+        Prng random
+    )
     {
         _cluster = cluster;
         _victims = victims;
@@ -45,20 +53,36 @@ internal sealed class FaultyClient
 
     public void Stop() => _isStopped = true;
 
-    private void Plan() => _cluster.Time.After(_random.Between(TimeSpan.FromMilliseconds(1), TimeSpan.FromMilliseconds(100)), Act);
+    private void Plan() =>
+        _cluster.Time.After(_random.Between(TimeSpan.FromMilliseconds(1), TimeSpan.FromMilliseconds(100)), Act);
 
     private void Act()
     {
-        if (_isStopped || _acts++ == ActsMax) return;
+        if (_isStopped || _acts++ == MaxActs)
+            return;
         switch (_random.Between(0, 6))
         {
-            case 0: Equivocate(); break;
-            case 1: AskBackupsOnly(); break;
-            case 2: SendGarbage(); break;
-            case 3: Storm(); break;
-            case 4: Trespass(); break;
-            case 5: ChangeSession(); break;
-            default: Send(Seal(_session, ++_last, _workload.Draw(2)), _cluster.Options.Cluster.All); break;
+            case 0:
+                Equivocate();
+                break;
+            case 1:
+                AskBackupsOnly();
+                break;
+            case 2:
+                SendGarbage();
+                break;
+            case 3:
+                Storm();
+                break;
+            case 4:
+                Trespass();
+                break;
+            case 5:
+                ChangeSession();
+                break;
+            default:
+                Send(Seal(_session, ++_last, _workload.Draw(2)), _cluster.Options.Cluster.All);
+                break;
         }
 
         Plan();
@@ -68,7 +92,9 @@ internal sealed class FaultyClient
     private void ChangeSession()
     {
         var lifetime = _cluster.Options.MaxSessionLifetime;
-        var expiry = _cluster.Time.Now.Plus(_random.Pick(-lifetime, TimeSpan.FromSeconds(1), lifetime / 2, lifetime, lifetime + TimeSpan.FromSeconds(1)));
+        var expiry = _cluster.Time.Now.Plus(
+            _random.Pick(-lifetime, TimeSpan.FromSeconds(1), lifetime / 2, lifetime, lifetime + TimeSpan.FromSeconds(1))
+        );
         (_session, _last) = (SessionId.Create(expiry, _acts), 0);
     }
 
@@ -77,7 +103,8 @@ internal sealed class FaultyClient
         _cluster.Report.Count(Occurrence.ClientEquivocated);
         var number = ++_last;
         Request[] requests = [Seal(_session, number, _workload.Draw(1)), Seal(_session, number, _workload.Draw(2))];
-        for (var i = 0; i < _cluster.Options.Cluster.Replicas; i++) Send(_random.Pick<Request>(requests), ReplicaSet.Empty.With(new(i)));
+        for (var i = 0; i < _cluster.Options.Cluster.Replicas; i++)
+            Send(_random.Pick<Request>(requests), ReplicaSet.Empty.With(new(i)));
     }
 
     private void AskBackupsOnly()
@@ -92,15 +119,21 @@ internal sealed class FaultyClient
         _cluster.Report.Count(Occurrence.ClientSentGarbage);
         Send(Seal(_session, ++_last, [_random.Pick<byte[]>([], [0xFF], [2], [1, 9, 0])]), _cluster.Options.Cluster.All);
         var noise = new byte[_random.Between(0, 200)];
-        for (var i = 0; i < noise.Length; i++) noise[i] = (byte)_random.Between(0, 255);
-        for (var i = 0; i < _cluster.Options.Cluster.Replicas; i++) _cluster.Network.Send(_address, i, noise);
+        for (var i = 0; i < noise.Length; i++)
+            noise[i] = (byte)_random.Between(0, 255);
+        for (var i = 0; i < _cluster.Options.Cluster.Replicas; i++)
+            _cluster.Network.Send(_address, i, noise);
     }
 
     private void Storm()
     {
         _cluster.Report.Count(Occurrence.ClientStormed);
-        var request = _sent.Count > 0 && _random.Chance(500) ? _random.Pick<Request>([.. _sent]) : Seal(_session, ++_last, _workload.Draw(2));
-        for (var i = _random.Between(5, 30); i > 0; i--) Send(request, _cluster.Options.Cluster.All);
+        var request =
+            _sent.Count > 0 && _random.Chance(500)
+                ? _random.Pick<Request>([.. _sent])
+                : Seal(_session, ++_last, _workload.Draw(2));
+        for (var i = _random.Between(5, 30); i > 0; i--)
+            Send(request, _cluster.Options.Cluster.All);
     }
 
     private void Trespass()
@@ -124,7 +157,8 @@ internal sealed class FaultyClient
     private Request Seal(SessionId session, long number, ReadOnlyMemory<byte>[] operations)
     {
         var request = _cluster.Wire.SealRequest(_number, session, number, operations);
-        if (_sent.Count < ActsMax) _sent.Add(request);
+        if (_sent.Count < MaxActs)
+            _sent.Add(request);
         _cluster.Observer.OnMadeUp(request);
         return request;
     }
@@ -134,12 +168,19 @@ internal sealed class FaultyClient
         var envelope = request.Envelope;
         if (SpoiledRequest.HasMacs(envelope.Span) && _random.Chance(600))
         {
-            // The "big MAC attack": the MACs are good for some replicas and bad for others. Sometimes the signature is bad, too.
-            envelope = SpoiledRequest.Of(envelope.Span, _cluster.Options.Cluster.Replicas, _random.Next(), spoilSignature: _random.Chance(300));
+            // The "big MAC attack": the MACs are good for some replicas and bad for others. Sometimes the signature is
+            // bad, too.
+            envelope = SpoiledRequest.Of(
+                envelope.Span,
+                _cluster.Options.Cluster.Replicas,
+                _random.Next(),
+                spoilSignature: _random.Chance(300)
+            );
             _cluster.Report.Count(Occurrence.ClientSpoiledMacs);
         }
 
         _cluster.Observer.OnSent(_address, to, Input.Of(request));
-        foreach (var replica in to) _cluster.Network.Send(_address, replica.Index, envelope);
+        foreach (var replica in to)
+            _cluster.Network.Send(_address, replica.Index, envelope);
     }
 }

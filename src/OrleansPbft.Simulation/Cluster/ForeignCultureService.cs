@@ -30,7 +30,8 @@ internal sealed class ForeignCultureService(IStateMachine service, int variant) 
         }
     }
 
-    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => service.Query(operation, new Generous(result));
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
+        service.Query(operation, new Generous(result));
 
     public bool Restore(StateTree state) => service.Restore(state);
 
@@ -43,7 +44,9 @@ internal sealed class ForeignCultureService(IStateMachine service, int variant) 
         return culture;
     }
 
-    /// <summary>Asks for three times the room that is needed, as <see cref="System.Text.Json.Utf8JsonWriter"/> does for strings.</summary>
+    /// <summary>
+    /// Asks for three times the room that is needed, as <see cref="System.Text.Json.Utf8JsonWriter"/> does for strings.
+    /// </summary>
     private sealed class Generous(IBufferWriter<byte> result) : IBufferWriter<byte>
     {
         public void Advance(int count) => result.Advance(count);

@@ -3,8 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Cluster;
 
-/// <summary>As the primary, sends some peers its batches with an invented time, a microsecond later for each sequence
-/// number. In its VIEW-CHANGEs it claims that these prepared, so one correct replica that accepted them is enough.</summary>
+/// <summary>
+/// As the primary, sends some peers its batches with an invented time, a microsecond later for each sequence number. In
+/// its VIEW-CHANGEs it claims that these prepared, so one correct replica that accepted them is enough.
+/// </summary>
 internal sealed class InventTimestamps : Behaviour
 {
     private const int ProposalsPerStatus = 4;
@@ -25,14 +27,16 @@ internal sealed class InventTimestamps : Behaviour
         var chosen = random.Pick(300, 300, 1000);
         foreach (var peer in peers)
         {
-            if (random.Chance(chosen)) _victims = _victims.With(peer);
+            if (random.Chance(chosen))
+                _victims = _victims.With(peer);
         }
 
-        if (_victims.Count == 0) _victims = peers;
+        if (_victims.Count == 0)
+            _victims = peers;
         _logWindow = options.LogWindow;
         _origin = random.Chance(300)
-            ? new(WireLimits.TimestampMax - 1_000_000)
-            : VirtualTime.Start.Plus(options.TimestampSkewMax * random.Pick(-100, -1.1, -0.9, 0.9, 1.1, 100));
+            ? new(WireLimits.MaxTimestamp - 1_000_000)
+            : VirtualTime.Start.Plus(options.MaxTimestampSkew * random.Pick(-100, -1.1, -0.9, 0.9, 1.1, 100));
         _first = new(random.Pick(1, 3, options.CheckpointInterval));
         _starvesVictims = _victims.Count <= context.Cluster.MaxFaulty && random.Chance(500);
     }
@@ -42,7 +46,8 @@ internal sealed class InventTimestamps : Behaviour
         if (!effect.IsVote && effect.Message is ViewChange truth)
         {
             var claim = Context.Seals.Seal(Claim(truth));
-            foreach (var peer in to) Post(peer, claim, envelopes);
+            foreach (var peer in to)
+                Post(peer, claim, envelopes);
             return;
         }
 
@@ -50,12 +55,16 @@ internal sealed class InventTimestamps : Behaviour
         var lie = Lie(effect);
         foreach (var peer in to)
         {
-            if (!_victims.Contains(peer)) Post(peer, honest, envelopes);
-            else if (lie is not null) Post(peer, lie, envelopes);
-            else if (!_starvesVictims) Post(peer, honest, envelopes);
+            if (!_victims.Contains(peer))
+                Post(peer, honest, envelopes);
+            else if (lie is not null)
+                Post(peer, lie, envelopes);
+            else if (!_starvesVictims)
+                Post(peer, honest, envelopes);
         }
 
-        if (!effect.IsVote && effect.Message is Status status) Repeat(status.View, envelopes);
+        if (!effect.IsVote && effect.Message is Status status)
+            Repeat(status.View, envelopes);
     }
 
     /// <summary>What the victims get instead of a proposal or a vote. Null if there is no lie for it.</summary>
@@ -68,12 +77,16 @@ internal sealed class InventTimestamps : Behaviour
                 : null;
         }
 
-        if (effect.Message is not PrePrepare truth || truth.Sequence < _first) return null;
+        if (effect.Message is not PrePrepare truth || truth.Sequence < _first)
+            return null;
         if (!_invented.TryGetValue((truth.View, truth.Sequence), out var invented))
         {
             Act();
             var batch = BatchEncoding.Encode(new(_origin.Microseconds + truth.Sequence.Value), truth.Batch.Requests);
-            _invented.Add((truth.View, truth.Sequence), invented = new(truth.View, truth.Sequence, batch, Context.Self));
+            _invented.Add(
+                (truth.View, truth.Sequence),
+                invented = new(truth.View, truth.Sequence, batch, Context.Self)
+            );
         }
 
         return Context.Seals.Seal(invented);
@@ -85,19 +98,22 @@ internal sealed class InventTimestamps : Behaviour
         for (var i = 0; i < ProposalsPerStatus && _invented.TryGetValue((view, _first.Plus(i)), out var invented); i++)
         {
             var envelope = Context.Seals.Seal(invented);
-            foreach (var peer in _victims) Post(peer, envelope, envelopes);
+            foreach (var peer in _victims)
+                Post(peer, envelope, envelopes);
         }
     }
 
     private ViewChange Claim(ViewChange truth)
     {
-        if (_claimed.TryGetValue(truth.View, out var claimed)) return claimed;
+        if (_claimed.TryGetValue(truth.View, out var claimed))
+            return claimed;
         var (low, high) = (truth.StableCheckpoint, truth.StableCheckpoint.Plus(_logWindow));
         ImmutableArray<LogEntry> entries =
         [
-            .. _invented.Values
-                .Where(one => one.View < truth.View && one.Sequence > low && one.Sequence <= high)
-                .OrderBy(static one => one.Sequence).ThenByDescending(static one => one.View)
+            .. _invented
+                .Values.Where(one => one.View < truth.View && one.Sequence > low && one.Sequence <= high)
+                .OrderBy(static one => one.Sequence)
+                .ThenByDescending(static one => one.View)
                 .DistinctBy(static one => one.Sequence)
                 .Select(static one => new LogEntry(one.Sequence, one.Digest, one.View)),
         ];

@@ -9,7 +9,8 @@ namespace OrleansPbft.Simulation.Cluster;
 /// <param name="replica">The replica that owns it.</param>
 /// <param name="conditions">How the journal is kept.</param>
 /// <param name="random">Draws nonces, and what happens to unflushed data.</param>
-internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskConditions conditions, Prng random) : ReplicaDisk
+internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskConditions conditions, Prng random)
+    : ReplicaDisk
 {
     private static readonly CrashOutcome[] Outcomes = Enum.GetValues<CrashOutcome>();
 
@@ -24,7 +25,9 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
     /// <summary>True if there is a snapshot to start from.</summary>
     public bool HasSnapshot => Storage.List().Any(static name => name.EndsWith(".snapshot", StringComparison.Ordinal));
 
-    /// <summary>What happens to unflushed data at the next crash. It is drawn at that time, unless it was set.</summary>
+    /// <summary>
+    /// What happens to unflushed data at the next crash. It is drawn at that time, unless it was set.
+    /// </summary>
     public CrashOutcome Outcome
     {
         get => _outcome ??= random.Pick<CrashOutcome>(Outcomes);
@@ -38,8 +41,10 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
             var hash = 0xCBF29CE484222325;
             foreach (var name in Storage.List())
             {
-                foreach (var letter in name) hash = (hash ^ letter) * 0x100000001B3;
-                foreach (var one in Storage.Contents(name)) hash = (hash ^ one) * 0x100000001B3;
+                foreach (var letter in name)
+                    hash = (hash ^ letter) * 0x100000001B3;
+                foreach (var one in Storage.Contents(name))
+                    hash = (hash ^ one) * 0x100000001B3;
             }
 
             return hash;
@@ -48,7 +53,9 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
 
     public override IReplicaJournal Open(out IEnumerable<JournalRecord> records)
     {
-        var recovered = JournalDirectory.Acquire(conditions.Medium(Storage), cluster, replica, Options(random.Next)).Open();
+        var recovered = JournalDirectory
+            .Acquire(conditions.Medium(Storage), cluster, replica, Options(random.Next))
+            .Open();
         Torn = recovered.Torn;
         records = conditions.Recovery(recovered.Records);
         return conditions.Journal(recovered.Journal);
@@ -62,7 +69,8 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
 
     public override void Lose() => Storage = new($"disk of {replica}");
 
-    public override ReplicaDisk Copy() => new JournalDisk(cluster, replica, conditions, random.Fork()) { Storage = Storage.Copy() };
+    public override ReplicaDisk Copy() =>
+        new JournalDisk(cluster, replica, conditions, random.Fork()) { Storage = Storage.Copy() };
 
     /// <summary>Makes the disk crash at one of its next operations. 0 is the next one.</summary>
     public void CrashAt(long operation, bool isAfter, CrashOutcome outcome)
@@ -76,7 +84,9 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
     public void CrashNever() => Storage.CrashAt = long.MaxValue;
 
     /// <summary>Reads the records that the next start would recover, one line for each. Changes nothing.</summary>
-    /// <exception cref="JournalDamagedException">The journal cannot be opened, because durable data is missing or damaged.</exception>
+    /// <exception cref="JournalDamagedException">
+    /// The journal cannot be opened, because durable data is missing or damaged.
+    /// </exception>
     public IReadOnlyList<string> Read()
     {
         var copy = new JournalDisk(cluster, replica, conditions, new(seed: 1)) { Storage = Storage.Copy() };
@@ -84,15 +94,16 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
         return [.. records.Select(Describe)];
     }
 
-    private JournalOptions Options(Func<ulong> drawNonce) => new()
-    {
-        SegmentBytes = conditions.SegmentBytes,
-        SnapshotLogBytesMin = conditions.SnapshotLogBytesMin,
-        Inline = true,
-        InlineSnapshotBytes = conditions.SnapshotStepBytes,
-        DrawNonce = drawNonce,
-        Owner = "a simulated replica",
-    };
+    private JournalOptions Options(Func<ulong> drawNonce) =>
+        new()
+        {
+            SegmentBytes = conditions.SegmentBytes,
+            MinSnapshotLogBytes = conditions.MinSnapshotLogBytes,
+            Inline = true,
+            InlineSnapshotBytes = conditions.SnapshotStepBytes,
+            DrawNonce = drawNonce,
+            Owner = "a simulated replica",
+        };
 
     private static string Describe(JournalRecord record)
     {

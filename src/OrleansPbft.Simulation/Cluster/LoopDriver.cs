@@ -3,7 +3,10 @@ using OrleansPbft.Hosting;
 
 namespace OrleansPbft.Simulation.Cluster;
 
-/// <summary>Runs a machine's loop in virtual time, as a silo does on the turns of a grain. The loop itself is the same as in a silo.</summary>
+/// <summary>
+/// Runs a machine's loop in virtual time, as a silo does on the turns of a grain. The loop itself is the same as in a
+/// silo.
+/// </summary>
 internal sealed class LoopDriver
 {
     private readonly VirtualTime _time;
@@ -42,13 +45,15 @@ internal sealed class LoopDriver
     /// <summary>Tells the loop that there may be something to do.</summary>
     public void Wake()
     {
-        if (_isIdle) AdvanceAfter(_options.DrainAfter);
+        if (_isIdle)
+            AdvanceAfter(_options.DrainAfter);
     }
 
     /// <summary>Runs the work of the loop's pipelines at once, because there are no other threads here.</summary>
     public void Run(IThreadPoolWorkItem work)
     {
-        if (!_isStopped) work.Execute();
+        if (!_isStopped)
+            work.Execute();
     }
 
     /// <summary>Wakes the machine when the node's clock shows <paramref name="at"/>.</summary>
@@ -56,11 +61,13 @@ internal sealed class LoopDriver
     /// <param name="now">The current time by the machine's clock.</param>
     public void WakeAt(Instant at, Instant now)
     {
-        if (at == Instant.Never) return;
+        if (at == Instant.Never)
+            return;
         var timer = ++_timer;
         _time.At(_options.When(_options.Shown(_time.Now).Plus(at.Since(now))), () =>
         {
-            if (timer == _timer && !_isStopped) _loop!.Tick();
+            if (timer == _timer && !_isStopped)
+                _loop!.Tick();
         });
     }
 
@@ -72,9 +79,11 @@ internal sealed class LoopDriver
 
     private void Advance()
     {
-        if (_isStopped) return;
+        if (_isStopped)
+            return;
         var wait = _loop!.Advance();
-        if (_isStopped) return; // the power was lost meanwhile
+        if (_isStopped)
+            return; // the power was lost meanwhile
         switch (wait)
         {
             case LoopWait.Input or LoopWait.Healing:
@@ -92,15 +101,19 @@ internal sealed class LoopDriver
                 _time.After(MachineLoop.RetryFullDiskAfter, _flush);
                 break;
             case LoopWait.Room:
-                throw new InvalidOperationException("Everything is sealed at once here, so a loop never waits for room.");
+                throw new InvalidOperationException(
+                    "Everything is sealed at once here, so a loop never waits for room."
+                );
         }
     }
 
     private void Flush()
     {
-        if (_isStopped) return;
+        if (_isStopped)
+            return;
         var flush = _loop!.FlushAsync(CancellationToken.None);
-        if (!flush.IsCompletedSuccessfully) throw new InvalidOperationException("A simulated journal flushes on its caller.");
+        if (!flush.IsCompletedSuccessfully)
+            throw new InvalidOperationException("A simulated journal flushes on its caller.");
         IsFlushing = false;
         Advance();
     }

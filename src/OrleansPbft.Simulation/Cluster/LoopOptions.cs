@@ -32,7 +32,8 @@ internal sealed record LoopOptions
         foreach (var pause in Pauses)
         {
             var from = VirtualTime.Start.Plus(pause.At);
-            if (instant >= from && instant < from.Plus(pause.For)) instant = from.Plus(pause.For);
+            if (instant >= from && instant < from.Plus(pause.For))
+                instant = from.Plus(pause.For);
         }
 
         return instant;
@@ -45,7 +46,8 @@ internal sealed record LoopOptions
         foreach (var set in ClocksSet)
         {
             var elapsed = real.Since(VirtualTime.Start);
-            if (elapsed >= set.At && elapsed < set.At + set.For) sum += set.By;
+            if (elapsed >= set.At && elapsed < set.At + set.For)
+                sum += set.By;
         }
 
         return sum;
@@ -62,8 +64,11 @@ internal sealed record LoopOptions
     public Instant When(Instant shown)
     {
         var elapsed = shown.Plus(-ClockOffset).Microseconds - VirtualTime.Start.Microseconds;
-        var real = new Instant(VirtualTime.Start.Microseconds + (long)((Int128)elapsed * 1_000_000 / (1_000_000 + ClockDriftPerMillion)));
-        while (Shown(real) < shown) real = new(real.Microseconds + 1);
+        var real = new Instant(
+            VirtualTime.Start.Microseconds + (long)((Int128)elapsed * 1_000_000 / (1_000_000 + ClockDriftPerMillion))
+        );
+        while (Shown(real) < shown)
+            real = new(real.Microseconds + 1);
         return real;
     }
 }

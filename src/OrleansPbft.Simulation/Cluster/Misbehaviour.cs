@@ -2,19 +2,23 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Cluster;
 
-/// <summary>Makes the behaviour for a kind of fault. It comes from OrleansPbft.Faults if that has one, else from the simulator.</summary>
+/// <summary>
+/// Makes the behaviour for a kind of fault. It comes from OrleansPbft.Faults if that has one, else from the simulator.
+/// </summary>
 internal static class Misbehaviour
 {
     private const double DropRate = 0.3;
 
-    private static readonly TimeSpan SlowMin = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan SlowMax = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MinSlow = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan MaxSlow = TimeSpan.FromMilliseconds(500);
 
     public static Behaviour Of(FaultKind kind, ReplicaId self, SimulatedCluster cluster, Prng random)
     {
         var (wire, report) = (cluster.Wire, cluster.Report);
         var context = new BehaviourContext(self, cluster.Options.Cluster, new WireSeals(wire, self), random);
-        if (kind == FaultKind.Deceive) return new Deceiver(context, cluster.Options, () => cluster.Time.Now, report); // counts its own occurrences
+        // Counts its own occurrences.
+        if (kind == FaultKind.Deceive)
+            return new Deceiver(context, cluster.Options, () => cluster.Time.Now, report);
         var occurrence = OccurrenceOf(kind);
         context = context with { OnActed = () => report.Count(occurrence) };
         return kind switch
@@ -24,37 +28,48 @@ internal static class Misbehaviour
             FaultKind.ProposeAsBackup => new ProposeAsBackup(context),
             FaultKind.WrongNewViews => new WrongNewViews(context),
             FaultKind.SpoilRequests => new SpoilRequests(context),
-            FaultKind.ReplayRequests => new ReplayRequests(context, cluster.Options.BatchMax),
+            FaultKind.ReplayRequests => new ReplayRequests(context, cluster.Options.MaxBatchSize),
             FaultKind.InventTimestamps => new InventTimestamps(context, cluster.Options),
             FaultKind.Censor => Behaviour.Of(Fault.Censor(wire.ClientOf(0)), context),
-            FaultKind.Slow => Behaviour.Of(Fault.Of(FaultMode.Slow), context with { Timeout = random.Between(SlowMin, SlowMax) }),
+            FaultKind.Slow => Behaviour.Of(
+                Fault.Of(FaultMode.Slow),
+                context with
+                {
+                    Timeout = random.Between(MinSlow, MaxSlow),
+                }
+            ),
             FaultKind.Drop => Behaviour.Of(Fault.Drop(DropRate), context),
             _ => Behaviour.Of(Fault.Of(Enum.Parse<FaultMode>(kind.ToString())), context),
         };
     }
 
-    private static Occurrence OccurrenceOf(FaultKind kind) => kind switch
-    {
-        FaultKind.Silent => Occurrence.ActedSilent,
-        FaultKind.WrongVotes => Occurrence.ActedWrongVotes,
-        FaultKind.WrongCheckpoints => Occurrence.ActedWrongCheckpoints,
-        FaultKind.WrongNewViews => Occurrence.ActedWrongNewViews,
-        FaultKind.Wrong => Occurrence.ActedWrong,
-        FaultKind.Lie => Occurrence.ActedLie,
-        FaultKind.Stuck => Occurrence.ActedStuck,
-        FaultKind.Censor => Occurrence.ActedCensor,
-        FaultKind.Drop => Occurrence.ActedDrop,
-        FaultKind.Replay => Occurrence.ActedReplay,
-        FaultKind.ProposeAsBackup => Occurrence.ActedProposeAsBackup,
-        FaultKind.Forge => Occurrence.ActedForge,
-        FaultKind.Corrupt => Occurrence.ActedCorrupt,
-        FaultKind.Equivocate => Occurrence.ActedEquivocate,
-        FaultKind.Slow => Occurrence.ActedSlow,
-        FaultKind.SpoilRequests => Occurrence.ActedSpoilRequests,
-        FaultKind.ReplayRequests => Occurrence.RequestsReplayed,
-        FaultKind.InventTimestamps => Occurrence.ActedInventTimestamps,
-        _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "This fault does not change what a replica sends."),
-    };
+    private static Occurrence OccurrenceOf(FaultKind kind) =>
+        kind switch
+        {
+            FaultKind.Silent => Occurrence.ActedSilent,
+            FaultKind.WrongVotes => Occurrence.ActedWrongVotes,
+            FaultKind.WrongCheckpoints => Occurrence.ActedWrongCheckpoints,
+            FaultKind.WrongNewViews => Occurrence.ActedWrongNewViews,
+            FaultKind.Wrong => Occurrence.ActedWrong,
+            FaultKind.Lie => Occurrence.ActedLie,
+            FaultKind.Stuck => Occurrence.ActedStuck,
+            FaultKind.Censor => Occurrence.ActedCensor,
+            FaultKind.Drop => Occurrence.ActedDrop,
+            FaultKind.Replay => Occurrence.ActedReplay,
+            FaultKind.ProposeAsBackup => Occurrence.ActedProposeAsBackup,
+            FaultKind.Forge => Occurrence.ActedForge,
+            FaultKind.Corrupt => Occurrence.ActedCorrupt,
+            FaultKind.Equivocate => Occurrence.ActedEquivocate,
+            FaultKind.Slow => Occurrence.ActedSlow,
+            FaultKind.SpoilRequests => Occurrence.ActedSpoilRequests,
+            FaultKind.ReplayRequests => Occurrence.RequestsReplayed,
+            FaultKind.InventTimestamps => Occurrence.ActedInventTimestamps,
+            _ => throw new ArgumentOutOfRangeException(
+                nameof(kind),
+                kind,
+                "This fault does not change what a replica sends."
+            ),
+        };
 
     /// <summary>Votes for digests that nobody proposed.</summary>
     private sealed class WrongVotes(BehaviourContext context) : Behaviour(context)
@@ -69,7 +84,8 @@ internal static class Misbehaviour
 
             Act();
             var wrong = Context.Seals.Seal(effect.Vote with { Digest = Falsehood.Of(effect.Vote.Digest) });
-            foreach (var peer in to) Post(peer, wrong, envelopes);
+            foreach (var peer in to)
+                Post(peer, wrong, envelopes);
         }
     }
 
@@ -88,7 +104,8 @@ internal static class Misbehaviour
             {
                 Act();
                 Post(peer, Context.Seals.Seal(checkpoint with { Digest = Falsehood.Of(checkpoint.Digest) }), envelopes);
-                if (Context.Random.Chance(SomePerMille)) Post(peer, Context.Seals.Seal(checkpoint), envelopes);
+                if (Context.Random.Chance(SomePerMille))
+                    Post(peer, Context.Seals.Seal(checkpoint), envelopes);
             }
         }
     }
@@ -105,11 +122,15 @@ internal static class Misbehaviour
             }
 
             Act();
-            var choices = decision.Reproposals.IsEmpty || Context.Random.Chance(500)
-                ? decision.Reproposals.Add(Falsehood.Of(BatchEncoding.Null.Digest))
-                : decision.Reproposals.RemoveAt(decision.Reproposals.Length - 1);
-            var wrong = Context.Seals.Seal(new NewView(newView.View, newView.ViewChanges, new(decision.Start, choices), Context.Self));
-            foreach (var peer in to) Post(peer, wrong, envelopes);
+            var choices =
+                decision.Reproposals.IsEmpty || Context.Random.Chance(500)
+                    ? decision.Reproposals.Add(Falsehood.Of(BatchEncoding.Null.Digest))
+                    : decision.Reproposals.RemoveAt(decision.Reproposals.Length - 1);
+            var wrong = Context.Seals.Seal(
+                new NewView(newView.View, newView.ViewChanges, new(decision.Start, choices), Context.Self)
+            );
+            foreach (var peer in to)
+                Post(peer, wrong, envelopes);
         }
     }
 
@@ -119,13 +140,23 @@ internal static class Misbehaviour
         protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
         {
             base.Distort(to, effect, envelopes);
-            if (!effect.IsVote) return;
+            if (!effect.IsVote)
+                return;
             foreach (var peer in to)
             {
-                if (!Context.Random.Chance(SomePerMille)) continue;
+                if (!Context.Random.Chance(SomePerMille))
+                    continue;
                 Act();
-                var batch = BatchEncoding.Encode(new Instant(VirtualTime.Start.Microseconds + Context.Random.Between(0, 1_000_000)), []);
-                var proposal = new PrePrepare(effect.Vote.View, effect.Vote.Sequence.Plus(Context.Random.Between(0, 2)), batch, Context.Self);
+                var batch = BatchEncoding.Encode(
+                    new Instant(VirtualTime.Start.Microseconds + Context.Random.Between(0, 1_000_000)),
+                    []
+                );
+                var proposal = new PrePrepare(
+                    effect.Vote.View,
+                    effect.Vote.Sequence.Plus(Context.Random.Between(0, 2)),
+                    batch,
+                    Context.Self
+                );
                 Post(peer, Context.Seals.Seal(proposal), envelopes);
             }
         }

@@ -7,7 +7,8 @@ internal sealed class NodeTime(VirtualTime time, LoopOptions loop) : TimeProvide
 
     public override long GetTimestamp() => loop.Shown(time.Now).Microseconds;
 
-    public override DateTimeOffset GetUtcNow() => DateTimeOffset.UnixEpoch.AddMicroseconds(GetTimestamp()) + loop.SetForward(time.Now);
+    public override DateTimeOffset GetUtcNow() =>
+        DateTimeOffset.UnixEpoch.AddMicroseconds(GetTimestamp()) + loop.SetForward(time.Now);
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
@@ -22,12 +23,15 @@ internal sealed class NodeTime(VirtualTime time, LoopOptions loop) : TimeProvide
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
-            if (period != Timeout.InfiniteTimeSpan) throw new NotSupportedException("Timers fire only once here.");
+            if (period != Timeout.InfiniteTimeSpan)
+                throw new NotSupportedException("Timers fire only once here.");
             var set = ++_set;
-            if (dueTime == Timeout.InfiniteTimeSpan) return true;
+            if (dueTime == Timeout.InfiniteTimeSpan)
+                return true;
             time.After(dueTime, () =>
             {
-                if (set == _set) callback(state);
+                if (set == _set)
+                    callback(state);
             });
             return true;
         }

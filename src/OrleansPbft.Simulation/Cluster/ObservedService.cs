@@ -17,7 +17,8 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
     {
         get
         {
-            if (!IsRotten) return service.State;
+            if (!IsRotten)
+                return service.State;
             var rotten = service.State.Fork();
             rotten.Set("rotten"u8, "rotten"u8);
             return rotten;
@@ -34,7 +35,8 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
 
     public bool Restore(StateTree state)
     {
-        if (!service.Restore(state)) return false;
+        if (!service.Restore(state))
+            return false;
         IsRotten = false;
         return true;
     }

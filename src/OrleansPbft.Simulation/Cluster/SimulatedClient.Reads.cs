@@ -8,7 +8,9 @@ internal sealed partial class SimulatedClient
     private readonly Dictionary<long, (Read Message, QuorumRead Machine)> _reads = [];
     private long _lastRead;
 
-    /// <summary>Reads by asking all replicas. If their answers are not acceptable, submits the operations as one request.</summary>
+    /// <summary>
+    /// Reads by asking all replicas. If their answers are not acceptable, submits the operations as one request.
+    /// </summary>
     public void Read(params ReadOnlyMemory<byte>[] operations)
     {
         var now = _cluster.Time.Now;
@@ -22,7 +24,8 @@ internal sealed partial class SimulatedClient
 
     private void OnReadReply(ReadReply reply)
     {
-        if (_reads.TryGetValue(reply.Number, out var read)) Advance(read.Message, read.Machine, read.Machine.OnReply(_cluster.Time.Now, reply));
+        if (_reads.TryGetValue(reply.Number, out var read))
+            Advance(read.Message, read.Machine, read.Machine.OnReply(_cluster.Time.Now, reply));
     }
 
     private void Advance(Read message, QuorumRead machine, ReadStep step)
@@ -53,7 +56,8 @@ internal sealed partial class SimulatedClient
     private void SendToAll(Read message)
     {
         _cluster.Observer.OnSent(_address, _cluster.Options.Cluster.All, Input.Of(message));
-        foreach (var replica in _cluster.Options.Cluster.All) _cluster.Network.Send(_address, replica.Index, message.Envelope);
+        foreach (var replica in _cluster.Options.Cluster.All)
+            _cluster.Network.Send(_address, replica.Index, message.Envelope);
     }
 
     private void WakeForRead(long number)
@@ -61,7 +65,8 @@ internal sealed partial class SimulatedClient
         var due = _reads[number].Machine.Due;
         _cluster.Time.At(due, () =>
         {
-            if (!_reads.TryGetValue(number, out var read) || read.Machine.Due > _cluster.Time.Now) return;
+            if (!_reads.TryGetValue(number, out var read) || read.Machine.Due > _cluster.Time.Now)
+                return;
             Advance(read.Message, read.Machine, read.Machine.Tick(_cluster.Time.Now));
         });
     }

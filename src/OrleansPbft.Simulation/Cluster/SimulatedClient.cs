@@ -2,12 +2,14 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Cluster;
 
-/// <summary>A client that has a limited number of requests in flight. It uses the core's session over the simulated network.</summary>
+/// <summary>
+/// A client that has a limited number of requests in flight. It uses the core's session over the simulated network.
+/// </summary>
 internal sealed partial class SimulatedClient
 {
     private readonly SimulatedCluster _cluster;
     private readonly ClientSessionOptions _options;
-    private readonly int _inFlightMax;
+    private readonly int _maxInFlight;
     private readonly LinkedList<ReadOnlyMemory<byte>[]> _waiting = [];
     private readonly Dictionary<long, Request> _requests = [];
     private readonly List<ClientEffect> _effects = [];
@@ -24,13 +26,19 @@ internal sealed partial class SimulatedClient
     /// <param name="cluster">The cluster that it uses.</param>
     /// <param name="number">Its number among the clients, from 0.</param>
     /// <param name="options">The options of its session.</param>
-    /// <param name="inFlightMax">The most requests in flight. It must not exceed the window.</param>
+    /// <param name="maxInFlight">The most requests in flight. It must not exceed the window.</param>
     /// <param name="clockError">How far its wall clock is ahead.</param>
-    public SimulatedClient(SimulatedCluster cluster, int number, ClientSessionOptions options, int inFlightMax, TimeSpan clockError = default)
+    public SimulatedClient(
+        SimulatedCluster cluster,
+        int number,
+        ClientSessionOptions options,
+        int maxInFlight,
+        TimeSpan clockError = default
+    )
     {
         _cluster = cluster;
         _options = options;
-        _inFlightMax = inFlightMax;
+        _maxInFlight = maxInFlight;
         Number = number;
         Id = cluster.Wire.ClientOf(number);
         _address = cluster.Options.Cluster.Replicas + number;
@@ -72,11 +80,20 @@ internal sealed partial class SimulatedClient
 
     private bool NeedsNewSession => _session.IsLost || _sessionIds.IsAboutToExpire(_session.Id, WallTime);
 
-    /// <summary>Sends what waits, as far as there is room. A new session begins once the last one has nothing in flight.</summary>
+    /// <summary>
+    /// Sends what waits, as far as there is room. A new session begins once the last one has nothing in flight.
+    /// </summary>
     private void Pump()
     {
-        if (_waiting.Count > 0 && _requests.Count == 0 && NeedsNewSession) _session = NewSession(_session);
-        if (_waiting.First is not { Value: var operations } || NeedsNewSession || !_session.CanBegin || _session.InFlight >= _inFlightMax) return;
+        if (_waiting.Count > 0 && _requests.Count == 0 && NeedsNewSession)
+            _session = NewSession(_session);
+        if (
+            _waiting.First is not { Value: var operations }
+            || NeedsNewSession
+            || !_session.CanBegin
+            || _session.InFlight >= _maxInFlight
+        )
+            return;
         _waiting.RemoveFirst();
         var request = _cluster.Wire.SealRequest(Number, _session.Id, _session.NextNumber, operations);
         _requests.Add(request.Id.Number, request);
@@ -94,7 +111,8 @@ internal sealed partial class SimulatedClient
             return;
         }
 
-        foreach (var input in _inputs) OnOpened(from, input);
+        foreach (var input in _inputs)
+            OnOpened(from, input);
     }
 
     private void OnOpened(int from, in Input input)
@@ -125,10 +143,13 @@ internal sealed partial class SimulatedClient
             switch (effect.Kind)
             {
                 case ClientEffectKind.Send:
-                    if (effect.To.Count > 1) _cluster.Report.Count(Occurrence.ClientRetransmissions);
-                    if (!_requests.TryGetValue(effect.Number, out var request)) break;
+                    if (effect.To.Count > 1)
+                        _cluster.Report.Count(Occurrence.ClientRetransmissions);
+                    if (!_requests.TryGetValue(effect.Number, out var request))
+                        break;
                     _cluster.Observer.OnSent(_address, effect.To, Input.Of(request));
-                    foreach (var replica in effect.To) _cluster.Network.Send(_address, replica.Index, request.Envelope);
+                    foreach (var replica in effect.To)
+                        _cluster.Network.Send(_address, replica.Index, request.Envelope);
                     break;
                 case ClientEffectKind.WakeAt:
                     WakeAt(effect.At);
@@ -145,10 +166,13 @@ internal sealed partial class SimulatedClient
 
     private void Complete(in ClientEffect effect)
     {
-        if (!_requests.Remove(effect.Number, out var request)) return;
+        if (!_requests.Remove(effect.Number, out var request))
+            return;
         _sessionIds.Learn(effect.Accepted!.Reply, WallTime);
-        if (effect.Accepted.Reply.Status == ReplyStatus.SessionExpired) _waiting.AddFirst([.. request.Operations]);
-        else Completed++;
+        if (effect.Accepted.Reply.Status == ReplyStatus.SessionExpired)
+            _waiting.AddFirst([.. request.Operations]);
+        else
+            Completed++;
         _cluster.Observer.OnAccepted(this, request, effect.Accepted);
     }
 
@@ -164,7 +188,8 @@ internal sealed partial class SimulatedClient
         var timer = ++_timer;
         _cluster.Time.At(instant, () =>
         {
-            if (timer != _timer) return;
+            if (timer != _timer)
+                return;
             _session.Tick(_cluster.Time.Now, _effects);
             Perform();
         });

@@ -19,7 +19,8 @@ internal sealed class SimulatedCluster : IDisposable
         SimulationReport report,
         Func<ReplicaId, IStateMachine> service,
         Func<ReplicaId, LoopOptions> loop,
-        Func<ReplicaId, ReplicaDisk>? disk = null)
+        Func<ReplicaId, ReplicaDisk>? disk = null
+    )
     {
         Options = options;
         Time = time;
@@ -28,13 +29,20 @@ internal sealed class SimulatedCluster : IDisposable
         Report = report;
         Network = new(time, links, options.Cluster.Replicas + clients, observer, report);
         wire.Attach(Network);
-        for (var i = 0; i < clients; i++) _addresses.Add(wire.ClientOf(i), options.Cluster.Replicas + i);
+        for (var i = 0; i < clients; i++)
+            _addresses.Add(wire.ClientOf(i), options.Cluster.Replicas + i);
 
         Replicas = new SimulatedReplica[options.Cluster.Replicas];
         for (var i = 0; i < Replicas.Count; i++)
         {
             var id = new ReplicaId(i);
-            var replica = new SimulatedReplica(this, id, () => service(id), loop(id), disk?.Invoke(id) ?? new SimulatedDisk());
+            var replica = new SimulatedReplica(
+                this,
+                id,
+                () => service(id),
+                loop(id),
+                disk?.Invoke(id) ?? new SimulatedDisk()
+            );
             Replicas[i] = replica;
             Network.Attach(i, replica.Receive);
         }
@@ -54,7 +62,9 @@ internal sealed class SimulatedCluster : IDisposable
 
     public IList<SimulatedReplica> Replicas { get; }
 
-    /// <summary>True if a replica that starts with an empty disk joins as a learner. Otherwise it takes part at once.</summary>
+    /// <summary>
+    /// True if a replica that starts with an empty disk joins as a learner. Otherwise it takes part at once.
+    /// </summary>
     public bool HasIncarnations { get; init; }
 
     /// <summary>Returns a new number for an incarnation.</summary>
@@ -64,10 +74,19 @@ internal sealed class SimulatedCluster : IDisposable
 
     /// <summary>Runs a replica a second time, so that two processes have the same key, each with its own
     /// disk. The caller must still resume the second.</summary>
-    public SimulatedReplica AddTwin(ReplicaId id, Func<IStateMachine> service, LoopOptions loop, Func<int, bool> reachesFirst)
+    public SimulatedReplica AddTwin(
+        ReplicaId id,
+        Func<IStateMachine> service,
+        LoopOptions loop,
+        Func<int, bool> reachesFirst
+    )
     {
         var first = Replicas[id.Index];
-        var second = new SimulatedReplica(this, id, service, loop, first.Disk.Copy()) { Twin = first, Reaches = address => !reachesFirst(address) };
+        var second = new SimulatedReplica(this, id, service, loop, first.Disk.Copy())
+        {
+            Twin = first,
+            Reaches = address => !reachesFirst(address),
+        };
         first.Twin = second;
         first.Reaches = reachesFirst;
         return second;
@@ -75,7 +94,8 @@ internal sealed class SimulatedCluster : IDisposable
 
     public void Start()
     {
-        foreach (var replica in Replicas) replica.Start();
+        foreach (var replica in Replicas)
+            replica.Start();
     }
 
     public void Dispose() => Wire.Dispose();

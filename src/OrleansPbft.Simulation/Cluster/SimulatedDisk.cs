@@ -6,7 +6,9 @@ namespace OrleansPbft.Simulation.Cluster;
 /// <summary>A model of a journal. It holds the records that a replica made durable, in order. A
 /// record that was being written at a crash is lost.</summary>
 /// <param name="time">The simulated time; null if <paramref name="writing"/> is zero.</param>
-/// <param name="writing">How long it takes to write a fetched state. Meanwhile, no states of checkpoints are written.</param>
+/// <param name="writing">
+/// How long it takes to write a fetched state. Meanwhile, no states of checkpoints are written.
+/// </param>
 internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing = default) : ReplicaDisk, IReplicaJournal
 {
     private readonly List<JournalRecord> _records = [];
@@ -48,9 +50,12 @@ internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing =
             return;
         }
 
-        if (_underWay > 0 && record.Kind == JournalRecordKind.StableState) return;
+        if (_underWay > 0 && record.Kind == JournalRecordKind.StableState)
+            return;
         _appended.Add(record);
-        if (_underWay == 0 && record.Subject is StateSnapshot state) OnStateSaved(state.Sequence); // the replica sees this only after the current flush
+        // The replica sees this only after the current flush.
+        if (_underWay == 0 && record.Subject is StateSnapshot state)
+            OnStateSaved(state.Sequence);
     }
 
     private void Write(JournalRecord state)
@@ -59,7 +64,8 @@ internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing =
         _underWay++;
         time!.After(writing, () =>
         {
-            if (crashes != _crashes) return;
+            if (crashes != _crashes)
+                return;
             _underWay--;
             _records.Add(state);
             OnStateSaved(state.Sequence);
@@ -69,20 +75,29 @@ internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing =
     public ValueTask FlushAsync(CancellationToken cancellationToken)
     {
         _records.AddRange(_appended);
-        if (_appended.Exists(static one => one.Subject is StateSnapshot)) DropCovered();
+        if (_appended.Exists(static one => one.Subject is StateSnapshot))
+            DropCovered();
         _appended.Clear();
         return default;
     }
 
-    /// <summary>Drops records as a journal drops segments. It keeps the newest state, and everything after it.</summary>
+    /// <summary>
+    /// Drops records as a journal drops segments. It keeps the newest state, and everything after it.
+    /// </summary>
     private void DropCovered()
     {
         var covered = _records.Where(static one => one.Subject is StateSnapshot).Max(static one => one.Sequence);
-        _records.RemoveAll(one => one.Kind switch
-        {
-            JournalRecordKind.StateFetched or JournalRecordKind.StableState or JournalRecordKind.Certificate => one.Sequence < covered,
-            JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered or JournalRecordKind.Incarnations or JournalRecordKind.ViewsGivenUp => false,
-            _ => one.Sequence <= covered,
-        });
+        _records.RemoveAll(one =>
+            one.Kind switch
+            {
+                JournalRecordKind.StateFetched or JournalRecordKind.StableState or JournalRecordKind.Certificate =>
+                    one.Sequence < covered,
+                JournalRecordKind.ViewLeft
+                or JournalRecordKind.ViewEntered
+                or JournalRecordKind.Incarnations
+                or JournalRecordKind.ViewsGivenUp => false,
+                _ => one.Sequence <= covered,
+            }
+        );
     }
 }

@@ -24,7 +24,13 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     private LoopDriver _replicaDriver;
     private LoopDriver _leaderDriver;
 
-    public SimulatedReplica(SimulatedCluster cluster, ReplicaId id, Func<IStateMachine> service, LoopOptions loop, ReplicaDisk disk)
+    public SimulatedReplica(
+        SimulatedCluster cluster,
+        ReplicaId id,
+        Func<IStateMachine> service,
+        LoopOptions loop,
+        ReplicaDisk disk
+    )
     {
         _cluster = cluster;
         _time = cluster.Time;
@@ -60,7 +66,9 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         }
     }
 
-    /// <summary>Decides which requests its leader gets a second time, without the replica's knowledge; null for none.</summary>
+    /// <summary>
+    /// Decides which requests its leader gets a second time, without the replica's knowledge; null for none.
+    /// </summary>
     public Prng? OrdersAgain { get; set; }
 
     /// <summary>The part that survives a crash.</summary>
@@ -69,7 +77,9 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     /// <summary>The other running replica with the same key; null if there is none.</summary>
     public SimulatedReplica? Twin { get; set; }
 
-    /// <summary>If there is a twin, the addresses that this replica can hear and reach. The twin has all others.</summary>
+    /// <summary>
+    /// If there is a twin, the addresses that this replica can hear and reach. The twin has all others.
+    /// </summary>
     public Func<int, bool> Reaches { get; set; } = static _ => true;
 
     public bool IsCrashed { get; private set; }
@@ -85,12 +95,15 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
 
     public void Start()
     {
-        if (_cluster.HasIncarnations && !_recovered.Any()) Machine.Join(_cluster.NextIncarnation());
+        if (_cluster.HasIncarnations && !_recovered.Any())
+            Machine.Join(_cluster.NextIncarnation());
         _replicaDriver.Start(_replicaLoop);
         _leaderDriver.Start(_leaderLoop);
     }
 
-    /// <summary>Starts it again as a new process, from what is on its disk. It stays down if the disk crashes meanwhile.</summary>
+    /// <summary>
+    /// Starts it again as a new process, from what is on its disk. It stays down if the disk crashes meanwhile.
+    /// </summary>
     public void Restart()
     {
         try
@@ -113,13 +126,15 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         Machine.Recover(_recovered);
         _cluster.Observer.OnRestarted(this);
         Start();
-        if (!IsCrashed) _cluster.Observer.OnRecovered(this);
+        if (!IsCrashed)
+            _cluster.Observer.OnRecovered(this);
     }
 
     /// <summary>Stops it at once. What was not durable is lost.</summary>
     public void Crash()
     {
-        if (IsFlushing) _cluster.Report.Count(Occurrence.CrashLostUnflushed);
+        if (IsFlushing)
+            _cluster.Report.Count(Occurrence.CrashLostUnflushed);
         IsCrashed = true;
         _replicaDriver.Stop();
         _leaderDriver.Stop();
@@ -135,77 +150,101 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     /// <summary>Receives an envelope from the network.</summary>
     public void Receive(int from, ReadOnlyMemory<byte> envelope)
     {
-        if (!Reaches(from)) Twin!.Receive(from, envelope); // only a replica with a twin does not reach everybody
-        else if (IsCrashed) _cluster.Report.Count(Occurrence.ActedCrashed);
-        else _replicaLoop.Deliver(new(envelope, from < _cluster.Options.Cluster.Replicas ? from : IncomingEnvelope.FromClients));
+        if (!Reaches(from))
+            Twin!.Receive(from, envelope); // only a replica with a twin does not reach everybody
+        else if (IsCrashed)
+            _cluster.Report.Count(Occurrence.ActedCrashed);
+        else
+            _replicaLoop.Deliver(
+                new(envelope, from < _cluster.Options.Cluster.Replicas ? from : IncomingEnvelope.FromClients)
+            );
     }
 
     void ILeaderLink.Order(Request request, string? traceParent)
     {
         Order(request);
-        if (OrdersAgain is not { } random || !random.Chance(300)) return;
+        if (OrdersAgain is not { } random || !random.Chance(300))
+            return;
         _cluster.Report.Count(Occurrence.ActedOrderTwice);
         _time.After(TimeSpan.FromMilliseconds(random.Between(1, 200)), () => Order(request));
     }
 
     void ILeaderLink.Inform(LeaderUpdate update) => _leaderLoop.Update(update);
 
-    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => Send(to.Index, envelope);
+    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        Send(to.Index, envelope);
 
     void IEnvelopeSink.ToClient(ClientId to, ReadOnlyMemory<byte> envelope)
     {
-        if (_cluster.AddressOf(to) is { } address) Send(address, envelope);
+        if (_cluster.AddressOf(to) is { } address)
+            Send(address, envelope);
     }
 
     void ILoopObserver.OnOpened(int origin, IReadOnlyList<Input> inputs)
     {
-        if (inputs.Count > 1) _cluster.Report.Count(Occurrence.PacksOpened);
+        if (inputs.Count > 1)
+            _cluster.Report.Count(Occurrence.PacksOpened);
         foreach (var input in inputs)
         {
-            if (input is { Kind: InputKind.PrePrepare, PrePrepare.IsUnauthenticated: true }) _cluster.Report.Count(Occurrence.ProposalsDoubted);
+            if (input is { Kind: InputKind.PrePrepare, PrePrepare.IsUnauthenticated: true })
+                _cluster.Report.Count(Occurrence.ProposalsDoubted);
             _cluster.Observer.OnReceived(Id.Index, AddressOf(origin, input), input);
         }
     }
 
     void ILoopObserver.OnRejected(int origin, RejectReason reason)
     {
-        _cluster.Report.Count(reason == RejectReason.UnknownSessionKey ? Occurrence.SessionKeysUnknown : Occurrence.EnvelopesRejected);
+        _cluster.Report.Count(
+            reason == RejectReason.UnknownSessionKey ? Occurrence.SessionKeysUnknown : Occurrence.EnvelopesRejected
+        );
         _cluster.Observer.OnRejected(Id.Index, origin, reason);
     }
 
     void ILoopObserver.OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects)
     {
-        if (arrival.Input.Kind != InputKind.None) _cluster.Observer.OnStepped(this, arrival.Input);
+        if (arrival.Input.Kind != InputKind.None)
+            _cluster.Observer.OnStepped(this, arrival.Input);
         OnEffects(effects);
     }
 
-    void ILoopObserver.OnSending(Instant now, ReplicaSet to, in Effect effect) => _cluster.Observer.OnSent(Id.Index, to, effect.AsInput());
+    void ILoopObserver.OnSending(Instant now, ReplicaSet to, in Effect effect) =>
+        _cluster.Observer.OnSent(Id.Index, to, effect.AsInput());
 
     void ILoopObserver.OnReplying(ReadOnlySpan<Reply> replies)
     {
-        if (Behaviour is not null) return; // a faulty replica may send other replies than these
-        foreach (var reply in replies) _cluster.Observer.OnReplied(this, reply);
+        if (Behaviour is not null)
+            return; // a faulty replica may send other replies than these
+        foreach (var reply in replies)
+            _cluster.Observer.OnReplied(this, reply);
     }
 
-    /// <summary>Called when a loop ends with an exception. If the disk crashed, the process ends with it. Anything else is a bug, or a property that
-    /// a checker found broken.</summary>
+    /// <summary>
+    /// Called when a loop ends with an exception. If the disk crashed, the process ends with it. Anything else is a
+    /// bug, or a property that a checker found broken.
+    /// </summary>
     void ILoopObserver.OnHalted(Exception reason)
     {
-        if (reason is SimulatedCrashException) LosePower();
-        else _time.Fail(reason);
+        if (reason is SimulatedCrashException)
+            LosePower();
+        else
+            _time.Fail(reason);
     }
 
     private void OnEffects(ReadOnlySpan<Effect> effects)
     {
-        foreach (ref readonly var effect in effects) _cluster.Observer.OnEffect(this, effect);
+        foreach (ref readonly var effect in effects)
+            _cluster.Observer.OnEffect(this, effect);
     }
 
-    private int AddressOf(int origin, in Input input) => origin != IncomingEnvelope.FromClients ? origin : input.Kind switch
-    {
-        InputKind.Request => _cluster.AddressOf(input.Request.Id.Client),
-        InputKind.Read => _cluster.AddressOf(input.Read.Client),
-        _ => null,
-    } ?? origin;
+    private int AddressOf(int origin, in Input input) =>
+        origin != IncomingEnvelope.FromClients
+            ? origin
+            : input.Kind switch
+            {
+                InputKind.Request => _cluster.AddressOf(input.Request.Id.Client),
+                InputKind.Read => _cluster.AddressOf(input.Read.Client),
+                _ => null,
+            } ?? origin;
 
     private void LosePower()
     {
@@ -218,7 +257,9 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     private void Boot()
     {
         var journal = Disk.Open(out _recovered);
-        Service = new(_service(), (in OperationContext context, ReadOnlySpan<byte> operation) => _cluster.Observer.OnApplied(this, context, operation));
+        Service = new(_service(), (in OperationContext context, ReadOnlySpan<byte> operation) =>
+            _cluster.Observer.OnApplied(this, context, operation)
+        );
         State = new(_cluster.Options, _cluster.Wire.Cluster, Service);
         Machine = new(Id, _cluster.Options, State);
         Leader = new(Id, _cluster.Options);
@@ -226,12 +267,27 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         var clock = new HostClock(_clocks);
         _replicaDriver = new(_time, _options);
         _leaderDriver = new(_time, _options);
-        _replicaLoop = new(Machine, MakeContext(_replicaDriver, clock, journal, end, end.Opener, this), end.Sessions, this);
-        _leaderLoop = new(Leader, MakeContext(_leaderDriver, clock, journal, end, _cluster.Wire, new LeaderObserver(this)));
+        _replicaLoop = new(
+            Machine,
+            MakeContext(_replicaDriver, clock, journal, end, end.Opener, this),
+            end.Sessions,
+            this
+        );
+        _leaderLoop = new(
+            Leader,
+            MakeContext(_leaderDriver, clock, journal, end, _cluster.Wire, new LeaderObserver(this))
+        );
     }
 
     private LoopContext MakeContext(
-        LoopDriver driver, HostClock clock, IReplicaJournal journal, WireEnd end, IEnvelopeOpener opener, ILoopObserver observer) => new()
+        LoopDriver driver,
+        HostClock clock,
+        IReplicaJournal journal,
+        WireEnd end,
+        IEnvelopeOpener opener,
+        ILoopObserver observer
+    ) =>
+        new()
         {
             Replica = Id,
             Options = _cluster.Options,
@@ -251,27 +307,38 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
 
     private void Send(int to, ReadOnlyMemory<byte> envelope)
     {
-        if (envelope.Length > 1 && envelope.Span[1] == (byte)MessageKind.SessionKey) _cluster.Report.Count(Occurrence.SessionKeysSaid);
-        if (Twin is null) _cluster.Network.Send(Id.Index, to, envelope);
-        else SendAsTwin(to, envelope);
+        if (envelope.Length > 1 && envelope.Span[1] == (byte)MessageKind.SessionKey)
+            _cluster.Report.Count(Occurrence.SessionKeysSaid);
+        if (Twin is null)
+            _cluster.Network.Send(Id.Index, to, envelope);
+        else
+            SendAsTwin(to, envelope);
     }
 
-    /// <summary>Sends a message of a twin. Messages to itself stay in this process. Those to others reach only its side.</summary>
+    /// <summary>
+    /// Sends a message of a twin. Messages to itself stay in this process. Those to others reach only its side.
+    /// </summary>
     private void SendAsTwin(int to, ReadOnlyMemory<byte> envelope)
     {
         _cluster.Report.Count(Occurrence.ActedTwins);
-        if (to == Id.Index) _time.After(SimulatedNetwork.ToSelf, () => _replicaLoop.Deliver(new(envelope, to)));
-        else if (Reaches(to)) _cluster.Network.Send(Id.Index, to, envelope);
+        if (to == Id.Index)
+            _time.After(SimulatedNetwork.ToSelf, () => _replicaLoop.Deliver(new(envelope, to)));
+        else if (Reaches(to))
+            _cluster.Network.Send(Id.Index, to, envelope);
     }
 
-    /// <summary>Reports what the leader does and sends. Its inputs are not reported, because they were seen before.</summary>
+    /// <summary>
+    /// Reports what the leader does and sends. Its inputs are not reported, because they were seen before.
+    /// </summary>
     private sealed class LeaderObserver(SimulatedReplica replica) : ILoopObserver
     {
-        public void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects) => replica.OnEffects(effects);
+        public void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects) =>
+            replica.OnEffects(effects);
 
         public void OnRejected(int origin, RejectReason reason) => ((ILoopObserver)replica).OnRejected(origin, reason);
 
-        public void OnSending(Instant now, ReplicaSet to, in Effect effect) => ((ILoopObserver)replica).OnSending(now, to, effect);
+        public void OnSending(Instant now, ReplicaSet to, in Effect effect) =>
+            ((ILoopObserver)replica).OnSending(now, to, effect);
 
         public void OnHalted(Exception reason) => ((ILoopObserver)replica).OnHalted(reason);
     }

@@ -10,10 +10,11 @@ namespace OrleansPbft.Simulation.Costs;
 /// <summary>Measures what a request costs. It runs a whole cluster with real seals in one thread, on links
 /// that lose nothing and delay every message equally.</summary>
 /// <remarks>
-/// Each client has one request in flight. For batches of one request there is a single client, and nothing waits. Otherwise there are twice as many
-/// clients as requests in a batch, and only one batch is ordered at a time. The requests for the next batch arrive meanwhile, so every batch is full.
-/// Once batches are full, everything is counted that is sent between two executions of the primary. These are whole periods of a run that repeats
-/// itself, so the same plan always gives the same counts.
+/// Each client has one request in flight. For batches of one request there is a single client, and nothing waits.
+/// Otherwise there are twice as many clients as requests in a batch, and only one batch is ordered at a time. The
+/// requests for the next batch arrive meanwhile, so every batch is full. Once batches are full, everything is counted
+/// that is sent between two executions of the primary. These are whole periods of a run that repeats itself, so the
+/// same plan always gives the same counts.
 /// </remarks>
 internal sealed class CostRun : IDisposable
 {
@@ -34,7 +35,7 @@ internal sealed class CostRun : IDisposable
     private bool _isMeasuring;
     private long _answered;
     private TimeSpan _latencySum;
-    private TimeSpan _latencyMax;
+    private TimeSpan _maxLatency;
     private int _resultsBytes = -1;
 
     private CostRun(CostPlan plan)
@@ -46,18 +47,33 @@ internal sealed class CostRun : IDisposable
         {
             Cluster = new(plan.Replicas),
             Authentication = plan.Authentication,
-            BatchMax = plan.Batch,
+            MaxBatchSize = plan.Batch,
             Pipeline = 1,
             CheckpointInterval = plan.Batches,
             LogWindow = Math.Max(256, 2 * plan.Batches),
         };
         _tally = new(new(options));
         var report = new SimulationReport();
-        SimulatedWire wire = plan.Authentication == AuthenticationMode.Macs ? new MacWire(options, _time, report, new SessionKeyOptions()) : new SignedWire(options);
+        SimulatedWire wire =
+            plan.Authentication == AuthenticationMode.Macs
+                ? new MacWire(options, _time, report, new SessionKeyOptions())
+                : new SignedWire(options);
         _cluster = new(
-            options, _time, wire, new SteadyLinks(Delay, _tally), clients, new Meter(this), report, static _ => new KeyValueStore(), static _ => new LoopOptions());
+            options,
+            _time,
+            wire,
+            new SteadyLinks(Delay, _tally),
+            clients,
+            new Meter(this),
+            report,
+            static _ => new KeyValueStore(),
+            static _ => new LoopOptions()
+        );
         var session = new ClientSessionOptions { Cluster = options.Cluster, Window = options.SessionWindow };
-        _clients = [.. Enumerable.Range(0, clients).Select(i => new SimulatedClient(_cluster, i, session, inFlightMax: 1))];
+        _clients =
+        [
+            .. Enumerable.Range(0, clients).Select(i => new SimulatedClient(_cluster, i, session, maxInFlight: 1)),
+        ];
     }
 
     /// <summary>Runs a cluster until everything in the plan is measured.</summary>
@@ -65,7 +81,8 @@ internal sealed class CostRun : IDisposable
     public static CostPoint Measure(CostPlan plan)
     {
         ArgumentNullException.ThrowIfNull(plan);
-        if (plan.Problems() is [var problem, ..]) throw new ArgumentException(problem, nameof(plan));
+        if (plan.Problems() is [var problem, ..])
+            throw new ArgumentException(problem, nameof(plan));
         using var run = new CostRun(plan);
         return run.Measure();
     }
@@ -78,7 +95,8 @@ internal sealed class CostRun : IDisposable
     private CostPoint Measure()
     {
         _cluster.Start();
-        foreach (var client in _clients) Submit(client);
+        foreach (var client in _clients)
+            Submit(client);
         RunUntilExecuted(Executed.Plus(WarmUpBatches));
 
         _isMeasuring = true;
@@ -92,11 +110,12 @@ internal sealed class CostRun : IDisposable
     private void RunUntilExecuted(SequenceNumber sequence)
     {
         RunUntil(() => Executed >= sequence);
-        if (Executed != sequence) throw new InvalidOperationException($"The primary executed up to {Executed}, and not one batch at a time up to {sequence}.");
+        if (Executed != sequence)
+            throw new InvalidOperationException(
+                $"The primary executed up to {Executed}, and not one batch at a time up to {sequence}."
+            );
         var moment = _time.Now.Plus(Delay / 2); // nothing else is due earlier, because everything takes whole delays
-        while (_time.RunNext(moment))
-        {
-        }
+        while (_time.RunNext(moment)) { }
     }
 
     private void RunUntil(Func<bool> isDone)
@@ -105,7 +124,8 @@ internal sealed class CostRun : IDisposable
         var patience = _time.Now.Plus(TimeSpan.FromSeconds(10) + (Delay * 20 * (_plan.Batches + _clients.Length)));
         while (!isDone())
         {
-            if (!_time.RunNext(patience)) throw new InvalidOperationException("The simulated cluster is stuck, although it has no faults.");
+            if (!_time.RunNext(patience))
+                throw new InvalidOperationException("The simulated cluster is stuck, although it has no faults.");
         }
     }
 
@@ -113,7 +133,8 @@ internal sealed class CostRun : IDisposable
     {
         var key = _random.Next().ToString("x16", CultureInfo.InvariantCulture);
         var value = new byte[ValueBytes];
-        for (var i = 0; i < value.Length; i++) value[i] = (byte)_random.Next();
+        for (var i = 0; i < value.Length; i++)
+            value[i] = (byte)_random.Next();
         client.Submit(KeyValueOperation.Put(key, value));
     }
 
@@ -124,7 +145,8 @@ internal sealed class CostRun : IDisposable
             var latency = _time.Now.Since(_submitted[client.Number]);
             _answered++;
             _latencySum += latency;
-            if (latency > _latencyMax) _latencyMax = latency;
+            if (latency > _maxLatency)
+                _maxLatency = latency;
         }
 
         _time.After(TimeSpan.Zero, () => Submit(client)); // not during the callback
@@ -132,8 +154,12 @@ internal sealed class CostRun : IDisposable
 
     private void OnReplied(Reply reply)
     {
-        if (!_isMeasuring || _resultsBytes == reply.Results.Length) return;
-        if (_resultsBytes >= 0) throw new InvalidOperationException("The formula for bytes needs results of equal lengths, but they differ.");
+        if (!_isMeasuring || _resultsBytes == reply.Results.Length)
+            return;
+        if (_resultsBytes >= 0)
+            throw new InvalidOperationException(
+                "The formula for bytes needs results of equal lengths, but they differ."
+            );
         _resultsBytes = reply.Results.Length;
     }
 
@@ -141,8 +167,12 @@ internal sealed class CostRun : IDisposable
     {
         var operationBytes = KeyValueOperation.Put(new('0', KeyLength), new byte[ValueBytes]).Length;
         var formula = new CostFormula(_plan, operationBytes, _resultsBytes);
-        var expected = new SortedDictionary<MessageKind, KindCost> { [MessageKind.Checkpoint] = formula.OfCheckpoint() };
-        foreach (var (kind, cost) in formula.OfBatch()) expected[kind] = cost * _plan.Batches;
+        var expected = new SortedDictionary<MessageKind, KindCost>
+        {
+            [MessageKind.Checkpoint] = formula.OfCheckpoint(),
+        };
+        foreach (var (kind, cost) in formula.OfBatch())
+            expected[kind] = cost * _plan.Batches;
         return new()
         {
             Plan = _plan,
@@ -152,15 +182,17 @@ internal sealed class CostRun : IDisposable
             OperationBytes = operationBytes,
             ResultsBytes = _resultsBytes,
             LatencyDelays = _latencySum / Delay / _answered,
-            LatencyDelaysMax = _latencyMax / Delay,
+            MaxLatencyDelays = _maxLatency / Delay,
         };
     }
 
     private sealed class Meter(CostRun run) : Observer
     {
-        public override void OnSubmitted(SimulatedClient client, Request request) => run._submitted[client.Number] = run._time.Now;
+        public override void OnSubmitted(SimulatedClient client, Request request) =>
+            run._submitted[client.Number] = run._time.Now;
 
-        public override void OnAccepted(SimulatedClient client, Request request, AcceptedReply accepted) => run.OnAccepted(client);
+        public override void OnAccepted(SimulatedClient client, Request request, AcceptedReply accepted) =>
+            run.OnAccepted(client);
 
         public override void OnReplied(SimulatedReplica replica, Reply reply) => run.OnReplied(reply);
     }

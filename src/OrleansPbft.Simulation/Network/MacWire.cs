@@ -9,8 +9,15 @@ namespace OrleansPbft.Simulation.Network;
 /// <param name="options">The cluster's options.</param>
 /// <param name="time">The simulated time.</param>
 /// <param name="report">Counts the occurrences.</param>
-/// <param name="lifetimes">How long keys live. The default is so short that they are replaced in the middle of a run.</param>
-internal sealed class MacWire(ProtocolOptions options, VirtualTime time, SimulationReport report, SessionKeyOptions? lifetimes = null) : SignedWire(options)
+/// <param name="lifetimes">
+/// How long keys live. The default is so short that they are replaced in the middle of a run.
+/// </param>
+internal sealed class MacWire(
+    ProtocolOptions options,
+    VirtualTime time,
+    SimulationReport report,
+    SessionKeyOptions? lifetimes = null
+) : SignedWire(options)
 {
     private static readonly SessionKeyOptions ShortLifetimes = new()
     {
@@ -28,11 +35,21 @@ internal sealed class MacWire(ProtocolOptions options, VirtualTime time, Simulat
 
     public override WireEnd Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink)
     {
-        var sessions = SessionKeys.OfReplica(Cluster, Options.Cluster.Replicas, replica, KeyOf(replica), _lifetimes, time);
+        var sessions = SessionKeys.OfReplica(
+            Cluster,
+            Options.Cluster.Replicas,
+            replica,
+            KeyOf(replica),
+            _lifetimes,
+            time
+        );
         _all.Add(sessions);
         sessions.Attach(sink);
         return new(
-            new EnvelopeOpener(Membership, Options, _verifier, sessions: sessions), new OutgoingEnvelopes(SealerOf(replica), Options.Cluster, sessions, sink), sessions);
+            new EnvelopeOpener(Membership, Options, _verifier, sessions: sessions),
+            new OutgoingEnvelopes(SealerOf(replica), Options.Cluster, sessions, sink),
+            sessions
+        );
     }
 
     public override RejectReason TryOpenAtClient(int client, ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
@@ -43,7 +60,13 @@ internal sealed class MacWire(ProtocolOptions options, VirtualTime time, Simulat
 
     protected override ClientSealer MakeSealer(int client, KeyPair key)
     {
-        var sessions = SessionKeys.OfClient(Cluster, Options.Cluster.Replicas, key, _lifetimes, new NodeTime(time, new()));
+        var sessions = SessionKeys.OfClient(
+            Cluster,
+            Options.Cluster.Replicas,
+            key,
+            _lifetimes,
+            new NodeTime(time, new())
+        );
         _all.Add(sessions);
         sessions.Attach(new ClientSink(this, Options.Cluster.Replicas + client));
         _openers.Add(client, new(Membership, Options, _verifier, sessions: sessions));
@@ -52,7 +75,8 @@ internal sealed class MacWire(ProtocolOptions options, VirtualTime time, Simulat
 
     protected override void Dispose(bool disposing)
     {
-        foreach (var sessions in _all) sessions.Dispose();
+        foreach (var sessions in _all)
+            sessions.Dispose();
         base.Dispose(disposing);
     }
 

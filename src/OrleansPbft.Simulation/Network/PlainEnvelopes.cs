@@ -9,17 +9,21 @@ internal sealed class PlainEnvelopes(PlainWire wire, IEnvelopeSink sink) : IOutg
     public void Send(ReplicaSet to, in Effect effect, string? traceParent)
     {
         var envelope = wire.Seal(effect);
-        foreach (var replica in to) sink.ToReplica(replica, envelope, traceParent);
+        foreach (var replica in to)
+            sink.ToReplica(replica, envelope, traceParent);
     }
 
-    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => sink.ToReplica(to, envelope, traceParent);
+    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        sink.ToReplica(to, envelope, traceParent);
 
     public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
     {
         var envelopes = wire.Seal(reads);
-        for (var i = 0; i < envelopes.Length; i++) sink.ToClient(reads[i].Client, envelopes[i]);
+        for (var i = 0; i < envelopes.Length; i++)
+            sink.ToClient(reads[i].Client, envelopes[i]);
         envelopes = wire.Seal(replies);
-        for (var i = 0; i < envelopes.Length; i++) sink.ToClient(replies[i].Request.Client, envelopes[i]);
+        for (var i = 0; i < envelopes.Length; i++)
+            sink.ToClient(replies[i].Request.Client, envelopes[i]);
     }
 
     public void Flush()

@@ -25,7 +25,13 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
 
     public override byte[] Seal(in Vote vote)
     {
-        var envelope = Start((MessageKind)vote.Phase, vote.Sender, MessageEncoding.ProposalBodyBytes, payloadBytes: 0, out var writer);
+        var envelope = Start(
+            (MessageKind)vote.Phase,
+            vote.Sender,
+            MessageEncoding.ProposalBodyBytes,
+            payloadBytes: 0,
+            out var writer
+        );
         MessageEncoding.WriteProposal(ref writer, vote.View, vote.Sequence, vote.Digest);
         return envelope;
     }
@@ -35,10 +41,17 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         message = message.SignNested(Seal);
         var payload = message.Payload;
         var hasPayload = EnvelopeFrame.HasPayload(message.Kind);
-        var envelope = Start(message.Kind, message.Sender, message.BodyBytes, hasPayload ? sizeof(uint) + payload.Length : 0, out var writer);
+        var envelope = Start(
+            message.Kind,
+            message.Sender,
+            message.BodyBytes,
+            hasPayload ? sizeof(uint) + payload.Length : 0,
+            out var writer
+        );
         message.WriteBody(ref writer);
         writer.WriteByte((byte)SealType.None);
-        if (!hasPayload) return envelope;
+        if (!hasPayload)
+            return envelope;
         writer.WriteLength(payload.Length);
         writer.WriteBytes(payload.Span);
         return envelope;
@@ -49,7 +62,13 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         var envelopes = new byte[replies.Length][];
         for (var i = 0; i < envelopes.Length; i++)
         {
-            envelopes[i] = Start(MessageKind.Reply, replies[i].Sender, replies[i].BodyBytes, payloadBytes: 0, out var writer);
+            envelopes[i] = Start(
+                MessageKind.Reply,
+                replies[i].Sender,
+                replies[i].BodyBytes,
+                payloadBytes: 0,
+                out var writer
+            );
             MessageEncoding.WriteReply(ref writer, replies[i]);
         }
 
@@ -61,7 +80,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         var envelopes = new byte[replies.Length][];
         for (var i = 0; i < envelopes.Length; i++)
         {
-            var bodyBytes = MessageEncoding.ReadReplyBodyBytesMin + replies[i].Results.Length;
+            var bodyBytes = MessageEncoding.MinReadReplyBodyBytes + replies[i].Results.Length;
             envelopes[i] = Start(MessageKind.ReadReply, replies[i].Sender, bodyBytes, payloadBytes: 0, out var writer);
             MessageEncoding.WriteReadReply(ref writer, replies[i]);
         }
@@ -71,8 +90,9 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
 
     public override Read SealRead(int client, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
-        var body = MessageEncoding.ReadBodyBytesMin;
-        foreach (var operation in operations) body += MessageEncoding.OperationHeaderBytes + operation.Length;
+        var body = MessageEncoding.MinReadBodyBytes;
+        foreach (var operation in operations)
+            body += MessageEncoding.OperationHeaderBytes + operation.Length;
         var envelope = new byte[EnvelopeEncoding.HeaderBytes(MessageKind.Read) + body + SealBytes];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, Cluster, Client(client).Key, body, MessageKind.Read);
@@ -81,10 +101,16 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         return new(ClientOf(client), number, [.. operations], envelope);
     }
 
-    public override Request SealRequest(int client, SessionId session, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
+    public override Request SealRequest(
+        int client,
+        SessionId session,
+        long number,
+        ReadOnlySpan<ReadOnlyMemory<byte>> operations
+    )
     {
-        var body = MessageEncoding.RequestBodyBytesMin;
-        foreach (var operation in operations) body += MessageEncoding.OperationHeaderBytes + operation.Length;
+        var body = MessageEncoding.MinRequestBodyBytes;
+        foreach (var operation in operations)
+            body += MessageEncoding.OperationHeaderBytes + operation.Length;
         var envelope = new byte[EnvelopeEncoding.HeaderBytes(MessageKind.Request) + body + SealBytes];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, Cluster, Client(client).Key, body);
@@ -93,24 +119,29 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         return new(new(ClientOf(client), session, number), [.. operations], envelope);
     }
 
-    public override byte[] Forge(ReplicaId forger, in Vote vote) => throw new NotSupportedException("Nobody would notice a forgery here.");
+    public override byte[] Forge(ReplicaId forger, in Vote vote) =>
+        throw new NotSupportedException("Nobody would notice a forgery here.");
 
-    public override byte[] Forge(ReplicaId forger, Reply reply) => throw new NotSupportedException("Nobody would notice a forgery here.");
+    public override byte[] Forge(ReplicaId forger, Reply reply) =>
+        throw new NotSupportedException("Nobody would notice a forgery here.");
 
     public override RejectReason TryOpen(ReadOnlyMemory<byte> envelope, out Input input)
     {
         input = default;
         var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
         switch (frame.Kind)
         {
             case MessageKind.Request:
                 reason = MessageEncoding.TryReadRequest(frame, Limits, IdOf(frame.ClientKey), out var request);
-                if (reason == RejectReason.None) input = Input.Of(request!);
+                if (reason == RejectReason.None)
+                    input = Input.Of(request!);
                 return reason;
             case MessageKind.Read:
                 reason = MessageEncoding.TryReadRead(frame, Limits, IdOf(frame.ClientKey), out var read);
-                if (reason == RejectReason.None) input = Input.Of(read!);
+                if (reason == RejectReason.None)
+                    input = Input.Of(read!);
                 return reason;
             case MessageKind.PrePrepare:
                 return TryOpenProposal(frame, out input);
@@ -123,7 +154,8 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         }
     }
 
-    public override WireEnd Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink) => new(new Opener(this, replica), new PlainEnvelopes(this, sink));
+    public override WireEnd Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink) =>
+        new(new Opener(this, replica), new PlainEnvelopes(this, sink));
 
     public override void Dispose()
     {
@@ -134,9 +166,11 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
     {
         input = default;
         var reason = MessageEncoding.TryReadProposal(frame, out var view, out var sequence, out var digest);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
         reason = TryOpenBatch(frame, digest, out var batch);
-        if (reason == RejectReason.None) input = Input.Of(new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope));
+        if (reason == RejectReason.None)
+            input = Input.Of(new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope));
         return reason;
     }
 
@@ -144,23 +178,28 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
     {
         input = default;
         var reason = MessageEncoding.TryReadBatchName(frame, out var sequence, out var digest);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
         reason = TryOpenBatch(frame, digest, out var batch);
-        if (reason == RejectReason.None) input = Input.Of(new FetchedBatch(sequence, batch!, frame.Replica));
+        if (reason == RejectReason.None)
+            input = Input.Of(new FetchedBatch(sequence, batch!, frame.Replica));
         return reason;
     }
 
     private RejectReason TryOpenBatch(in EnvelopeFrame frame, in Digest digest, out Batch? batch)
     {
         batch = null;
-        if (BatchEncoding.DigestOf(frame.Payload.Span) != digest) return RejectReason.DigestMismatch;
+        if (BatchEncoding.DigestOf(frame.Payload.Span) != digest)
+            return RejectReason.DigestMismatch;
         var reason = BatchEncoding.TryRead(frame.Payload, Limits, out var timestamp, out var envelopes);
-        if (reason != RejectReason.None) return reason;
+        if (reason != RejectReason.None)
+            return reason;
 
         var requests = new Request[envelopes.Length];
         for (var i = 0; i < requests.Length; i++)
         {
-            if (TryOpen(envelopes[i], out var nested) != RejectReason.None || nested.Kind != InputKind.Request) return RejectReason.BadRequestInBatch;
+            if (TryOpen(envelopes[i], out var nested) != RejectReason.None || nested.Kind != InputKind.Request)
+                return RejectReason.BadRequestInBatch;
             requests[i] = nested.Request;
         }
 
@@ -170,7 +209,8 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
 
     private byte[] Start(MessageKind kind, ReplicaId sender, int bodyBytes, int payloadBytes, out WireWriter writer)
     {
-        var envelope = new byte[EnvelopeEncoding.HeaderBytes(kind) + bodyBytes + SealBytes + payloadBytes]; // the byte of the seal stays 0, which is SealType.None
+        // The byte of the seal stays 0, which is SealType.None.
+        var envelope = new byte[EnvelopeEncoding.HeaderBytes(kind) + bodyBytes + SealBytes + payloadBytes];
         writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, kind, Cluster, sender, bodyBytes);
         return envelope;
@@ -178,7 +218,8 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
 
     private (byte[] Key, ClientId Id) Client(int client)
     {
-        if (_clients.TryGetValue(client, out var known)) return known;
+        if (_clients.TryGetValue(client, out var known))
+            return known;
         var key = new byte[EnvelopeEncoding.KeyBytes];
         BinaryPrimitives.WriteInt32BigEndian(key, client + 1);
         return _clients[client] = (key, ClientId.Of(key));
@@ -186,7 +227,8 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
 
     private ClientId IdOf(ReadOnlyMemory<byte> key)
     {
-        if (!_ids.TryGetValue(key, out var id)) _ids.Add(key.ToArray(), id = ClientId.Of(key.Span));
+        if (!_ids.TryGetValue(key, out var id))
+            _ids.Add(key.ToArray(), id = ClientId.Of(key.Span));
         return id;
     }
 
@@ -199,7 +241,10 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         public int GetHashCode(ReadOnlyMemory<byte> obj) => BinaryPrimitives.ReadInt32BigEndian(obj.Span);
     }
 
-    /// <summary>Believes everything, except requests that a faulty primary has spoiled. Those convince only some of the replicas.</summary>
+    /// <summary>
+    /// Believes everything, except requests that a faulty primary has spoiled. Those convince only some of the
+    /// replicas.
+    /// </summary>
     private sealed class Opener(PlainWire wire, ReplicaId replica) : IEnvelopeOpener
     {
         public WireLimits Limits => wire.Limits;
@@ -207,10 +252,19 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         public RejectReason TryOpen(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
         {
             var reason = wire.TryOpen(envelope, out var input);
-            if (reason != RejectReason.None) return reason;
-            if (input is { Kind: InputKind.PrePrepare, PrePrepare: var own } && !own.Batch.Requests.All(request => SpoiledRequest.Convinces(request.Envelope.Span, replica)))
+            if (reason != RejectReason.None)
+                return reason;
+            if (
+                input is { Kind: InputKind.PrePrepare, PrePrepare: var own }
+                && !own.Batch.Requests.All(request => SpoiledRequest.Convinces(request.Envelope.Span, replica))
+            )
             {
-                input = Input.Of(new PrePrepare(own.View, own.Sequence, own.Batch, own.Sender, own.Envelope) { IsUnauthenticated = true });
+                input = Input.Of(
+                    new PrePrepare(own.View, own.Sequence, own.Batch, own.Sender, own.Envelope)
+                    {
+                        IsUnauthenticated = true,
+                    }
+                );
             }
 
             inputs.Add(input);

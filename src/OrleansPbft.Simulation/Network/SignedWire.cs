@@ -42,20 +42,30 @@ internal class SignedWire : SimulatedWire
 
     public override byte[] Seal(IPeerMessage message) => _sealers[message.Sender.Index].Seal(message);
 
-    public override byte[][] Seal(ReadOnlySpan<Reply> replies) => replies.IsEmpty ? [] : _sealers[replies[0].Sender.Index].SealReplies(replies);
+    public override byte[][] Seal(ReadOnlySpan<Reply> replies) =>
+        replies.IsEmpty ? [] : _sealers[replies[0].Sender.Index].SealReplies(replies);
 
-    public override byte[][] Seal(ReadOnlySpan<ReadReply> replies) => replies.IsEmpty ? [] : _sealers[replies[0].Sender.Index].SealReplies([], replies);
+    public override byte[][] Seal(ReadOnlySpan<ReadReply> replies) =>
+        replies.IsEmpty ? [] : _sealers[replies[0].Sender.Index].SealReplies([], replies);
 
-    public override Read SealRead(int client, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations) => Client(client).SealRead(number, operations);
+    public override Read SealRead(int client, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations) =>
+        Client(client).SealRead(number, operations);
 
-    public override Request SealRequest(int client, SessionId session, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations) =>
-        Client(client).SealRequest(session, number, operations);
+    public override Request SealRequest(
+        int client,
+        SessionId session,
+        long number,
+        ReadOnlySpan<ReadOnlyMemory<byte>> operations
+    ) => Client(client).SealRequest(session, number, operations);
 
-    public override byte[] Forge(ReplicaId forger, in Vote vote) => new ReplicaSealer(Cluster, vote.Sender, _keys[forger.Index]).Seal(vote);
+    public override byte[] Forge(ReplicaId forger, in Vote vote) =>
+        new ReplicaSealer(Cluster, vote.Sender, _keys[forger.Index]).Seal(vote);
 
-    public override byte[] Forge(ReplicaId forger, Reply reply) => new ReplicaSealer(Cluster, reply.Sender, _keys[forger.Index]).SealReplies([reply])[0];
+    public override byte[] Forge(ReplicaId forger, Reply reply) =>
+        new ReplicaSealer(Cluster, reply.Sender, _keys[forger.Index]).SealReplies([reply])[0];
 
-    public override RejectReason TryOpen(ReadOnlyMemory<byte> envelope, out Input input) => _opener.TryOpen(envelope, out input);
+    public override RejectReason TryOpen(ReadOnlyMemory<byte> envelope, out Input input) =>
+        _opener.TryOpen(envelope, out input);
 
     public override WireEnd Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink) =>
         new(this, new OutgoingEnvelopes(SealerOf(replica), Options.Cluster, sessions: null, sink));
@@ -68,8 +78,10 @@ internal class SignedWire : SimulatedWire
 
     protected virtual void Dispose(bool disposing)
     {
-        foreach (var key in _keys) key.Dispose();
-        foreach (var (key, _) in _clients.Values) key.Dispose();
+        foreach (var key in _keys)
+            key.Dispose();
+        foreach (var (key, _) in _clients.Values)
+            key.Dispose();
     }
 
     protected ReplicaSealer SealerOf(ReplicaId replica) => _sealers[replica.Index];
@@ -81,7 +93,8 @@ internal class SignedWire : SimulatedWire
 
     protected ClientSealer Client(int client)
     {
-        if (_clients.TryGetValue(client, out var known)) return known.Sealer;
+        if (_clients.TryGetValue(client, out var known))
+            return known.Sealer;
         var key = KeyOf(FirstClientSecret + client);
         var sealer = MakeSealer(client, key);
         _clients.Add(client, (key, sealer));

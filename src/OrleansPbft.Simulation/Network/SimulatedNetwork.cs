@@ -3,10 +3,21 @@ using OrleansPbft.Simulation.Cluster;
 
 namespace OrleansPbft.Simulation.Network;
 
-/// <summary>Carries envelopes between addresses. Replicas are 0 to n - 1, clients follow. Messages of a node to itself are never lost.</summary>
-internal sealed class SimulatedNetwork(VirtualTime time, ILinks links, int addresses, Observer observer, SimulationReport report)
+/// <summary>
+/// Carries envelopes between addresses. Replicas are 0 to n - 1, clients follow. Messages of a node to itself are never
+/// lost.
+/// </summary>
+internal sealed class SimulatedNetwork(
+    VirtualTime time,
+    ILinks links,
+    int addresses,
+    Observer observer,
+    SimulationReport report
+)
 {
-    private readonly Action<int, ReadOnlyMemory<byte>>?[] _receivers = new Action<int, ReadOnlyMemory<byte>>?[addresses];
+    private readonly Action<int, ReadOnlyMemory<byte>>?[] _receivers = new Action<int, ReadOnlyMemory<byte>>?[
+        addresses
+    ];
     private readonly long[] _lastArrived = new long[addresses * addresses];
     private readonly List<Delivery> _deliveries = [];
     private long _sent;
@@ -24,11 +35,15 @@ internal sealed class SimulatedNetwork(VirtualTime time, ILinks links, int addre
     {
         var number = ++_sent;
         _deliveries.Clear();
-        if (from == to) _deliveries.Add(new(ToSelf, envelope));
-        else links.Decide(from, to, envelope, _deliveries);
+        if (from == to)
+            _deliveries.Add(new(ToSelf, envelope));
+        else
+            links.Decide(from, to, envelope, _deliveries);
 
-        if (_deliveries.Count == 0 && envelope.Length > 1) observer.OnLost(from, to, (MessageKind)envelope.Span[1]);
-        if (_deliveries.Count > 1) report.Count(Occurrence.MessagesDuplicated);
+        if (_deliveries.Count == 0 && envelope.Length > 1)
+            observer.OnLost(from, to, (MessageKind)envelope.Span[1]);
+        if (_deliveries.Count > 1)
+            report.Count(Occurrence.MessagesDuplicated);
         foreach (var delivery in _deliveries)
         {
             var arriving = delivery.Envelope;
@@ -40,12 +55,20 @@ internal sealed class SimulatedNetwork(VirtualTime time, ILinks links, int addre
     {
         report.Count(Occurrence.MessagesDelivered);
         ref var last = ref _lastArrived[(from * addresses) + to];
-        if (number < last) report.Count(Occurrence.MessagesReordered);
-        else last = number;
+        if (number < last)
+            report.Count(Occurrence.MessagesReordered);
+        else
+            last = number;
 
-        // Digests and signatures are left out. Real signatures differ from run to run, and with them the digests of batches.
+        // Digests and signatures are left out. Real signatures differ from run to run, and with them the digests of
+        // batches.
         Mix((ulong)time.Now.Microseconds);
-        Mix(((ulong)from << 48) | ((ulong)to << 40) | ((ulong)(envelope.Length > 1 ? envelope.Span[1] : 0) << 32) | (uint)envelope.Length);
+        Mix(
+            ((ulong)from << 48)
+                | ((ulong)to << 40)
+                | ((ulong)(envelope.Length > 1 ? envelope.Span[1] : 0) << 32)
+                | (uint)envelope.Length
+        );
         _receivers[to]?.Invoke(from, envelope);
     }
 

@@ -28,7 +28,12 @@ internal abstract class SimulatedWire : IEnvelopeOpener, IDisposable
     public abstract Read SealRead(int client, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations);
 
     /// <summary>Seals a client's request. Without operations it opens a session.</summary>
-    public abstract Request SealRequest(int client, SessionId session, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations);
+    public abstract Request SealRequest(
+        int client,
+        SessionId session,
+        long number,
+        ReadOnlySpan<ReadOnlyMemory<byte>> operations
+    );
 
     /// <summary>Seals a vote in its sender's name, but with the key of <paramref name="forger"/>.</summary>
     public abstract byte[] Forge(ReplicaId forger, in Vote vote);
@@ -39,7 +44,8 @@ internal abstract class SimulatedWire : IEnvelopeOpener, IDisposable
     public abstract RejectReason TryOpen(ReadOnlyMemory<byte> envelope, out Input input);
 
     /// <summary>Opens an envelope that reached a client.</summary>
-    public virtual RejectReason TryOpenAtClient(int client, ReadOnlyMemory<byte> envelope, ICollection<Input> inputs) => TryOpen(envelope, inputs);
+    public virtual RejectReason TryOpenAtClient(int client, ReadOnlyMemory<byte> envelope, ICollection<Input> inputs) =>
+        TryOpen(envelope, inputs);
 
     /// <summary>Makes what a replica needs to seal and open envelopes. Called each time it starts.</summary>
     /// <param name="replica">The replica.</param>
@@ -48,9 +54,7 @@ internal abstract class SimulatedWire : IEnvelopeOpener, IDisposable
     public abstract WireEnd Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink);
 
     /// <summary>Sets the network for what clients send on their own: announcements of session keys.</summary>
-    public virtual void Attach(SimulatedNetwork network)
-    {
-    }
+    public virtual void Attach(SimulatedNetwork network) { }
 
     public byte[] Seal(in Effect effect) => effect.IsVote ? Seal(effect.Vote) : Seal(effect.Message);
 
@@ -60,7 +64,8 @@ internal abstract class SimulatedWire : IEnvelopeOpener, IDisposable
     public RejectReason TryOpen(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
     {
         var reason = TryOpen(envelope, out var input);
-        if (reason == RejectReason.None) inputs.Add(input);
+        if (reason == RejectReason.None)
+            inputs.Add(input);
         return reason;
     }
 }

@@ -3,7 +3,10 @@ namespace OrleansPbft.Simulation.Storage;
 /// <summary>What a crash does to data that was written but not flushed.</summary>
 internal enum CrashOutcome
 {
-    /// <summary>Decided at random for each write and each change of a name: it survives or is lost. A write may also survive in part.</summary>
+    /// <summary>
+    /// Decided at random for each write and each change of a name: it survives or is lost. A write may also survive in
+    /// part.
+    /// </summary>
     Torn = 0,
 
     /// <summary>Everything is lost.</summary>

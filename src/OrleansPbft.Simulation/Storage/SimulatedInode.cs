@@ -1,6 +1,8 @@
 namespace OrleansPbft.Simulation.Storage;
 
-/// <summary>The contents of a file, independent of its name: as programs read them now, and as they are on the disk.</summary>
+/// <summary>
+/// The contents of a file, independent of its name: as programs read them now, and as they are on the disk.
+/// </summary>
 internal sealed class SimulatedInode
 {
     private readonly List<(long Offset, byte[] Bytes)> _unflushed = [];
@@ -16,20 +18,23 @@ internal sealed class SimulatedInode
     public int Read(long offset, Span<byte> buffer)
     {
         var count = (int)Math.Clamp(_length - offset, 0, buffer.Length);
-        if (count > 0) _current.AsSpan((int)offset, count).CopyTo(buffer);
+        if (count > 0)
+            _current.AsSpan((int)offset, count).CopyTo(buffer);
         return count;
     }
 
     public void Write(long offset, byte[] bytes)
     {
-        if (bytes.Length == 0) return;
+        if (bytes.Length == 0)
+            return;
         Apply(ref _current, ref _length, offset, bytes);
         _unflushed.Add((offset, bytes));
     }
 
     public void Flush()
     {
-        foreach (var (offset, bytes) in _unflushed) Apply(ref _durable, ref _durableLength, offset, bytes);
+        foreach (var (offset, bytes) in _unflushed)
+            Apply(ref _durable, ref _durableLength, offset, bytes);
         _unflushed.Clear();
     }
 
@@ -56,7 +61,8 @@ internal sealed class SimulatedInode
         var after = new SimulatedInode { _durable = [.. _durable], _durableLength = _durableLength };
         if (outcome == CrashOutcome.Kept)
         {
-            foreach (var (offset, bytes) in _unflushed) Apply(ref after._durable, ref after._durableLength, offset, bytes);
+            foreach (var (offset, bytes) in _unflushed)
+                Apply(ref after._durable, ref after._durableLength, offset, bytes);
         }
         else if (outcome == CrashOutcome.Torn)
         {
@@ -85,16 +91,20 @@ internal sealed class SimulatedInode
             {
                 0 => (0, 0), // lost
                 1 => (0, bytes.Length),
-                _ => (random.Between(0, bytes.Length), random.Between(0, bytes.Length)), // in part; nothing if the end is before the start
+                // In part; nothing if the end is before the start.
+                _ => (random.Between(0, bytes.Length), random.Between(0, bytes.Length)),
             };
-            if (from < to) Apply(ref after._durable, ref after._durableLength, offset + from, bytes[from..to]);
+            if (from < to)
+                Apply(ref after._durable, ref after._durableLength, offset + from, bytes[from..to]);
         }
     }
 
     private static void Apply(ref byte[] content, ref int length, long offset, byte[] bytes)
     {
         var end = checked((int)(offset + bytes.Length));
-        if (end > content.Length) Array.Resize(ref content, Math.Max(end, 2 * content.Length)); // the gap is filled with zeroes, as in a sparse file
+        // The gap is filled with zeroes, as in a sparse file.
+        if (end > content.Length)
+            Array.Resize(ref content, Math.Max(end, 2 * content.Length));
         bytes.CopyTo(content, offset);
         length = Math.Max(length, end);
     }

@@ -5,9 +5,9 @@ namespace OrleansPbft.Simulation.Storage;
 /// <summary>A directory on a simulated disk. It keeps exactly what file systems promise, and
 /// no more. Deterministic from a seed. Thread-safe.</summary>
 /// <remarks>
-/// In a crash, each unflushed write survives, is lost, or survives in part, independently of the others. The same holds for each file name that was
-/// created, changed or removed since the directory was last flushed, except that names do not survive in part. A crash can be set before or after any
-/// operation that changes something.
+/// In a crash, each unflushed write survives, is lost, or survives in part, independently of the others. The same holds
+/// for each file name that was created, changed or removed since the directory was last flushed, except that names do
+/// not survive in part. A crash can be set before or after any operation that changes something.
 /// </remarks>
 internal sealed class SimulatedStorage : IJournalStorage
 {
@@ -20,12 +20,15 @@ internal sealed class SimulatedStorage : IJournalStorage
 
     /// <summary>Makes an empty directory.</summary>
     public SimulatedStorage(string name = "disk")
-        : this(name, new(), [], [], [])
-    {
-    }
+        : this(name, new(), [], [], []) { }
 
     private SimulatedStorage(
-        string name, Lock gate, Dictionary<string, SimulatedInode> names, Dictionary<string, SimulatedInode> durableNames, List<NameChange> changes)
+        string name,
+        Lock gate,
+        Dictionary<string, SimulatedInode> names,
+        Dictionary<string, SimulatedInode> durableNames,
+        List<NameChange> changes
+    )
     {
         Name = name;
         _gate = gate;
@@ -40,14 +43,16 @@ internal sealed class SimulatedStorage : IJournalStorage
     /// <summary>How many operations have changed something or made it durable.</summary>
     public long Operations { get; private set; }
 
-    /// <summary>The number of the operation, from 0, instead of which the machine crashes. By default it never does.</summary>
+    /// <summary>
+    /// The number of the operation, from 0, instead of which the machine crashes. By default it never does.
+    /// </summary>
     public long CrashAt { get; set; } = long.MaxValue;
 
     /// <summary>True if the machine crashes right after that operation, not instead of it.</summary>
     public bool CrashesAfter { get; set; }
 
     /// <summary>The most bytes that all files may take together. Unlimited by default.</summary>
-    public long BytesMax { get; set; } = long.MaxValue;
+    public long MaxBytes { get; set; } = long.MaxValue;
 
     /// <summary>Makes the flush of some files fail. Their unflushed data is then lost, although it can still be
     /// read, and the next flush succeeds, as on Linux.</summary>
@@ -64,7 +69,8 @@ internal sealed class SimulatedStorage : IJournalStorage
     {
         get
         {
-            lock (_gate) return _names.Values.Distinct().Sum(static inode => inode.Length);
+            lock (_gate)
+                return _names.Values.Distinct().Sum(static inode => inode.Length);
         }
     }
 
@@ -74,17 +80,23 @@ internal sealed class SimulatedStorage : IJournalStorage
         lock (_gate)
         {
             RequireUp();
-            return [.. _names.Keys.Where(static name => !name.Contains('/', StringComparison.Ordinal)).Order(StringComparer.Ordinal)];
+            return
+            [
+                .. _names
+                    .Keys.Where(static name => !name.Contains('/', StringComparison.Ordinal))
+                    .Order(StringComparer.Ordinal),
+            ];
         }
     }
 
     /// <inheritdoc/>
-    public IJournalFile Create(string name) => Change(() =>
-    {
-        var inode = new SimulatedInode();
-        Apply(new(From: null, name, inode));
-        return new SimulatedFile(this, inode, name);
-    });
+    public IJournalFile Create(string name) =>
+        Change(() =>
+        {
+            var inode = new SimulatedInode();
+            Apply(new(From: null, name, inode));
+            return new SimulatedFile(this, inode, name);
+        });
 
     /// <inheritdoc/>
     public IJournalFile Open(string name)
@@ -97,19 +109,22 @@ internal sealed class SimulatedStorage : IJournalStorage
     }
 
     /// <inheritdoc/>
-    public void Rename(string from, string to) => Change(() =>
-    {
-        Apply(new(from, to, InodeOf(from)));
-        return true;
-    });
+    public void Rename(string from, string to) =>
+        Change(() =>
+        {
+            Apply(new(from, to, InodeOf(from)));
+            return true;
+        });
 
     /// <inheritdoc/>
     public void Delete(string name)
     {
         lock (_gate)
         {
-            if (!_names.ContainsKey(name)) return;
-            if (FailsDeleteOf(name)) throw new IOException($"Could not delete {Name}/{name}.");
+            if (!_names.ContainsKey(name))
+                return;
+            if (FailsDeleteOf(name))
+                throw new IOException($"Could not delete {Name}/{name}.");
         }
 
         Change(() =>
@@ -120,13 +135,15 @@ internal sealed class SimulatedStorage : IJournalStorage
     }
 
     /// <inheritdoc/>
-    public void FlushDirectory() => Change(() =>
-    {
-        Flushed.Add("");
-        foreach (var change in _changes) change.ApplyTo(_durableNames);
-        _changes.Clear();
-        return true;
-    });
+    public void FlushDirectory() =>
+        Change(() =>
+        {
+            Flushed.Add("");
+            foreach (var change in _changes)
+                change.ApplyTo(_durableNames);
+            _changes.Clear();
+            return true;
+        });
 
     /// <inheritdoc/>
     public IJournalStorage Subdirectory(string name) => new Nested(this, name + "/");
@@ -144,7 +161,8 @@ internal sealed class SimulatedStorage : IJournalStorage
     /// <summary>Forgets who holds which lock, as a network file system may.</summary>
     public void BreakLocks()
     {
-        lock (_gate) _locks.Clear();
+        lock (_gate)
+            _locks.Clear();
     }
 
     /// <summary>Makes another disk with the same files, all durable. This one stays usable.</summary>
@@ -152,8 +170,12 @@ internal sealed class SimulatedStorage : IJournalStorage
     {
         lock (_gate)
         {
-            var copies = _names.ToDictionary(static one => one.Key, static one => one.Value.Copy(), StringComparer.Ordinal);
-            return new(Name, new(), copies, new(copies, StringComparer.Ordinal), []) { BytesMax = BytesMax };
+            var copies = _names.ToDictionary(
+                static one => one.Key,
+                static one => one.Value.Copy(),
+                StringComparer.Ordinal
+            );
+            return new(Name, new(), copies, new(copies, StringComparer.Ordinal), []) { MaxBytes = MaxBytes };
         }
     }
 
@@ -164,48 +186,60 @@ internal sealed class SimulatedStorage : IJournalStorage
         lock (_gate)
         {
             _isDown = true;
-            return new(Name, _gate, _names, _durableNames, _changes) { BytesMax = BytesMax };
+            return new(Name, _gate, _names, _durableNames, _changes) { MaxBytes = MaxBytes };
         }
     }
 
-    /// <summary>Cuts the machine's power, and returns the disk as it is afterwards. This object can no longer be used.</summary>
-    /// <param name="random">Decides what happens to unflushed data if <paramref name="outcome"/> leaves it open.</param>
+    /// <summary>
+    /// Cuts the machine's power, and returns the disk as it is afterwards. This object can no longer be used.
+    /// </summary>
+    /// <param name="random">
+    /// Decides what happens to unflushed data if <paramref name="outcome"/> leaves it open.
+    /// </param>
     /// <param name="outcome">What happens to unflushed data.</param>
     public SimulatedStorage AfterCrash(Prng random, CrashOutcome outcome = CrashOutcome.Torn)
     {
         ArgumentNullException.ThrowIfNull(random);
-        if (outcome == CrashOutcome.Killed) return AfterKill();
+        if (outcome == CrashOutcome.Killed)
+            return AfterKill();
         lock (_gate)
         {
             _isDown = true;
             var found = new Dictionary<string, SimulatedInode>(_durableNames, StringComparer.Ordinal);
             foreach (var change in _changes)
             {
-                if (outcome is CrashOutcome.Kept or CrashOutcome.NamesOnly || (outcome == CrashOutcome.Torn && random.Chance(500))) change.ApplyTo(found);
+                if (
+                    outcome is CrashOutcome.Kept or CrashOutcome.NamesOnly
+                    || (outcome == CrashOutcome.Torn && random.Chance(500))
+                )
+                    change.ApplyTo(found);
             }
 
             var inodes = new Dictionary<SimulatedInode, SimulatedInode>();
             foreach (var name in found.Keys.Order(StringComparer.Ordinal).ToList())
             {
-                if (!inodes.TryGetValue(found[name], out var after)) inodes.Add(found[name], after = found[name].AfterCrash(random, outcome));
+                if (!inodes.TryGetValue(found[name], out var after))
+                    inodes.Add(found[name], after = found[name].AfterCrash(random, outcome));
                 found[name] = after;
             }
 
-            return new(Name, new(), found, new(found, StringComparer.Ordinal), []) { BytesMax = BytesMax };
+            return new(Name, new(), found, new(found, StringComparer.Ordinal), []) { MaxBytes = MaxBytes };
         }
     }
 
     /// <summary>The current contents of a file.</summary>
     public byte[] Contents(string name)
     {
-        lock (_gate) return InodeOf(name).Read();
+        lock (_gate)
+            return InodeOf(name).Read();
     }
 
     /// <summary>Changes the contents of a file on the disk, as if the disk were damaged.</summary>
     public void Damage(string name, Func<byte[], byte[]> change)
     {
         ArgumentNullException.ThrowIfNull(change);
-        lock (_gate) InodeOf(name).Replace(change(InodeOf(name).Read()));
+        lock (_gate)
+            InodeOf(name).Replace(change(InodeOf(name).Read()));
     }
 
     internal int Read(SimulatedInode inode, long offset, Span<byte> buffer)
@@ -219,45 +253,50 @@ internal sealed class SimulatedStorage : IJournalStorage
 
     internal long LengthOf(SimulatedInode inode)
     {
-        lock (_gate) return inode.Length;
+        lock (_gate)
+            return inode.Length;
     }
 
-    internal void Write(SimulatedInode inode, long offset, byte[] bytes) => Change(() =>
-    {
-        var growth = Math.Max(0, offset + bytes.Length - inode.Length);
-        if (growth > 0 && BytesUsed + growth > BytesMax)
+    internal void Write(SimulatedInode inode, long offset, byte[] bytes) =>
+        Change(() =>
         {
-            var room = (int)Math.Clamp(BytesMax - BytesUsed + inode.Length - offset, 0, bytes.Length);
-            inode.Write(offset, bytes[..room]); // only what fits
-            throw new StorageFullException($"No space left on {Name}.");
-        }
+            var growth = Math.Max(0, offset + bytes.Length - inode.Length);
+            if (growth > 0 && BytesUsed + growth > MaxBytes)
+            {
+                var room = (int)Math.Clamp(MaxBytes - BytesUsed + inode.Length - offset, 0, bytes.Length);
+                inode.Write(offset, bytes[..room]); // only what fits
+                throw new StorageFullException($"No space left on {Name}.");
+            }
 
-        inode.Write(offset, bytes);
-        return true;
-    });
+            inode.Write(offset, bytes);
+            return true;
+        });
 
-    internal void Flush(SimulatedInode inode, string name) => Change(() =>
-    {
-        Flushed.Add(name);
-        if (FailsFlushOf(name))
+    internal void Flush(SimulatedInode inode, string name) =>
+        Change(() =>
         {
-            inode.LoseUnflushed();
-            throw new IOException($"Input/output error on {Name}/{name}.");
-        }
+            Flushed.Add(name);
+            if (FailsFlushOf(name))
+            {
+                inode.LoseUnflushed();
+                throw new IOException($"Input/output error on {Name}/{name}.");
+            }
 
-        inode.Flush();
-        return true;
-    });
+            inode.Flush();
+            return true;
+        });
 
     private T Change<T>(Func<T> operation)
     {
         lock (_gate)
         {
             RequireUp();
-            if (Operations >= CrashAt && !CrashesAfter) throw Crash();
+            if (Operations >= CrashAt && !CrashesAfter)
+                throw Crash();
             Operations++;
             var result = operation();
-            if (Operations > CrashAt && CrashesAfter) throw Crash();
+            if (Operations > CrashAt && CrashesAfter)
+                throw Crash();
             return result;
         }
     }
@@ -270,11 +309,14 @@ internal sealed class SimulatedStorage : IJournalStorage
 
     private void RequireUp()
     {
-        if (_isDown) throw new SimulatedCrashException();
+        if (_isDown)
+            throw new SimulatedCrashException();
     }
 
     private SimulatedInode InodeOf(string name) =>
-        _names.TryGetValue(name, out var inode) ? inode : throw new FileNotFoundException($"There is no file {Name}/{name}.");
+        _names.TryGetValue(name, out var inode)
+            ? inode
+            : throw new FileNotFoundException($"There is no file {Name}/{name}.");
 
     private void Apply(NameChange change)
     {
@@ -287,8 +329,10 @@ internal sealed class SimulatedStorage : IJournalStorage
     {
         public void ApplyTo(Dictionary<string, SimulatedInode> names)
         {
-            if (From is not null) names.Remove(From);
-            if (To is not null) names[To] = Inode!;
+            if (From is not null)
+                names.Remove(From);
+            if (To is not null)
+                names[To] = Inode!;
         }
     }
 
@@ -302,7 +346,13 @@ internal sealed class SimulatedStorage : IJournalStorage
             lock (disk._gate)
             {
                 disk.RequireUp();
-                return [.. disk._names.Keys.Where(name => name.StartsWith(prefix, StringComparison.Ordinal)).Select(name => name[prefix.Length..]).Order(StringComparer.Ordinal)];
+                return
+                [
+                    .. disk
+                        ._names.Keys.Where(name => name.StartsWith(prefix, StringComparison.Ordinal))
+                        .Select(name => name[prefix.Length..])
+                        .Order(StringComparer.Ordinal),
+                ];
             }
         }
 
@@ -325,7 +375,8 @@ internal sealed class SimulatedStorage : IJournalStorage
     {
         public void Dispose()
         {
-            lock (storage._gate) storage._locks.Remove(name);
+            lock (storage._gate)
+                storage._locks.Remove(name);
         }
     }
 }

@@ -5,13 +5,19 @@ using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;
 
-/// <summary>Makes the animation at the top of the README from the page of a real silo: the primary crashes, the others vote, and the answer arrives.</summary>
-/// <remarks>PBFT_SCREENSHOTS=docs/images dotnet test tests/OrleansPbft.EndToEnd --filter FullyQualifiedName~Animation. Needs img2webp (Debian: webp).</remarks>
+/// <summary>
+/// Makes the animation at the top of the README from the page of a real silo: the primary crashes, the others vote, and
+/// the answer arrives.
+/// </summary>
+/// <remarks>
+/// PBFT_SCREENSHOTS=docs/images dotnet test tests/OrleansPbft.EndToEnd --filter FullyQualifiedName~Animation. Needs
+/// img2webp (Debian: webp).
+/// </remarks>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Nightly")]
 public sealed class AnimationTests(BrowserFixture browser) : IDisposable
 {
-    private const int BytesMax = 1_500_000;
+    private const int MaxBytes = 1_500_000;
 
     private readonly string _folder = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
     private readonly List<string> _frames = []; // as arguments of img2webp: how long to show a picture, and its file
@@ -19,14 +25,24 @@ public sealed class AnimationTests(BrowserFixture browser) : IDisposable
     [Fact]
     public async Task An_animation_of_a_crashing_primary_is_made()
     {
-        Assert.SkipWhen(ScreenshotTests.Folder is null, "Set PBFT_SCREENSHOTS to the folder that the animation goes to.");
+        Assert.SkipWhen(
+            ScreenshotTests.Folder is null,
+            "Set PBFT_SCREENSHOTS to the folder that the animation goes to."
+        );
         await using var silo = await SiloProcess.StartAsync("--Pbft:FaultInjection:Enabled=true");
         await using var page = await browser.OpenAsync(
             silo.Address,
-            new() { ViewportSize = new() { Width = 800, Height = 704 }, ReducedMotion = ReducedMotion.Reduce },
-            before: "const clock = performance.now.bind(performance); window.heldMs = 0; performance.now = () => clock() - window.heldMs;");
+            new()
+            {
+                ViewportSize = new() { Width = 800, Height = 704 },
+                ReducedMotion = ReducedMotion.Reduce,
+            },
+            before: "const clock = performance.now.bind(performance); window.heldMs = 0; performance.now = () => clock() - window.heldMs;"
+        );
         var value = page.Page.GetByLabel("Value", new() { Exact = true });
-        for (var i = 0; i < 20; i++) await page.PutAsync("greeting", $"hello {i}"); // opens all sessions of the silo, and compiles everything
+        // Opens all sessions of the silo, and compiles everything.
+        for (var i = 0; i < 20; i++)
+            await page.PutAsync("greeting", $"hello {i}");
         await page.PutUntilAllTakePartAsync(4, "greeting", "hello");
         await value.PressAsync("Tab"); // with the keyboard, a ring shows what is pressed next
         await FilmAsync(page, 1300);
@@ -38,7 +54,8 @@ public sealed class AnimationTests(BrowserFixture browser) : IDisposable
         await Expect(page.NameOf(0)).ToContainTextAsync("✕ crash");
         await FilmAsync(page, 1100);
 
-        // The votes take only milliseconds. So the answer is held back while they are shown, and the page's clock does not count that time.
+        // The votes take only milliseconds. So the answer is held back while they are shown, and the page's clock does
+        // not count that time.
         var isAnswered = new TaskCompletionSource();
         var isFilmed = new TaskCompletionSource();
         await page.Page.RouteAsync("**/v1/kv/*", async route =>
@@ -83,11 +100,12 @@ public sealed class AnimationTests(BrowserFixture browser) : IDisposable
         using var encoder = Process.Start("img2webp", ["-min_size", .. _frames, "-o", path]);
         await encoder.WaitForExitAsync(TestContext.Current.CancellationToken);
         Assert.Equal(0, encoder.ExitCode);
-        Assert.InRange(new FileInfo(path).Length, 1, BytesMax);
+        Assert.InRange(new FileInfo(path).Length, 1, MaxBytes);
     }
 
     public void Dispose()
     {
-        if (Directory.Exists(_folder)) Directory.Delete(_folder, recursive: true);
+        if (Directory.Exists(_folder))
+            Directory.Delete(_folder, recursive: true);
     }
 }

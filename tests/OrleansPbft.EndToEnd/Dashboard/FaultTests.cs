@@ -6,18 +6,24 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 /// <summary>Replicas are made faulty at their names in the diagram, and the page shows the effect.</summary>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Long")]
-public sealed class FaultTests(SiloFixture fixture, BrowserFixture browser) : IClassFixture<SiloFixture>, IAsyncDisposable
+public sealed class FaultTests(SiloFixture fixture, BrowserFixture browser)
+    : IClassFixture<SiloFixture>,
+        IAsyncDisposable
 {
     [Fact]
     public async Task The_page_shows_how_a_silent_primary_is_replaced_and_healed()
     {
         await using var page = await browser.OpenAsync(fixture.Silo.Address);
         await page.PutAsync("before", "it");
-        var view = long.Parse(await page.Page.Locator("#view-number").InnerTextAsync(), System.Globalization.CultureInfo.InvariantCulture);
+        var view = long.Parse(
+            await page.Page.Locator("#view-number").InnerTextAsync(),
+            System.Globalization.CultureInfo.InvariantCulture
+        );
         var primary = (int)(view % 4);
 
         await page.MakeAsync(primary, "silent");
-        await Expect(page.Page.Locator($"#pips li:nth-child({primary + 1})")).ToHaveAttributeAsync("data-works", "false");
+        await Expect(page.Page.Locator($"#pips li:nth-child({primary + 1})"))
+            .ToHaveAttributeAsync("data-works", "false");
         await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("0");
         await page.PutAsync("during", "it");
 
@@ -58,7 +64,10 @@ public sealed class FaultTests(SiloFixture fixture, BrowserFixture browser) : IC
         await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("1");
     }
 
-    /// <summary>Every document is changed on its way to the page, so fields that are added later lie too. Null values are replaced by text as well.</summary>
+    /// <summary>
+    /// Every document is changed on its way to the page, so fields that are added later lie too. Null values are
+    /// replaced by text as well.
+    /// </summary>
     [Fact]
     public async Task Text_from_a_lying_silo_is_never_used_as_markup()
     {
@@ -86,7 +95,15 @@ public sealed class FaultTests(SiloFixture fixture, BrowserFixture browser) : IC
 
         string[] places =
         [
-            "#service", "#replica-rows", "#replica-1-detail", "#event-list", "#trace-title", "#trace-events", "#message-rows", "#replica-names", "#replica-menu",
+            "#service",
+            "#replica-rows",
+            "#replica-1-detail",
+            "#event-list",
+            "#trace-title",
+            "#trace-events",
+            "#message-rows",
+            "#replica-names",
+            "#replica-menu",
         ];
         foreach (var place in places)
         {
@@ -112,9 +129,17 @@ public sealed class FaultTests(SiloFixture fixture, BrowserFixture browser) : IC
 
         var missing = page.Diagram.Locator($".message[data-mark=missing][data-from='{silent}']");
         await Expect(missing.First).ToBeVisibleAsync();
-        await Expect(page.Diagram.Locator($".message:not([data-mark=missing])[data-from='{silent}']")).ToHaveCountAsync(0); // also those that were on their way at first
-        await Expect(page.Diagram.Locator($".message[data-mark=missing]:not([data-from='{silent}'])")).ToHaveCountAsync(0);
-        Assert.NotEqual("none", await missing.First.Locator("path").EvaluateAsync<string>("arrow => getComputedStyle(arrow).strokeDasharray"));
+        // Also those that were on their way at first.
+        await Expect(page.Diagram.Locator($".message:not([data-mark=missing])[data-from='{silent}']"))
+            .ToHaveCountAsync(0);
+        await Expect(page.Diagram.Locator($".message[data-mark=missing]:not([data-from='{silent}'])"))
+            .ToHaveCountAsync(0);
+        Assert.NotEqual(
+            "none",
+            await missing
+                .First.Locator("path")
+                .EvaluateAsync<string>("arrow => getComputedStyle(arrow).strokeDasharray")
+        );
         await page.HealAsync(silent);
         await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("1");
     }
@@ -139,16 +164,30 @@ public sealed class FaultTests(SiloFixture fixture, BrowserFixture browser) : IC
     [InlineData(390, 844)]
     public async Task Whoever_breaks_a_replica_or_puts_a_key_sees_the_effect_without_scrolling(int width, int height)
     {
-        await using var page = await browser.OpenAsync(fixture.Silo.Address, new() { ViewportSize = new() { Width = width, Height = height } });
+        await using var page = await browser.OpenAsync(
+            fixture.Silo.Address,
+            new()
+            {
+                ViewportSize = new() { Width = width, Height = height },
+            }
+        );
         var silent = await SomeBackupAsync();
 
         await page.MakeAsync(silent, "silent");
         await Expect(page.NameOf(silent)).ToContainTextAsync("✕ silent");
         await page.PutAsync("cause", "and effect");
-        await Expect(page.Diagram.Locator($".message[data-mark=missing][data-from='{silent}']").First).ToBeVisibleAsync();
+        await Expect(page.Diagram.Locator($".message[data-mark=missing][data-from='{silent}']").First)
+            .ToBeVisibleAsync();
 
-        ILocator[] together = [page.Page.GetByRole(AriaRole.Button, new() { Name = "Put", Exact = true }), page.Answer, page.NameOf(silent), page.Diagram];
-        foreach (var part in together) await Expect(part).ToBeInViewportAsync(new() { Ratio = 1 });
+        ILocator[] together =
+        [
+            page.Page.GetByRole(AriaRole.Button, new() { Name = "Put", Exact = true }),
+            page.Answer,
+            page.NameOf(silent),
+            page.Diagram,
+        ];
+        foreach (var part in together)
+            await Expect(part).ToBeInViewportAsync(new() { Ratio = 1 });
         Assert.Equal(0, await page.Page.EvaluateAsync<int>("() => scrollY"));
         await page.HealAsync(silent);
         await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("1");
@@ -194,7 +233,8 @@ public sealed class FaultTests(SiloFixture fixture, BrowserFixture browser) : IC
     /// <summary>Heals what a failed test left faulty, so that no other test fails because of it.</summary>
     public async ValueTask DisposeAsync()
     {
-        for (var replica = 0; replica < 4; replica++) await fixture.Silo.SendAsync(HttpMethod.Delete, $"/v1/replicas/{replica}/fault");
+        for (var replica = 0; replica < 4; replica++)
+            await fixture.Silo.SendAsync(HttpMethod.Delete, $"/v1/replicas/{replica}/fault");
     }
 
     private async Task<int> SomeBackupAsync()

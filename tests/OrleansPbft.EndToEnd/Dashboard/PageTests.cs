@@ -4,7 +4,10 @@ using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;
 
-/// <summary>The page at / of a silo in a real browser. It loads, stays up to date, and works with the keyboard, in dark mode and in a narrow window.</summary>
+/// <summary>
+/// The page at / of a silo in a real browser. It loads, stays up to date, and works with the keyboard, in dark mode and
+/// in a narrow window.
+/// </summary>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Long")]
 public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : IClassFixture<SiloFixture>
@@ -32,7 +35,9 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
         await using var bank = ProgramProcess.Start("Bank", ["--urls", "http://127.0.0.1:0"]);
         await using var page = await browser.OpenAsync(new((await bank.LineAsync("  dashboard")).Split(' ')[^1]));
 
-        await page.Page.GetByLabel("Command").FillAsync("""{"grain":"Account","key":"carol","call":"Deposit","args":[42]}""");
+        await page
+            .Page.GetByLabel("Command")
+            .FillAsync("""{"grain":"Account","key":"carol","call":"Deposit","args":[42]}""");
         await page.Page.GetByRole(AriaRole.Button, new() { Name = "Submit" }).ClickAsync();
 
         await Expect(page.Answer.Locator("strong")).ToHaveTextAsync("Answer: 42");
@@ -93,15 +98,28 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
         {
             await page.Page.Keyboard.PressAsync("Tab");
             var id = await page.Page.EvaluateAsync<string>(
-                "() => { const at = document.activeElement; return at.id || at.getAttribute('aria-label') || at.textContent; }");
-            if (reached.Contains(id)) continue;
+                "() => { const at = document.activeElement; return at.id || at.getAttribute('aria-label') || at.textContent; }"
+            );
+            if (reached.Contains(id))
+                continue;
             reached.Add(id);
         }
 
         await page.Page.EvaluateAsync("() => { document.activeElement.blur(); scrollTo(0, 0); }");
         string[] controls =
         [
-            "large", "theme", "follow", "diagram", "step-on", "zoom-in", "even", "export", "kv-key", "replica 3", "Events, newest first", "throughput-chart",
+            "large",
+            "theme",
+            "follow",
+            "diagram",
+            "step-on",
+            "zoom-in",
+            "even",
+            "export",
+            "kv-key",
+            "replica 3",
+            "Events, newest first",
+            "throughput-chart",
         ];
         Assert.All(controls, control => Assert.Contains(control, reached));
     }
@@ -129,8 +147,15 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
     [InlineData(1280, 720, true)] // a projector
     public async Task The_page_fits_into_narrow_windows(int width, int height, bool large)
     {
-        await using var page = await browser.OpenAsync(Silo.Address, new() { ViewportSize = new() { Width = width, Height = height } });
-        if (large) await page.Page.GetByRole(AriaRole.Button, new() { Name = "Large" }).ClickAsync();
+        await using var page = await browser.OpenAsync(
+            Silo.Address,
+            new()
+            {
+                ViewportSize = new() { Width = width, Height = height },
+            }
+        );
+        if (large)
+            await page.Page.GetByRole(AriaRole.Button, new() { Name = "Large" }).ClickAsync();
         await page.PutAsync("narrow", "window");
         await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
 
@@ -151,7 +176,10 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
     [Fact]
     public async Task The_files_of_the_page_are_sent_again_only_after_a_change()
     {
-        using var first = await Silo.Http.GetAsync(new Uri("/app.js", UriKind.Relative), TestContext.Current.CancellationToken);
+        using var first = await Silo.Http.GetAsync(
+            new Uri("/app.js", UriKind.Relative),
+            TestContext.Current.CancellationToken
+        );
         using var request = new HttpRequestMessage(HttpMethod.Get, "/app.js");
         request.Headers.IfNoneMatch.Add(first.Headers.ETag!);
         using var again = await Silo.Http.SendAsync(request, TestContext.Current.CancellationToken);
@@ -174,6 +202,7 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
 
         var status = await Silo.SendAsync(HttpMethod.Get, "/v1/replicas/2");
         Assert.Equal(JsonValueKind.String, status.Body.GetProperty("stateDigest").ValueKind);
-        await Expect(page.Page.Locator("#replica-2-detail")).ToContainTextAsync($"State digest {status.Body.GetProperty("stateDigest").GetString()}");
+        await Expect(page.Page.Locator("#replica-2-detail"))
+            .ToContainTextAsync($"State digest {status.Body.GetProperty("stateDigest").GetString()}");
     }
 }

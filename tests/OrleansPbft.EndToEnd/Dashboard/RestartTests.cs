@@ -20,13 +20,18 @@ public sealed class RestartTests(BrowserFixture browser)
         await Expect(page.Banner).ToContainTextAsync("Reconnecting");
         await Expect(page.ConnectionState).ToHaveTextAsync("reconnecting");
 
-        await using var second = await SiloProcess.StartAsync($"--Urls={first.Address.GetLeftPart(UriPartial.Authority)}");
+        await using var second = await SiloProcess.StartAsync(
+            $"--Urls={first.Address.GetLeftPart(UriPartial.Authority)}"
+        );
         await Expect(page.Banner).ToBeHiddenAsync();
         await Expect(page.ConnectionState).ToHaveTextAsync("live");
-        await Expect(page.Page.Locator("#cluster-id")).Not.ToHaveTextAsync(cluster); // without journals, each start makes another cluster
+        // Without journals, each start makes another cluster.
+        await Expect(page.Page.Locator("#cluster-id")).Not.ToHaveTextAsync(cluster);
         await page.PutAsync("another", "incarnation");
         await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
-        Assert.DoesNotContain(page.Complaints, static complaint => !complaint.Contains("Failed to load resource", StringComparison.Ordinal)
-            && !complaint.Contains("net::ERR", StringComparison.Ordinal));
+        Assert.DoesNotContain(page.Complaints, static complaint =>
+            !complaint.Contains("Failed to load resource", StringComparison.Ordinal)
+            && !complaint.Contains("net::ERR", StringComparison.Ordinal)
+        );
     }
 }

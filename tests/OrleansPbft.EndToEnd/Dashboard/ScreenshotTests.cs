@@ -5,14 +5,17 @@ using static Microsoft.Playwright.Assertions;
 namespace OrleansPbft.EndToEnd.Dashboard;
 
 /// <summary>Takes the pictures in docs/images from the page of a real silo.</summary>
-/// <remarks>PBFT_SCREENSHOTS=docs/images dotnet test tests/OrleansPbft.EndToEnd --filter FullyQualifiedName~Screenshot</remarks>
+/// <remarks>
+/// PBFT_SCREENSHOTS=docs/images dotnet test tests/OrleansPbft.EndToEnd --filter FullyQualifiedName~Screenshot
+/// </remarks>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Nightly")]
 public sealed class ScreenshotTests(BrowserFixture browser)
 {
-    private const int BytesMax = 300_000; // every clone of the repository has to download them
+    private const int MaxBytes = 300_000; // every clone of the repository has to download them
 
-    internal static readonly string? Folder = Environment.GetEnvironmentVariable("PBFT_SCREENSHOTS") is { Length: > 0 } wanted
+    internal static readonly string? Folder = Environment.GetEnvironmentVariable("PBFT_SCREENSHOTS")
+        is { Length: > 0 } wanted
         ? Path.Combine(Repository.Root, wanted)
         : null;
 
@@ -37,7 +40,8 @@ public sealed class ScreenshotTests(BrowserFixture browser)
 
         await page.PutUntilAllTakePartAsync(4, "greeting", "hello again");
         await page.Page.Locator("#diagram").FocusAsync();
-        for (var i = 0; i < 4; i++) await page.Page.Keyboard.PressAsync("ArrowRight");
+        for (var i = 0; i < 4; i++)
+            await page.Page.Keyboard.PressAsync("ArrowRight");
         await page.Page.Locator("#protocol").ScreenshotAsync(new() { Path = PathOf("sequence.png") });
 
         await page.MakeAsync(0, "silent");
@@ -72,7 +76,8 @@ public sealed class ScreenshotTests(BrowserFixture browser)
     /// <summary>Sends a few requests, because the first ones are slow: everything is compiled.</summary>
     private static async Task WarmUpAsync(DashboardPage page)
     {
-        for (var i = 0; i < 30; i++) await page.PutAsync("greeting", $"hello {i}");
+        for (var i = 0; i < 30; i++)
+            await page.PutAsync("greeting", $"hello {i}");
         await page.PutUntilAllTakePartAsync(await page.Page.Locator("#pips li").CountAsync(), "greeting", "hello");
     }
 
@@ -81,11 +86,19 @@ public sealed class ScreenshotTests(BrowserFixture browser)
         await Expect(page.Page.Locator("#trace-list [aria-selected=true]")).ToBeVisibleAsync();
         await page.Page.EvaluateAsync("() => { document.activeElement.blur(); scrollTo(0, 0); }");
         await page.Page.ScreenshotAsync(new() { Path = PathOf(name), Animations = ScreenshotAnimations.Disabled });
-        Assert.True(new FileInfo(PathOf(name)).Length <= BytesMax, $"{name} has {new FileInfo(PathOf(name)).Length} bytes; {BytesMax} is the most");
+        Assert.True(
+            new FileInfo(PathOf(name)).Length <= MaxBytes,
+            $"{name} has {new FileInfo(PathOf(name)).Length} bytes; {MaxBytes} is the most"
+        );
     }
 
     private static BrowserNewContextOptions WindowOf(int width, int height, float scale = 1) =>
-        new() { ViewportSize = new() { Width = width, Height = height }, DeviceScaleFactor = scale, ReducedMotion = ReducedMotion.Reduce };
+        new()
+        {
+            ViewportSize = new() { Width = width, Height = height },
+            DeviceScaleFactor = scale,
+            ReducedMotion = ReducedMotion.Reduce,
+        };
 
     internal static string PathOf(string name) => Path.Combine(Folder!, name);
 }

@@ -19,9 +19,12 @@ public sealed class SequenceTests(SiloFixture fixture, BrowserFixture browser) :
     {
         await using var page = await OpenWithRequestAsync("figure", "one");
 
-        foreach (var (kind, count) in DashboardPage.MessagesOf(4)) await Expect(page.Arrows(kind)).ToHaveCountAsync(count);
-        await Expect(page.Diagram.Locator("text.lane-name")).ToHaveTextAsync(["client", "primary 0", "replica 1", "replica 2", "replica 3"]);
-        await Expect(page.Diagram.Locator("text.band-name")).ToHaveTextAsync(["request", "pre-prepare", "prepare", "commit", "reply"]);
+        foreach (var (kind, count) in DashboardPage.MessagesOf(4))
+            await Expect(page.Arrows(kind)).ToHaveCountAsync(count);
+        await Expect(page.Diagram.Locator("text.lane-name"))
+            .ToHaveTextAsync(["client", "primary 0", "replica 1", "replica 2", "replica 3"]);
+        await Expect(page.Diagram.Locator("text.band-name"))
+            .ToHaveTextAsync(["request", "pre-prepare", "prepare", "commit", "reply"]);
         Assert.Equal(4, await page.Diagram.Locator(".dot.executed").CountAsync());
         Assert.True(await page.Page.Locator("#diagram svg.waterfall .bar").CountAsync() >= 4 * 3);
     }
@@ -30,9 +33,12 @@ public sealed class SequenceTests(SiloFixture fixture, BrowserFixture browser) :
     public async Task Every_arrow_points_forward_in_time_and_the_phases_begin_in_order()
     {
         await using var page = await OpenWithRequestAsync("forward", "only");
-        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Even phases" }).ClickAsync(); // the second of the two time axes
+        // The second of the two time axes.
+        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Even phases" }).ClickAsync();
 
-        var arrows = await page.Diagram.Locator("path.arrow").EvaluateAllAsync<string[]>("arrows => arrows.map(arrow => arrow.getAttribute('d'))");
+        var arrows = await page
+            .Diagram.Locator("path.arrow")
+            .EvaluateAllAsync<string[]>("arrows => arrows.map(arrow => arrow.getAttribute('d'))");
         var commits = await FirstPlaceAsync(page, "commit");
         var prepares = await FirstPlaceAsync(page, "prepare");
         var proposals = await FirstPlaceAsync(page, "pre-prepare");
@@ -40,7 +46,11 @@ public sealed class SequenceTests(SiloFixture fixture, BrowserFixture browser) :
         Assert.All(arrows, static path =>
         {
             var numbers = path[1..].Split(['M', 'L', ' '], StringSplitOptions.RemoveEmptyEntries);
-            Assert.True(double.Parse(numbers[2], CultureInfo.InvariantCulture) > double.Parse(numbers[0], CultureInfo.InvariantCulture), path);
+            Assert.True(
+                double.Parse(numbers[2], CultureInfo.InvariantCulture)
+                    > double.Parse(numbers[0], CultureInfo.InvariantCulture),
+                path
+            );
         });
         Assert.True(proposals <= prepares && prepares <= commits, $"{proposals}, {prepares}, {commits}");
     }
@@ -57,7 +67,8 @@ public sealed class SequenceTests(SiloFixture fixture, BrowserFixture browser) :
         await Expect(page.Diagram.Locator(".message[data-step=now]")).ToHaveCountAsync(1);
 
         await page.Page.Keyboard.PressAsync("ArrowRight");
-        await Expect(page.Caption).ToContainTextAsync("PRE-PREPARE from replica 0 to replica 1, replica 2 and replica 3");
+        await Expect(page.Caption)
+            .ToContainTextAsync("PRE-PREPARE from replica 0 to replica 1, replica 2 and replica 3");
         await Expect(page.Diagram.Locator(".message[data-step=now]")).ToHaveCountAsync(3);
         await Expect(page.Diagram.Locator(".message[data-step=past]")).ToHaveCountAsync(1);
         await Expect(page.Page.Locator("#explanation")).ToContainTextAsync("a sequence number");
@@ -82,7 +93,8 @@ public sealed class SequenceTests(SiloFixture fixture, BrowserFixture browser) :
         await Expect(page.Page.Locator("#zoom-level")).ToHaveTextAsync("4×");
         await scroller.EvaluateAsync("diagram => { diagram.scrollLeft = diagram.scrollWidth; }");
 
-        await Expect(page.Diagram.Locator("g.names")).ToHaveAttributeAsync("transform", new System.Text.RegularExpressions.Regex("translate"));
+        await Expect(page.Diagram.Locator("g.names"))
+            .ToHaveAttributeAsync("transform", new System.Text.RegularExpressions.Regex("translate"));
         var name = (await page.Diagram.Locator("text.lane-name").First.BoundingBoxAsync())!;
         var frame = (await scroller.BoundingBoxAsync())!;
         Assert.InRange(name.X, frame.X, frame.X + 100);
@@ -95,15 +107,21 @@ public sealed class SequenceTests(SiloFixture fixture, BrowserFixture browser) :
     {
         await using var page = await OpenWithRequestAsync("keep", "it");
 
-        var download = await page.Page.RunAndWaitForDownloadAsync(() => page.Page.GetByRole(AriaRole.Button, new() { Name = "Export SVG" }).ClickAsync());
+        var download = await page.Page.RunAndWaitForDownloadAsync(() =>
+            page.Page.GetByRole(AriaRole.Button, new() { Name = "Export SVG" }).ClickAsync()
+        );
 
         Assert.Equal($"pbft-n{await page.AnsweredSequenceAsync()}.svg", download.SuggestedFilename);
         await using var stream = await download.CreateReadStreamAsync();
         var file = await XDocument.LoadAsync(stream, LoadOptions.None, TestContext.Current.CancellationToken);
         Assert.Equal(Svg + "svg", file.Root!.Name);
-        var arrows = file.Descendants(Svg + "g").Where(static group => group.Attribute("data-kind") is not null).ToArray();
+        var arrows = file.Descendants(Svg + "g")
+            .Where(static group => group.Attribute("data-kind") is not null)
+            .ToArray();
         Assert.Equal(DashboardPage.MessagesOf(4).Sum(static one => one.Count), arrows.Length);
-        Assert.All(arrows, static arrow => Assert.StartsWith("rgb", arrow.Element(Svg + "path")!.Attribute("stroke")!.Value, StringComparison.Ordinal));
+        Assert.All(arrows, static arrow =>
+            Assert.StartsWith("rgb", arrow.Element(Svg + "path")!.Attribute("stroke")!.Value, StringComparison.Ordinal)
+        );
         Assert.All(file.Descendants(), static element => Assert.Null(element.Attribute("class")));
         Assert.DoesNotContain("var(", file.ToString(), StringComparison.Ordinal);
     }
@@ -115,7 +133,8 @@ public sealed class SequenceTests(SiloFixture fixture, BrowserFixture browser) :
 
         await page.Page.Locator("#message-table summary").ClickAsync();
 
-        await Expect(page.Page.Locator("#message-rows tr")).ToHaveCountAsync(DashboardPage.MessagesOf(4).Sum(static one => one.Count));
+        await Expect(page.Page.Locator("#message-rows tr"))
+            .ToHaveCountAsync(DashboardPage.MessagesOf(4).Sum(static one => one.Count));
         await Expect(page.Page.Locator("#message-rows tr").First).ToContainTextAsync("request");
     }
 
@@ -129,7 +148,11 @@ public sealed class SequenceTests(SiloFixture fixture, BrowserFixture browser) :
 
     private static async Task<double> FirstPlaceAsync(DashboardPage page, string kind)
     {
-        var places = await page.Arrows(kind).Locator("path").EvaluateAllAsync<double[]>("arrows => arrows.map(arrow => Number(/^M([\\d.]+)/.exec(arrow.getAttribute('d'))[1]))");
+        var places = await page.Arrows(kind)
+            .Locator("path")
+            .EvaluateAllAsync<double[]>(
+                "arrows => arrows.map(arrow => Number(/^M([\\d.]+)/.exec(arrow.getAttribute('d'))[1]))"
+            );
         return places.Min();
     }
 }

@@ -6,7 +6,10 @@ using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;
 
-/// <summary>Who may change something over HTTP: anybody on the same machine, except pages of other sites. From other machines, only those who know the token.</summary>
+/// <summary>
+/// Who may change something over HTTP: anybody on the same machine, except pages of other sites. From other machines,
+/// only those who know the token.
+/// </summary>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Long")]
 public sealed class TokenTests(BrowserFixture browser)
@@ -39,7 +42,13 @@ public sealed class TokenTests(BrowserFixture browser)
         await page.WaitUntilLiveAsync();
         await page.PutAsync("greeting", "after a reload");
 
-        Assert.DoesNotContain(Token, await page.Page.EvaluateAsync<string>("() => JSON.stringify(localStorage) + document.cookie + location.href"), StringComparison.Ordinal);
+        Assert.DoesNotContain(
+            Token,
+            await page.Page.EvaluateAsync<string>(
+                "() => JSON.stringify(localStorage) + document.cookie + location.href"
+            ),
+            StringComparison.Ordinal
+        );
         await using var other = await browser.OpenAsync(LocalAddressOf(silo));
         await other.Page.GetByRole(AriaRole.Button, new() { Name = "Put", Exact = true }).ClickAsync();
         await Expect(other.Page.Locator("#token-dialog")).ToBeVisibleAsync();
@@ -50,15 +59,21 @@ public sealed class TokenTests(BrowserFixture browser)
     {
         await using var silo = await SiloProcess.StartAsync("--Pbft:FaultInjection:Enabled=true");
         await using var page = await browser.OpenAsync(silo.Address);
-        await page.Page.RouteAsync(
-            "http://another.example/", static route => route.FulfillAsync(new() { ContentType = "text/html", Body = "<!doctype html><title>Another</title>" }));
+        await page.Page.RouteAsync("http://another.example/", static route =>
+            route.FulfillAsync(new() { ContentType = "text/html", Body = "<!doctype html><title>Another</title>" })
+        );
         await page.Page.GotoAsync("http://another.example/");
 
-        // The requests that a browser allows without asking the silo: a simple POST whose answer the page can not read, and a form.
+        // The requests that a browser allows without asking the silo: a simple POST whose answer the page can not read,
+        // and a form.
         await page.Page.EvaluateAsync(
             "address => fetch(address, { method: 'POST', mode: 'no-cors', headers: { 'Content-Type': 'text/plain' }, body: '{\"mode\":\"silent\"}' }).catch(() => {})",
-            $"{silo.Address}v1/replicas/1/fault");
-        await page.Page.EvaluateAsync("address => fetch(address, { method: 'POST', mode: 'no-cors' }).catch(() => {})", $"{silo.Address}v1/kv/theirs/increment");
+            $"{silo.Address}v1/replicas/1/fault"
+        );
+        await page.Page.EvaluateAsync(
+            "address => fetch(address, { method: 'POST', mode: 'no-cors' }).catch(() => {})",
+            $"{silo.Address}v1/kv/theirs/increment"
+        );
 
         var (_, faults) = await silo.SendAsync(HttpMethod.Get, "/v1/faults");
         Assert.Equal(0, faults.GetProperty("faulty").GetInt32());
@@ -71,18 +86,48 @@ public sealed class TokenTests(BrowserFixture browser)
         await using var silo = await SiloProcess.StartAsync();
 
         Assert.Equal((200, null), await WriteAsync(silo));
-        Assert.Equal((200, null), await WriteAsync(silo, ("Origin", silo.Address.GetLeftPart(UriPartial.Authority)), ("Sec-Fetch-Site", "same-origin")));
+        Assert.Equal(
+            (200, null),
+            await WriteAsync(
+                silo,
+                ("Origin", silo.Address.GetLeftPart(UriPartial.Authority)),
+                ("Sec-Fetch-Site", "same-origin")
+            )
+        );
         Assert.Equal((403, "cross-site"), await WriteAsync(silo, ("Origin", "http://another.example")));
         Assert.Equal((403, "cross-site"), await WriteAsync(silo, ("Origin", "null")));
         Assert.Equal((403, "cross-site"), await WriteAsync(silo, ("Origin", "http://127.0.0.1:1")));
         Assert.Equal((403, "cross-site"), await WriteAsync(silo, ("Sec-Fetch-Site", "same-site")));
-        Assert.Equal((403, "cross-site"), await AskAsync(silo, LocalAddressOf(silo), "/v1/kv?ordered=true", ("Sec-Fetch-Site", "cross-site")));
-        Assert.Equal((421, "wrong-host"), await WriteAsync(silo, ("Host", $"rebound.example:{silo.Address.Port}")));
-        Assert.Equal((421, "wrong-host"), await AskAsync(silo, LocalAddressOf(silo), "/v1/status", ("Host", "rebound.example")));
-        Assert.Equal((200, null), await AskAsync(silo, LocalAddressOf(silo), "/v1/status", ("Host", "localhost"), ("Sec-Fetch-Site", "cross-site")));
         Assert.Equal(
             (403, "cross-site"),
-            await AskAsync(silo, LocalAddressOf(silo), "/pbft/v1/client", ("Origin", "http://another.example"), ("Connection", "Upgrade"), ("Upgrade", "websocket")));
+            await AskAsync(silo, LocalAddressOf(silo), "/v1/kv?ordered=true", ("Sec-Fetch-Site", "cross-site"))
+        );
+        Assert.Equal((421, "wrong-host"), await WriteAsync(silo, ("Host", $"rebound.example:{silo.Address.Port}")));
+        Assert.Equal(
+            (421, "wrong-host"),
+            await AskAsync(silo, LocalAddressOf(silo), "/v1/status", ("Host", "rebound.example"))
+        );
+        Assert.Equal(
+            (200, null),
+            await AskAsync(
+                silo,
+                LocalAddressOf(silo),
+                "/v1/status",
+                ("Host", "localhost"),
+                ("Sec-Fetch-Site", "cross-site")
+            )
+        );
+        Assert.Equal(
+            (403, "cross-site"),
+            await AskAsync(
+                silo,
+                LocalAddressOf(silo),
+                "/pbft/v1/client",
+                ("Origin", "http://another.example"),
+                ("Connection", "Upgrade"),
+                ("Upgrade", "websocket")
+            )
+        );
     }
 
     [Fact]
@@ -98,25 +143,44 @@ public sealed class TokenTests(BrowserFixture browser)
         Assert.Equal((200, null), await AskAsync(silo, address, "/v1/kv/token"));
         Assert.Equal((200, null), await AskAsync(silo, address, "/v1/status"));
         Assert.Equal((401, "token-required"), await AskAsync(silo, address, "/v1/kv/token?ordered=True"));
-        Assert.Equal((200, null), await AskAsync(silo, address, "/v1/kv?ordered=true", ("Authorization", $"Bearer {Token}")));
+        Assert.Equal(
+            (200, null),
+            await AskAsync(silo, address, "/v1/kv?ordered=true", ("Authorization", $"Bearer {Token}"))
+        );
     }
 
-    /// <summary>Strangers who read slowly keep operations in flight for as long as they like. They must not use up the operator's places.</summary>
+    /// <summary>
+    /// Strangers who read slowly keep operations in flight for as long as they like. They must not use up the
+    /// operator's places.
+    /// </summary>
     [Fact]
     public async Task Strangers_who_read_leave_room_for_the_operator()
     {
-        await using var silo = await SiloProcess.StartAsync(Elsewhere, "--Pbft:Http:OperationsInFlightMax=1");
+        await using var silo = await SiloProcess.StartAsync(Elsewhere, "--Pbft:Http:MaxOperationsInFlight=1");
         for (var i = 0; i < 16; i++)
         {
-            using var large = new StringContent($$"""{"value":"{{new string('x', 60_000)}}"}""", Encoding.UTF8, "application/json");
-            using var written = await silo.Http.PutAsync(new Uri(LocalAddressOf(silo), $"/v1/kv/{i}"), large, TestContext.Current.CancellationToken);
+            using var large = new StringContent(
+                $$"""{"value":"{{new string('x', 60_000)}}"}""",
+                Encoding.UTF8,
+                "application/json"
+            );
+            using var written = await silo.Http.PutAsync(
+                new Uri(LocalAddressOf(silo), $"/v1/kv/{i}"),
+                large,
+                TestContext.Current.CancellationToken
+            );
             Assert.Equal(HttpStatusCode.OK, written.StatusCode);
         }
 
         using var slow = new System.Net.Sockets.TcpClient { ReceiveBufferSize = 4096 };
-        await slow.ConnectAsync(silo.AddressFromElsewhere.Host, silo.Address.Port, TestContext.Current.CancellationToken);
+        await slow.ConnectAsync(
+            silo.AddressFromElsewhere.Host,
+            silo.Address.Port,
+            TestContext.Current.CancellationToken
+        );
         var ask = Encoding.ASCII.GetBytes($"GET /v1/kv HTTP/1.1\r\nHost: {silo.AddressFromElsewhere.Host}\r\n\r\n");
-        for (var i = 0; i < 64; i++) await slow.GetStream().WriteAsync(ask, TestContext.Current.CancellationToken);
+        for (var i = 0; i < 64; i++)
+            await slow.GetStream().WriteAsync(ask, TestContext.Current.CancellationToken);
         while ((await AskAsync(silo, silo.AddressFromElsewhere, "/v1/kv/0")).Status != 429)
         {
             // The slow request has not taken its place yet.
@@ -134,10 +198,16 @@ public sealed class TokenTests(BrowserFixture browser)
         Assert.Equal((403, "no-token"), await WriteAsync(silo, silo.AddressFromElsewhere));
         Assert.Equal((403, "no-token"), await WriteAsync(silo, silo.AddressFromElsewhere, ("Host", "localhost")));
         Assert.Equal((200, null), await WriteAsync(silo));
-        Assert.Contains("only from this machine, because Pbft:Http:Token is not set", silo.Process.Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "only from this machine, because Pbft:Http:Token is not set",
+            silo.Process.Output,
+            StringComparison.Ordinal
+        );
     }
 
-    /// <summary>A page whose host name was pointed at the silo (DNS rebinding) can read nothing, whatever the silo listens on.</summary>
+    /// <summary>
+    /// A page whose host name was pointed at the silo (DNS rebinding) can read nothing, whatever the silo listens on.
+    /// </summary>
     [Fact]
     public async Task A_request_with_an_unknown_host_name_is_refused()
     {
@@ -145,11 +215,25 @@ public sealed class TokenTests(BrowserFixture browser)
         (string, string)[] rebound = [("Host", "rebound.example"), ("Origin", "http://rebound.example")];
 
         Assert.Equal((421, "wrong-host"), await AskAsync(silo, silo.AddressFromElsewhere, "/v1/status", rebound));
-        Assert.Equal((421, "wrong-host"), await AskAsync(silo, silo.AddressFromElsewhere, "/pbft/v1/client", [.. rebound, ("Connection", "Upgrade"), ("Upgrade", "websocket")]));
-        Assert.Equal((200, null), await AskAsync(silo, silo.AddressFromElsewhere, "/v1/status", ("Host", "silo.example")));
+        Assert.Equal(
+            (421, "wrong-host"),
+            await AskAsync(
+                silo,
+                silo.AddressFromElsewhere,
+                "/pbft/v1/client",
+                [.. rebound, ("Connection", "Upgrade"), ("Upgrade", "websocket")]
+            )
+        );
+        Assert.Equal(
+            (200, null),
+            await AskAsync(silo, silo.AddressFromElsewhere, "/v1/status", ("Host", "silo.example"))
+        );
     }
 
-    /// <summary>Behind a proxy, all requests come from the proxy's machine. Headers that name another origin give no rights, whatever ASP.NET makes of them.</summary>
+    /// <summary>
+    /// Behind a proxy, all requests come from the proxy's machine. Headers that name another origin give no rights,
+    /// whatever ASP.NET makes of them.
+    /// </summary>
     [Fact]
     public async Task Headers_of_a_proxy_grant_no_rights()
     {
@@ -158,13 +242,21 @@ public sealed class TokenTests(BrowserFixture browser)
         await using var open = await SiloProcess.StartAsync([], trusting);
 
         Assert.Equal((401, "token-required"), await WriteAsync(silo, ("X-Forwarded-Proto", "https")));
-        Assert.Equal((401, "token-required"), await WriteAsync(silo, ("X-Forwarded-For", "127.0.0.1"), ("X-Forwarded-Proto", "https")));
-        Assert.Equal((200, null), await WriteAsync(silo, ("X-Forwarded-Proto", "https"), ("Authorization", $"Bearer {Token}")));
+        Assert.Equal(
+            (401, "token-required"),
+            await WriteAsync(silo, ("X-Forwarded-For", "127.0.0.1"), ("X-Forwarded-Proto", "https"))
+        );
+        Assert.Equal(
+            (200, null),
+            await WriteAsync(silo, ("X-Forwarded-Proto", "https"), ("Authorization", $"Bearer {Token}"))
+        );
         Assert.Equal((403, "no-token"), await WriteAsync(open, ("X-Forwarded-For", "127.0.0.1")));
         Assert.Equal((200, null), await WriteAsync(open));
     }
 
-    /// <summary>A proxy that allows only one key must not be tricked by a path that the silo reads as another key.</summary>
+    /// <summary>
+    /// A proxy that allows only one key must not be tricked by a path that the silo reads as another key.
+    /// </summary>
     [Theory]
     [InlineData("/v1/kv/a/../b")]
     [InlineData("/v1/kv/a/%2e%2E/b")]
@@ -174,11 +266,18 @@ public sealed class TokenTests(BrowserFixture browser)
         await using var silo = await SiloProcess.StartAsync();
         using var connection = new System.Net.Sockets.TcpClient();
         await connection.ConnectAsync(IPAddress.Loopback, silo.Address.Port, TestContext.Current.CancellationToken);
-        var request = $"PUT {target} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 13\r\nConnection: close\r\n\r\n{{\"value\":\"x\"}}";
-        await connection.GetStream().WriteAsync(Encoding.ASCII.GetBytes(request), TestContext.Current.CancellationToken);
+        var request =
+            $"PUT {target} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 13\r\nConnection: close\r\n\r\n{{\"value\":\"x\"}}";
+        await connection
+            .GetStream()
+            .WriteAsync(Encoding.ASCII.GetBytes(request), TestContext.Current.CancellationToken);
 
         using var reader = new StreamReader(connection.GetStream());
-        Assert.StartsWith("HTTP/1.1 400", await reader.ReadToEndAsync(TestContext.Current.CancellationToken), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "HTTP/1.1 400",
+            await reader.ReadToEndAsync(TestContext.Current.CancellationToken),
+            StringComparison.Ordinal
+        );
         Assert.Equal((404, "not-found"), await AskAsync(silo, silo.Address, "/v1/kv/a"));
         Assert.Equal((404, "not-found"), await AskAsync(silo, silo.Address, "/v1/kv/b"));
     }
@@ -186,18 +285,27 @@ public sealed class TokenTests(BrowserFixture browser)
     [Fact]
     public async Task A_configured_token_is_required_on_loopback_and_under_other_host_names_too()
     {
-        await using var silo = await SiloProcess.StartAsync($"--Pbft:Http:Token={Token}", "--Pbft:Http:Hosts=dashboard.example");
+        await using var silo = await SiloProcess.StartAsync(
+            $"--Pbft:Http:Token={Token}",
+            "--Pbft:Http:Hosts=dashboard.example"
+        );
 
         Assert.Equal((401, "token-required"), await WriteAsync(silo));
         Assert.Equal((401, "token-required"), await WriteAsync(silo, ("Host", "dashboard.example")));
-        Assert.Equal((200, null), await WriteAsync(silo, ("Host", "dashboard.example"), ("Authorization", $"Bearer {Token}")));
+        Assert.Equal(
+            (200, null),
+            await WriteAsync(silo, ("Host", "dashboard.example"), ("Authorization", $"Bearer {Token}"))
+        );
         Assert.Equal((200, null), await AskAsync(silo, silo.Address, "/v1/status", ("Host", "dashboard.example")));
     }
 
     [Theory]
     [InlineData("--Pbft:Http:Token=short", "Http:Token must be 16 to 256 visible ASCII characters")]
     [InlineData("--Pbft:Http:Token=with a space in its midst", "Http:Token must be 16 to 256 visible ASCII characters")]
-    [InlineData("--Pbft:Http:Hosts=http://dashboard.example", "Http:Hosts ('http://dashboard.example') must be host names")]
+    [InlineData(
+        "--Pbft:Http:Hosts=http://dashboard.example",
+        "Http:Hosts ('http://dashboard.example') must be host names"
+    )]
     [InlineData("--Urls=http://loopback:9104", "Urls ('http://loopback:9104') must have an IP address or localhost")]
     public async Task Settings_that_make_no_sense_are_refused_and_the_token_is_not_shown(string setting, string problem)
     {
@@ -205,28 +313,52 @@ public sealed class TokenTests(BrowserFixture browser)
 
         Assert.Equal(2, await silo.ExitAsync());
         Assert.Contains(problem, silo.Errors, StringComparison.Ordinal);
-        if (setting.Contains("Token", StringComparison.Ordinal)) Assert.DoesNotContain(setting.Split('=')[1], silo.Errors, StringComparison.Ordinal);
+        if (setting.Contains("Token", StringComparison.Ordinal))
+            Assert.DoesNotContain(setting.Split('=')[1], silo.Errors, StringComparison.Ordinal);
     }
 
     private static Uri LocalAddressOf(SiloProcess silo) => new($"http://127.0.0.1:{silo.Address.Port}/");
 
-    private static Task<(int Status, string? Code)> WriteAsync(SiloProcess silo, params (string Name, string Value)[] headers) =>
-        WriteAsync(silo, LocalAddressOf(silo), headers);
+    private static Task<(int Status, string? Code)> WriteAsync(
+        SiloProcess silo,
+        params (string Name, string Value)[] headers
+    ) => WriteAsync(silo, LocalAddressOf(silo), headers);
 
-    private static Task<(int Status, string? Code)> WriteAsync(SiloProcess silo, Uri address, params (string Name, string Value)[] headers) =>
-        SendAsync(silo, HttpMethod.Put, new(address, "/v1/kv/token"), headers);
+    private static Task<(int Status, string? Code)> WriteAsync(
+        SiloProcess silo,
+        Uri address,
+        params (string Name, string Value)[] headers
+    ) => SendAsync(silo, HttpMethod.Put, new(address, "/v1/kv/token"), headers);
 
-    private static Task<(int Status, string? Code)> AskAsync(SiloProcess silo, Uri address, string path, params (string Name, string Value)[] headers) =>
-        SendAsync(silo, HttpMethod.Get, new(address, path), headers);
+    private static Task<(int Status, string? Code)> AskAsync(
+        SiloProcess silo,
+        Uri address,
+        string path,
+        params (string Name, string Value)[] headers
+    ) => SendAsync(silo, HttpMethod.Get, new(address, path), headers);
 
-    private static async Task<(int Status, string? Code)> SendAsync(SiloProcess silo, HttpMethod method, Uri address, (string Name, string Value)[] headers)
+    private static async Task<(int Status, string? Code)> SendAsync(
+        SiloProcess silo,
+        HttpMethod method,
+        Uri address,
+        (string Name, string Value)[] headers
+    )
     {
         using var request = new HttpRequestMessage(method, address);
-        if (method == HttpMethod.Put) request.Content = new StringContent("""{"value":"x"}""", Encoding.UTF8, new MediaTypeHeaderValue("application/json"));
-        foreach (var (name, value) in headers) request.Headers.TryAddWithoutValidation(name, value);
+        if (method == HttpMethod.Put)
+            request.Content = new StringContent(
+                """{"value":"x"}""",
+                Encoding.UTF8,
+                new MediaTypeHeaderValue("application/json")
+            );
+        foreach (var (name, value) in headers)
+            request.Headers.TryAddWithoutValidation(name, value);
         using var response = await silo.Http.SendAsync(request, TestContext.Current.CancellationToken);
-        if (response.StatusCode == HttpStatusCode.OK) return (200, null);
-        using var problem = System.Text.Json.JsonDocument.Parse(await response.Content.ReadAsStringAsync(TestContext.Current.CancellationToken));
+        if (response.StatusCode == HttpStatusCode.OK)
+            return (200, null);
+        using var problem = System.Text.Json.JsonDocument.Parse(
+            await response.Content.ReadAsStringAsync(TestContext.Current.CancellationToken)
+        );
         return ((int)response.StatusCode, problem.RootElement.GetProperty("code").GetString());
     }
 }

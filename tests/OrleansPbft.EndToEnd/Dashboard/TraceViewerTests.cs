@@ -22,7 +22,8 @@ public sealed class TraceViewerTests(BrowserFixture browser)
             ("DOTNET_ENVIRONMENT", "Development"), // what its launch settings say
             ("ASPNETCORE_URLS", "http://localhost:15080"),
             ("ASPIRE_ALLOW_UNSECURED_TRANSPORT", "true"),
-            ("ASPIRE_DASHBOARD_OTLP_ENDPOINT_URL", "http://localhost:15081"));
+            ("ASPIRE_DASHBOARD_OTLP_ENDPOINT_URL", "http://localhost:15081")
+        );
         var said = await host.SaidAsync("Login URL");
         var page = await browser.NewPageAsync();
         await page.GotoAsync(said[said.IndexOf("http", StringComparison.Ordinal)..].Trim());
@@ -37,22 +38,29 @@ public sealed class TraceViewerTests(BrowserFixture browser)
             ["put", "greeting", "again"],
             ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://localhost:15081"), // as docs/reference/telemetry.md says
             ("OTEL_EXPORTER_OTLP_HEADERS", "x-otlp-api-key=local"),
-            ("Pbft__Telemetry__SampleRatio", "1"));
+            ("Pbft__Telemetry__SampleRatio", "1")
+        );
         Assert.Equal(0, await console.ExitAsync());
         await Expect(page.GetByText("orleanspbft-client: client")).ToBeVisibleAsync();
         await put.ClickAsync();
 
         await Expect(Span(@"replica-\d: order")).ToHaveCountAsync(1);
-        foreach (var phase in Phases) await Expect(Span($@"replica-\d: {phase}").First).ToBeVisibleAsync();
-        for (var i = 0; i < 4; i++) await Expect(Span($"replica-{i}: .*").First).ToBeVisibleAsync();
+        foreach (var phase in Phases)
+            await Expect(Span($@"replica-\d: {phase}").First).ToBeVisibleAsync();
+        for (var i = 0; i < 4; i++)
+            await Expect(Span($"replica-{i}: .*").First).ToBeVisibleAsync();
         if (ScreenshotTests.Folder is not null)
         {
-            await page.EvaluateAsync("() => document.querySelectorAll('.dashboard-message-bar').forEach(hint => hint.remove())"); // about certificates
+            // About certificates.
+            await page.EvaluateAsync(
+                "() => document.querySelectorAll('.dashboard-message-bar').forEach(hint => hint.remove())"
+            );
             await page.Mouse.MoveAsync(0, 0);
             await page.ScreenshotAsync(new() { Path = ScreenshotTests.PathOf("aspire.png") });
         }
 
-        // The silos are one Orleans cluster, so our own dashboard at any of them shows all replicas, and messages between the others.
+        // The silos are one Orleans cluster, so our own dashboard at any of them shows all replicas, and messages
+        // between the others.
         await using (var own = await browser.OpenAsync(new("http://127.0.0.1:5082")))
         {
             await own.PutAsync("greeting", "from a page");

@@ -6,7 +6,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>One of this repository's programs as its own process. It is killed at the latest when its test ends.</summary>
+/// <summary>
+/// One of this repository's programs as its own process. It is killed at the latest when its test ends.
+/// </summary>
 internal sealed partial class ProgramProcess : IAsyncDisposable
 {
     public const int Interrupt = 2;
@@ -15,8 +17,15 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     public const int Continue = 18;
     public const int Stop = 19;
 
-    /// <summary>The environment for programs that end with their test. To compile their busy methods a second time costs more than it saves.</summary>
-    public static readonly (string Name, string Value)[] ShortLived = [("DOTNET_TieredPGO", "0"), ("DOTNET_TC_CallCounting", "0")];
+    /// <summary>
+    /// The environment for programs that end with their test. To compile their busy methods a second time costs more
+    /// than it saves.
+    /// </summary>
+    public static readonly (string Name, string Value)[] ShortLived =
+    [
+        ("DOTNET_TieredPGO", "0"),
+        ("DOTNET_TC_CallCounting", "0"),
+    ];
 
     private const nint ByDefault = 0; // for signal(2)
     private const nint Ignored = 1;
@@ -29,11 +38,13 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     private readonly StringBuilder _errors = new();
     private readonly List<(string What, Func<string, bool> Is, TaskCompletionSource<string> Seen)> _waiting = [];
 
-    // A shell's background processes ignore interrupts, and so do their children. If the tests were started that way, this undoes it for the programs they start.
+    // A shell's background processes ignore interrupts, and so do their children. If the tests were started that way,
+    // this undoes it for the programs they start.
     static ProgramProcess()
     {
         var before = Handle(Interrupt, ByDefault);
-        if (before != Ignored) Handle(Interrupt, before);
+        if (before != Ignored)
+            Handle(Interrupt, before);
     }
 
     private ProgramProcess(Process process)
@@ -48,7 +59,8 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     {
         get
         {
-            lock (_gate) return _output.ToString();
+            lock (_gate)
+                return _output.ToString();
         }
     }
 
@@ -56,17 +68,27 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     {
         get
         {
-            lock (_gate) return _errors.ToString();
+            lock (_gate)
+                return _errors.ToString();
         }
     }
 
     /// <summary>Starts a program, by its name in the project file or the path of its assembly.</summary>
-    public static ProgramProcess Start(string program, IEnumerable<string> arguments, params ReadOnlySpan<(string Name, string Value)> environment)
+    public static ProgramProcess Start(
+        string program,
+        IEnumerable<string> arguments,
+        params ReadOnlySpan<(string Name, string Value)> environment
+    )
     {
         var path = Path.IsPathRooted(program)
             ? program
-            : typeof(ProgramProcess).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(metadata => metadata.Key == program).Value!;
-        var start = new ProcessStartInfo(Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet")
+            : typeof(ProgramProcess)
+                .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+                .Single(metadata => metadata.Key == program)
+                .Value!;
+        var start = new ProcessStartInfo(
+            Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet"
+        )
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
@@ -74,34 +96,46 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
             WorkingDirectory = Path.GetTempPath(), // a program must not depend on the folder where it is started
         };
         start.ArgumentList.Add(path);
-        foreach (var argument in arguments) start.ArgumentList.Add(argument);
-        foreach (var (name, value) in ShortLived.Concat([.. environment])) start.Environment[name] = value;
+        foreach (var argument in arguments)
+            start.ArgumentList.Add(argument);
+        foreach (var (name, value) in ShortLived.Concat([.. environment]))
+            start.Environment[name] = value;
         return new(Process.Start(start)!);
     }
 
     /// <summary>Starts another program that is installed on this machine.</summary>
     public static ProgramProcess StartCommand(string command, IEnumerable<string> arguments) =>
-        new(Process.Start(new ProcessStartInfo(command, arguments)
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            WorkingDirectory = Path.GetTempPath(),
-        })!);
+        new(
+            Process.Start(
+                new ProcessStartInfo(command, arguments)
+                {
+                    RedirectStandardInput = true,
+                    RedirectStandardOutput = true,
+                    RedirectStandardError = true,
+                    WorkingDirectory = Path.GetTempPath(),
+                }
+            )!
+        );
 
     /// <summary>Waits for a line of its standard output with this beginning, and returns it.</summary>
-    public Task<string> LineAsync(string start) => WaitAsync($"starts with '{start}'", line => line.StartsWith(start, StringComparison.Ordinal));
+    public Task<string> LineAsync(string start) =>
+        WaitAsync($"starts with '{start}'", line => line.StartsWith(start, StringComparison.Ordinal));
 
-    /// <summary>Waits for a line of standard output that contains all <paramref name="parts"/>, and returns it.</summary>
+    /// <summary>
+    /// Waits for a line of standard output that contains all <paramref name="parts"/>, and returns it.
+    /// </summary>
     public Task<string> SaidAsync(params string[] parts) =>
-        WaitAsync($"contains '{string.Join("' and '", parts)}'", line => Array.TrueForAll(parts, part => line.Contains(part, StringComparison.Ordinal)));
+        WaitAsync($"contains '{string.Join("' and '", parts)}'", line =>
+            Array.TrueForAll(parts, part => line.Contains(part, StringComparison.Ordinal))
+        );
 
     private async Task<string> WaitAsync(string what, Func<string, bool> isIt)
     {
         var seen = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (_gate)
         {
-            if (_output.ToString().Split('\n').FirstOrDefault(isIt) is { } line) return line;
+            if (_output.ToString().Split('\n').FirstOrDefault(isIt) is { } line)
+                return line;
             _waiting.Add((what, isIt, seen));
         }
 
@@ -133,18 +167,26 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         return _process.ExitCode;
     }
 
-    /// <summary>Asserts that it ends with this exit code, and gives this reason without a stack trace. Then disposes it.</summary>
+    /// <summary>
+    /// Asserts that it ends with this exit code, and gives this reason without a stack trace. Then disposes it.
+    /// </summary>
     public async Task AssertRefusesAsync(int exitCode, string reason)
     {
         await using var self = this;
-        Assert.True(await ExitAsync() == exitCode && Errors.Contains(reason, StringComparison.Ordinal), $"It ended with {_process.ExitCode}, and said:\n{Output}{Errors}");
+        Assert.True(
+            await ExitAsync() == exitCode && Errors.Contains(reason, StringComparison.Ordinal),
+            $"It ended with {_process.ExitCode}, and said:\n{Output}{Errors}"
+        );
         Assert.DoesNotContain("   at ", Output + Errors, StringComparison.Ordinal);
     }
 
     public async ValueTask DisposeAsync()
     {
-        if (Interlocked.Exchange(ref _isDisposed, 1) != 0) return; // if a test fails between two processes, it disposes the first one twice
-        if (!_process.HasExited) _process.Kill(entireProcessTree: true);
+        // If a test fails between two processes, it disposes the first one twice.
+        if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
+            return;
+        if (!_process.HasExited)
+            _process.Kill(entireProcessTree: true);
         await _process.WaitForExitAsync();
         await _reading;
         _process.Dispose();
@@ -157,10 +199,12 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
             lock (_gate)
             {
                 text.Append(line).Append('\n');
-                if (!ReferenceEquals(text, _output)) continue;
+                if (!ReferenceEquals(text, _output))
+                    continue;
                 _waiting.RemoveAll(wait =>
                 {
-                    if (!wait.Is(line)) return false;
+                    if (!wait.Is(line))
+                        return false;
                     wait.Seen.SetResult(line);
                     return true;
                 });
@@ -171,10 +215,15 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         {
             foreach (var (what, _, seen) in _waiting)
             {
-                seen.TrySetException(new InvalidOperationException($"The process ended without a line that {what}. It said:\n{_output}{_errors}"));
+                seen.TrySetException(
+                    new InvalidOperationException(
+                        $"The process ended without a line that {what}. It said:\n{_output}{_errors}"
+                    )
+                );
             }
 
-            if (ReferenceEquals(text, _output)) _waiting.Clear();
+            if (ReferenceEquals(text, _output))
+                _waiting.Clear();
         }
     }
 

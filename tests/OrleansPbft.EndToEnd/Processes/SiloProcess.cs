@@ -34,24 +34,47 @@ internal sealed class SiloProcess : IAsyncDisposable
 
     public static Task<SiloProcess> StartAsync(params string[] settings) => StartAsync(settings, []);
 
-    public static async Task<SiloProcess> StartAsync(string[] settings, (string Name, string Value)[] environment, string program = "Silo")
+    public static async Task<SiloProcess> StartAsync(
+        string[] settings,
+        (string Name, string Value)[] environment,
+        string program = "Silo"
+    )
     {
-        var process = ProgramProcess.Start(program, ["--Urls=http://127.0.0.1:0", NoRotation, .. settings], environment);
+        var process = ProgramProcess.Start(
+            program,
+            ["--Urls=http://127.0.0.1:0", NoRotation, .. settings],
+            environment
+        );
         await process.LineAsync("Serving.");
         var line = await process.LineAsync("  HTTP API");
-        return new(process, new(new Uri(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[^1]).GetLeftPart(UriPartial.Authority)));
+        return new(
+            process,
+            new(new Uri(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[^1]).GetLeftPart(UriPartial.Authority))
+        );
     }
 
     /// <summary>Sends a request with a hand-written JSON body, and returns the status and the JSON answer.</summary>
-    public async Task<(int Status, JsonElement Body)> SendAsync(HttpMethod method, string path, string? json = null, string mediaType = "application/json")
+    public async Task<(int Status, JsonElement Body)> SendAsync(
+        HttpMethod method,
+        string path,
+        string? json = null,
+        string mediaType = "application/json"
+    )
     {
         using var request = new HttpRequestMessage(method, path);
-        if (json is not null) request.Content = new StringContent(json, System.Text.Encoding.UTF8, mediaType);
+        if (json is not null)
+            request.Content = new StringContent(json, System.Text.Encoding.UTF8, mediaType);
         using var response = await Http.SendAsync(request, TestContext.Current.CancellationToken);
-        return ((int)response.StatusCode, await response.Content.ReadFromJsonAsync<JsonElement>(TestContext.Current.CancellationToken));
+        return (
+            (int)response.StatusCode,
+            await response.Content.ReadFromJsonAsync<JsonElement>(TestContext.Current.CancellationToken)
+        );
     }
 
-    /// <summary>The status once all replicas have executed the same. An answer needs only two replies, so the other replicas may still be behind.</summary>
+    /// <summary>
+    /// The status once all replicas have executed the same. An answer needs only two replies, so the other replicas may
+    /// still be behind.
+    /// </summary>
     public Task<JsonElement> SettledStatusAsync()
     {
         return AskUntilSettledAsync().InTime();
@@ -61,16 +84,30 @@ internal sealed class SiloProcess : IAsyncDisposable
             while (true)
             {
                 var (_, status) = await SendAsync(HttpMethod.Get, "/v1/status");
-                if (status.GetProperty("replicas").EnumerateArray().Select(static replica => replica.GetProperty("lastExecuted").GetInt64()).Distinct().Count() == 1) return status;
+                if (
+                    status
+                        .GetProperty("replicas")
+                        .EnumerateArray()
+                        .Select(static replica => replica.GetProperty("lastExecuted").GetInt64())
+                        .Distinct()
+                        .Count() == 1
+                )
+                    return status;
             }
         }
     }
 
-    private static IPAddress MachineAddress() => NetworkInterface.GetAllNetworkInterfaces()
-        .Where(static one => one.OperationalStatus == OperationalStatus.Up && one.NetworkInterfaceType != NetworkInterfaceType.Loopback)
-        .SelectMany(static one => one.GetIPProperties().UnicastAddresses)
-        .Select(static one => one.Address)
-        .FirstOrDefault(static address => address.AddressFamily == AddressFamily.InterNetwork, IPAddress.None); // without a network, only the tests that need one fail
+    private static IPAddress MachineAddress() =>
+        NetworkInterface
+            .GetAllNetworkInterfaces()
+            .Where(static one =>
+                one.OperationalStatus == OperationalStatus.Up
+                && one.NetworkInterfaceType != NetworkInterfaceType.Loopback
+            )
+            .SelectMany(static one => one.GetIPProperties().UnicastAddresses)
+            .Select(static one => one.Address)
+            // Without a network, only the tests that need one fail.
+            .FirstOrDefault(static address => address.AddressFamily == AddressFamily.InterNetwork, IPAddress.None);
 
     public async ValueTask DisposeAsync()
     {

@@ -1,6 +1,8 @@
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>One counter of the store that several clients increment, and everything that they were told about it.</summary>
+/// <summary>
+/// One counter of the store that several clients increment, and everything that they were told about it.
+/// </summary>
 internal sealed class CheckedCounter(string key)
 {
     private readonly Lock _gate = new();
@@ -11,12 +13,15 @@ internal sealed class CheckedCounter(string key)
 
     public string Key { get; } = key;
 
-    /// <summary>The highest value that any client was told. Read it before an increment: the answer must be above it.</summary>
+    /// <summary>
+    /// The highest value that any client was told. Read it before an increment: the answer must be above it.
+    /// </summary>
     public long Highest
     {
         get
         {
-            lock (_gate) return _highest;
+            lock (_gate)
+                return _highest;
         }
     }
 
@@ -27,8 +32,10 @@ internal sealed class CheckedCounter(string key)
     {
         lock (_gate)
         {
-            if (!_values.Add(value)) _problems.Add($"Two increments of {Key} were answered {value}.");
-            if (value <= before) _problems.Add($"An increment of {Key} was answered {value}, after another had been answered {before}.");
+            if (!_values.Add(value))
+                _problems.Add($"Two increments of {Key} were answered {value}.");
+            if (value <= before)
+                _problems.Add($"An increment of {Key} was answered {value}, after another had been answered {before}.");
             _highest = Math.Max(_highest, value);
         }
     }
@@ -36,7 +43,8 @@ internal sealed class CheckedCounter(string key)
     /// <summary>An increment ended without an answer.</summary>
     public void OnUnknown()
     {
-        lock (_gate) _unknown++;
+        lock (_gate)
+            _unknown++;
     }
 
     /// <summary>Compares what clients were told with the final value.</summary>
@@ -47,7 +55,10 @@ internal sealed class CheckedCounter(string key)
             var acknowledged = _values.Count;
             var lost = Math.Max(0, Math.Max(acknowledged, _highest) - value);
             var doubled = Math.Max(0, value - acknowledged - _unknown);
-            if (lost + doubled > 0) _problems.Add($"{Key} is {value}: {acknowledged} increments were acknowledged, up to {_highest}, and of {_unknown} the outcome is unknown.");
+            if (lost + doubled > 0)
+                _problems.Add(
+                    $"{Key} is {value}: {acknowledged} increments were acknowledged, up to {_highest}, and of {_unknown} the outcome is unknown."
+                );
             return (lost, doubled, _problems);
         }
     }

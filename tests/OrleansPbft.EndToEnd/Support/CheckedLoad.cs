@@ -8,9 +8,13 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Clients that load a federation as its users do. They remember what they are told, and check it at the end.</summary>
-/// <remarks>They increment shared counters, once for each increment. They also put values under their own keys, and repeat each put until it is acknowledged.
-/// An operation without an answer is remembered as unknown.</remarks>
+/// <summary>
+/// Clients that load a federation as its users do. They remember what they are told, and check it at the end.
+/// </summary>
+/// <remarks>
+/// They increment shared counters, once for each increment. They also put values under their own keys, and repeat each
+/// put until it is acknowledged. An operation without an answer is remembered as unknown.
+/// </remarks>
 internal sealed class CheckedLoad : IAsyncDisposable
 {
     private const int Counters = 3;
@@ -53,13 +57,17 @@ internal sealed class CheckedLoad : IAsyncDisposable
     public async Task GoesOnAsync(int more = 20)
     {
         var reached = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        lock (_gate) _waiting.Add((Acknowledged + more, reached));
+        lock (_gate)
+            _waiting.Add((Acknowledged + more, reached));
         var ended = await Task.WhenAny(reached.Task, _running).InTime();
         await ended; // throws if clients failed
-        if (ended == _running) throw new InvalidOperationException("The clients have ended.");
+        if (ended == _running)
+            throw new InvalidOperationException("The clients have ended.");
     }
 
-    /// <summary>Lets the clients finish what they began, and compares what they were told with what the store has.</summary>
+    /// <summary>
+    /// Lets the clients finish what they began, and compares what they were told with what the store has.
+    /// </summary>
     public async Task<LoadReport> EndAsync()
     {
         await _end.CancelAsync();
@@ -81,12 +89,16 @@ internal sealed class CheckedLoad : IAsyncDisposable
         foreach (var (key, put) in _puts)
         {
             stored.Remove(key, out var item);
-            if (item is null && put.IsAcknowledged) lost++;
-            if (item is not null && put.IsDoubled(item)) doubled++;
-            if (put.FindProblem(key, item) is { } problem) problems.Add(problem);
+            if (item is null && put.IsAcknowledged)
+                lost++;
+            if (item is not null && put.IsDoubled(item))
+                doubled++;
+            if (put.FindProblem(key, item) is { } problem)
+                problems.Add(problem);
         }
 
-        foreach (var key in stored.Keys) problems.Add($"{key} is there, and nobody put it.");
+        foreach (var key in stored.Keys)
+            problems.Add($"{key} is there, and nobody put it.");
         return new(Acknowledged, Unknown, lost, doubled, problems);
     }
 
@@ -94,12 +106,14 @@ internal sealed class CheckedLoad : IAsyncDisposable
     {
         await _end.CancelAsync();
         await _connection.DisposeAsync(); // clients that still wait get an error
-        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // its result was checked before, or the test has failed already
+        // Its result was checked before, or the test has failed already.
+        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _keys.Dispose();
         _end.Dispose();
     }
 
-    private static long NumberOf(in KeyValueAnswer answer) => long.Parse(Encoding.UTF8.GetString(answer.Result.Value.Span), CultureInfo.InvariantCulture);
+    private static long NumberOf(in KeyValueAnswer answer) =>
+        long.Parse(Encoding.UTF8.GetString(answer.Result.Value.Span), CultureInfo.InvariantCulture);
 
     private async Task RunAsync(int number)
     {
@@ -107,9 +121,12 @@ internal sealed class CheckedLoad : IAsyncDisposable
         var store = new KeyValueClient(client);
         for (var i = 0; !_end.IsCancellationRequested; i++)
         {
-            if (i % 2 == 0) await IncrementAsync(store, _counters[(number + (i / 2)) % Counters]);
-            else await PutAsync(store, $"{_name}/put/{number}/{i}");
-            if (IsLight) await Task.Delay(LightPause);
+            if (i % 2 == 0)
+                await IncrementAsync(store, _counters[(number + (i / 2)) % Counters]);
+            else
+                await PutAsync(store, $"{_name}/put/{number}/{i}");
+            if (IsLight)
+                await Task.Delay(LightPause);
         }
     }
 
@@ -123,7 +140,8 @@ internal sealed class CheckedLoad : IAsyncDisposable
         }
         catch (PbftException failure) when (failure is not (PbftFaultyClusterException or PbftOperationException))
         {
-            if (!failure.MayHaveExecuted) return;
+            if (!failure.MayHaveExecuted)
+                return;
             counter.OnUnknown();
             Interlocked.Increment(ref _unknown);
         }
@@ -148,7 +166,8 @@ internal sealed class CheckedLoad : IAsyncDisposable
                     Interlocked.Increment(ref _unknown);
                 }
 
-                if (_end.IsCancellationRequested) return;
+                if (_end.IsCancellationRequested)
+                    return;
             }
         }
     }
@@ -160,7 +179,8 @@ internal sealed class CheckedLoad : IAsyncDisposable
         {
             _waiting.RemoveAll(one =>
             {
-                if (one.Goal > now) return false;
+                if (one.Goal > now)
+                    return false;
                 one.Reached.SetResult();
                 return true;
             });
@@ -174,10 +194,10 @@ internal sealed class CheckedLoad : IAsyncDisposable
         do
         {
             var page = await store.ListAsync($"{_name}/put/", after, ordered: true).InTime();
-            foreach (var item in page.Result.Items) all.Add(item.Key, item);
+            foreach (var item in page.Result.Items)
+                all.Add(item.Key, item);
             after = page.Result.Next;
-        }
-        while (after is not null);
+        } while (after is not null);
         return all;
     }
 
@@ -195,12 +215,17 @@ internal sealed class CheckedLoad : IAsyncDisposable
         public bool IsAcknowledged => AcknowledgedVersion > 0;
 
         /// <summary>Whether it was written more often than its client asked for.</summary>
-        public bool IsDoubled(KeyValueItem item) => IsAcknowledged && Unknown == 0 && item.Version > AcknowledgedVersion;
+        public bool IsDoubled(KeyValueItem item) =>
+            IsAcknowledged && Unknown == 0 && item.Version > AcknowledgedVersion;
 
         public string? FindProblem(string key, KeyValueItem? item)
         {
-            if (item is null) return IsAcknowledged ? $"{key} was acknowledged as version {AcknowledgedVersion}, and is not there." : null;
-            if (!item.Value.Span.SequenceEqual(value)) return $"{key} is there with another value.";
+            if (item is null)
+                return IsAcknowledged
+                    ? $"{key} was acknowledged as version {AcknowledgedVersion}, and is not there."
+                    : null;
+            if (!item.Value.Span.SequenceEqual(value))
+                return $"{key} is there with another value.";
             return IsDoubled(item) || item.Version < AcknowledgedVersion || (!IsAcknowledged && Unknown == 0)
                 ? $"{key} has version {item.Version}; it was acknowledged as version {AcknowledgedVersion}, and of {Unknown} more writes the outcome is unknown."
                 : null;

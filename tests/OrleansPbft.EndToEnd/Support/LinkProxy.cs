@@ -4,7 +4,10 @@ using System.Threading.Channels;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A proxy between two processes. Everything that one sends to an address of the other passes through it, and can be cut, held up or delayed.</summary>
+/// <summary>
+/// A proxy between two processes. Everything that one sends to an address of the other passes through it, and can be
+/// cut, held up or delayed.
+/// </summary>
 internal sealed class LinkProxy : IAsyncDisposable
 {
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
@@ -42,11 +45,14 @@ internal sealed class LinkProxy : IAsyncDisposable
         _isCut = true;
         lock (_gate)
         {
-            foreach (var one in _open) Reset(one);
+            foreach (var one in _open)
+                Reset(one);
         }
     }
 
-    /// <summary>Lets nothing through any more, in either direction, but ends no connection. Both ends must notice by themselves.</summary>
+    /// <summary>
+    /// Lets nothing through any more, in either direction, but ends no connection. Both ends must notice by themselves.
+    /// </summary>
     public void Hold() => _held ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Works normally again. Bytes that were held up arrive now.</summary>
@@ -64,7 +70,8 @@ internal sealed class LinkProxy : IAsyncDisposable
         Heal();
         await _accepting;
         Task[] connections;
-        lock (_gate) connections = [.. _connections];
+        lock (_gate)
+            connections = [.. _connections];
         await Task.WhenAll(connections);
         _stop.Dispose();
     }
@@ -76,7 +83,8 @@ internal sealed class LinkProxy : IAsyncDisposable
             while (true)
             {
                 var from = await _listener.AcceptTcpClientAsync(_stop.Token);
-                lock (_gate) _connections.Add(ServeAsync(from));
+                lock (_gate)
+                    _connections.Add(ServeAsync(from));
             }
         }
         catch (Exception e) when (e is OperationCanceledException or SocketException)
@@ -92,7 +100,8 @@ internal sealed class LinkProxy : IAsyncDisposable
         {
             Add(from);
             Add(to);
-            if (_isCut) return;
+            if (_isCut)
+                return;
             await to.ConnectAsync(IPAddress.Loopback, _target, _stop.Token);
             from.NoDelay = to.NoDelay = true;
             var forth = PumpAsync(from, to);
@@ -101,7 +110,14 @@ internal sealed class LinkProxy : IAsyncDisposable
             await first; // throws if it failed, which ends both directions
             await (first == forth ? back : forth);
         }
-        catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException or OperationCanceledException or InvalidOperationException)
+        catch (Exception e)
+            when (e
+                    is IOException
+                        or SocketException
+                        or ObjectDisposedException
+                        or OperationCanceledException
+                        or InvalidOperationException
+            )
         {
             // One side has closed, so the other is closed too.
         }
@@ -120,7 +136,8 @@ internal sealed class LinkProxy : IAsyncDisposable
 
     private void Add(TcpClient one)
     {
-        lock (_gate) _open.Add(one);
+        lock (_gate)
+            _open.Add(one);
     }
 
     /// <summary>Reads and writes run separately, so that a delay does not reduce throughput.</summary>
@@ -150,8 +167,10 @@ internal sealed class LinkProxy : IAsyncDisposable
     {
         await foreach (var (bytes, due) in underWay.ReadAllAsync(_stop.Token))
         {
-            if (due - DateTime.UtcNow is var left && left > TimeSpan.Zero) await Task.Delay(left, _stop.Token);
-            if (_held is { } held) await held.Task;
+            if (due - DateTime.UtcNow is var left && left > TimeSpan.Zero)
+                await Task.Delay(left, _stop.Token);
+            if (_held is { } held)
+                await held.Task;
             await to.WriteAsync(bytes, _stop.Token);
         }
     }
@@ -161,7 +180,8 @@ internal sealed class LinkProxy : IAsyncDisposable
     {
         try
         {
-            if (one.Client is { } socket) socket.LingerState = new(enable: true, seconds: 0);
+            if (one.Client is { } socket)
+                socket.LingerState = new(enable: true, seconds: 0);
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {

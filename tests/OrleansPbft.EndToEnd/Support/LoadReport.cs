@@ -6,7 +6,14 @@ namespace OrleansPbft.EndToEnd;
 /// <param name="Lost">Acknowledged operations whose effect is missing.</param>
 /// <param name="Doubled">Effects that no operation explains.</param>
 /// <param name="Problems">Everything that is wrong, as sentences.</param>
-internal sealed record LoadReport(long Acknowledged, long Unknown, long Lost, long Doubled, IReadOnlyList<string> Problems)
+internal sealed record LoadReport(
+    long Acknowledged,
+    long Unknown,
+    long Lost,
+    long Doubled,
+    IReadOnlyList<string> Problems
+)
 {
-    public override string ToString() => $"{Acknowledged} acknowledged, {Unknown} unknown, {Lost} lost, {Doubled} doubled";
+    public override string ToString() =>
+        $"{Acknowledged} acknowledged, {Unknown} unknown, {Lost} lost, {Doubled} doubled";
 }

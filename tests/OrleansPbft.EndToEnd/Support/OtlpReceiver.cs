@@ -4,10 +4,14 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>An OTLP receiver that does not share our code: a Node.js process with OpenTelemetry's own decoders. It prints what it receives.</summary>
+/// <summary>
+/// An OTLP receiver that does not share our code: a Node.js process with OpenTelemetry's own decoders. It prints what
+/// it receives.
+/// </summary>
 internal sealed class OtlpReceiver : IAsyncDisposable
 {
-    private const string Needs = "The OTLP tests decode what is exported with OpenTelemetry's own JavaScript packages. They need Node.js 18 or newer with npm: "
+    private const string Needs =
+        "The OTLP tests decode what is exported with OpenTelemetry's own JavaScript packages. They need Node.js 18 or newer with npm: "
         + "https://nodejs.org, or on Debian 'apt-get install nodejs npm'.";
 
     private static readonly Lazy<Task> Restored = new(RestoreAsync);
@@ -36,7 +40,8 @@ internal sealed class OtlpReceiver : IAsyncDisposable
         }
         catch (System.ComponentModel.Win32Exception missing)
         {
-            Assert.SkipUnless(System.Environment.GetEnvironmentVariable("PBFT_REQUIRE_NODE") == "1", Needs); // CI fails without it
+            // CI fails without it.
+            Assert.SkipUnless(System.Environment.GetEnvironmentVariable("PBFT_REQUIRE_NODE") == "1", Needs);
             throw new InvalidOperationException(Needs, missing);
         }
     }
@@ -44,77 +49,100 @@ internal sealed class OtlpReceiver : IAsyncDisposable
     /// <summary>The environment of a process that exports to it.</summary>
     /// <param name="protocol">http/protobuf or grpc.</param>
     public (string Name, string Value)[] Environment(string protocol) =>
-    [
-        ("OTEL_EXPORTER_OTLP_ENDPOINT", $"http://127.0.0.1:{(protocol == "grpc" ? _grpcPort : _httpPort)}"),
-        ("OTEL_EXPORTER_OTLP_PROTOCOL", protocol),
-        ("OTEL_BSP_SCHEDULE_DELAY", "100"),
-        ("OTEL_METRIC_EXPORT_INTERVAL", "500"),
-        ("Pbft__Telemetry__SampleRatio", "1"),
-    ];
+        [
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", $"http://127.0.0.1:{(protocol == "grpc" ? _grpcPort : _httpPort)}"),
+            ("OTEL_EXPORTER_OTLP_PROTOCOL", protocol),
+            ("OTEL_BSP_SCHEDULE_DELAY", "100"),
+            ("OTEL_METRIC_EXPORT_INTERVAL", "500"),
+            ("Pbft__Telemetry__SampleRatio", "1"),
+        ];
 
     /// <summary>All spans that it received so far.</summary>
     public OtlpSpan[] Spans() =>
-    [
-        .. from export in Exports("traces")
-           from resource in Items(export, "resourceSpans")
-           from scope in Items(resource, "scopeSpans")
-           from span in Items(scope, "spans")
-           select OtlpSpan.Read(span, AttributesOf(resource.GetProperty("resource"))),
-    ];
+        [
+            .. from export in Exports("traces")
+            from resource in Items(export, "resourceSpans")
+            from scope in Items(resource, "scopeSpans")
+            from span in Items(scope, "spans")
+            select OtlpSpan.Read(span, AttributesOf(resource.GetProperty("resource"))),
+        ];
 
     /// <summary>The metrics that it received: who sent them, and their names, units and descriptions.</summary>
     public (IReadOnlyDictionary<string, string> Resource, string Name, string Unit, string Description)[] Metrics() =>
-    [
-        .. from export in Exports("metrics")
-           from resource in Items(export, "resourceMetrics")
-           from scope in Items(resource, "scopeMetrics")
-           from metric in Items(scope, "metrics")
-           select (AttributesOf(resource.GetProperty("resource")), Text(metric, "name"), Text(metric, "unit"), Text(metric, "description")),
-    ];
+        [
+            .. from export in Exports("metrics")
+            from resource in Items(export, "resourceMetrics")
+            from scope in Items(resource, "scopeMetrics")
+            from metric in Items(scope, "metrics")
+            select (
+                AttributesOf(resource.GetProperty("resource")),
+                Text(metric, "name"),
+                Text(metric, "unit"),
+                Text(metric, "description")
+            ),
+        ];
 
     /// <summary>The log records that it received: who sent them, and their text.</summary>
     public (IReadOnlyDictionary<string, string> Resource, string Body)[] Logs() =>
-    [
-        .. from export in Exports("logs")
-           from resource in Items(export, "resourceLogs")
-           from scope in Items(resource, "scopeLogs")
-           from record in Items(scope, "logRecords")
-           select (AttributesOf(resource.GetProperty("resource")), OtlpSpan.ValueOf(record.GetProperty("body"))),
-    ];
+        [
+            .. from export in Exports("logs")
+            from resource in Items(export, "resourceLogs")
+            from scope in Items(resource, "scopeLogs")
+            from record in Items(scope, "logRecords")
+            select (AttributesOf(resource.GetProperty("resource")), OtlpSpan.ValueOf(record.GetProperty("body"))),
+        ];
 
     /// <summary>The protocols over which it received anything: http, grpc.</summary>
-    public string[] Protocols() => [.. Exports(signal: null).Select(static export => Text(export, "protocol")).Distinct()];
+    public string[] Protocols() =>
+        [.. Exports(signal: null).Select(static export => Text(export, "protocol")).Distinct()];
 
     /// <summary>Waits until it has received enough.</summary>
     /// <param name="missing">Says what is still missing; null if nothing is.</param>
-    public Task UntilAsync(Func<OtlpSpan[], string?> missing) => Poll.UntilNoneAsync(() => Task.FromResult(missing(Spans())));
+    public Task UntilAsync(Func<OtlpSpan[], string?> missing) =>
+        Poll.UntilNoneAsync(() => Task.FromResult(missing(Spans())));
 
     public ValueTask DisposeAsync() => _process.DisposeAsync();
 
     internal static Dictionary<string, string> AttributesOf(JsonElement owner) =>
-        Items(owner, "attributes").ToDictionary(static one => Text(one, "key"), static one => OtlpSpan.ValueOf(one.GetProperty("value")), StringComparer.Ordinal);
+        Items(owner, "attributes")
+            .ToDictionary(
+                static one => Text(one, "key"),
+                static one => OtlpSpan.ValueOf(one.GetProperty("value")),
+                StringComparer.Ordinal
+            );
 
     internal static IEnumerable<JsonElement> Items(JsonElement owner, string name) =>
         owner.TryGetProperty(name, out var items) ? items.EnumerateArray() : [];
 
-    internal static string Text(JsonElement owner, string name) => owner.TryGetProperty(name, out var text) ? text.ToString() : "";
+    internal static string Text(JsonElement owner, string name) =>
+        owner.TryGetProperty(name, out var text) ? text.ToString() : "";
 
     private IEnumerable<JsonElement> Exports(string? signal)
     {
-        foreach (var line in _process.Output.Split('\n').Skip(1).SkipLast(1)) // not the ports, nor the unfinished last line
+        // Not the ports, nor the unfinished last line.
+        foreach (var line in _process.Output.Split('\n').Skip(1).SkipLast(1))
         {
             var export = JsonDocument.Parse(line).RootElement;
-            if (signal is null) yield return export;
-            else if (Text(export, "signal") == signal) yield return export.GetProperty("body");
+            if (signal is null)
+                yield return export;
+            else if (Text(export, "signal") == signal)
+                yield return export.GetProperty("body");
         }
     }
 
     /// <summary>Installs the packages that package-lock.json names, once for all runs.</summary>
     private static async Task RestoreAsync()
     {
-        if (File.Exists(Path.Combine(Folder, "node_modules", ".package-lock.json"))) return;
+        if (File.Exists(Path.Combine(Folder, "node_modules", ".package-lock.json")))
+            return;
         var npm = OperatingSystem.IsWindows() ? "npm.cmd" : "npm";
-        using var restore = Process.Start(new ProcessStartInfo(npm, "ci --ignore-scripts --no-audit --no-fund") { WorkingDirectory = Folder, RedirectStandardError = true })!;
+        using var restore = Process.Start(
+            new ProcessStartInfo(npm, "ci --ignore-scripts --no-audit --no-fund")
+            {
+                WorkingDirectory = Folder,
+                RedirectStandardError = true,
+            }
+        )!;
         var errors = await restore.StandardError.ReadToEndAsync();
         await restore.WaitForExitAsync();
         Assert.True(restore.ExitCode == 0, $"{Needs} 'npm ci' in {Folder} failed:\n{errors}");

@@ -13,25 +13,39 @@ namespace OrleansPbft.EndToEnd;
 /// <param name="Resource">The attributes of the process that exported it.</param>
 /// <param name="Nanoseconds">When it began and when it ended.</param>
 internal sealed record OtlpSpan(
-    string Trace, string Id, string Parent, string Name, IReadOnlyDictionary<string, string> Attributes, string[] Events, string[] Links,
-    IReadOnlyDictionary<string, string> Resource, (long Began, long Ended) Nanoseconds)
+    string Trace,
+    string Id,
+    string Parent,
+    string Name,
+    IReadOnlyDictionary<string, string> Attributes,
+    string[] Events,
+    string[] Links,
+    IReadOnlyDictionary<string, string> Resource,
+    (long Began, long Ended) Nanoseconds
+)
 {
     /// <summary>The replica that did it; empty if none did.</summary>
     public string Replica => Attributes.GetValueOrDefault("pbft.replica", "");
 
-    public static OtlpSpan Read(JsonElement span, IReadOnlyDictionary<string, string> resource) => new(
-        OtlpReceiver.Text(span, "traceId"),
-        OtlpReceiver.Text(span, "spanId"),
-        OtlpReceiver.Text(span, "parentSpanId"),
-        OtlpReceiver.Text(span, "name"),
-        OtlpReceiver.AttributesOf(span),
-        [.. OtlpReceiver.Items(span, "events").Select(static one => OtlpReceiver.Text(one, "name"))],
-        [.. OtlpReceiver.Items(span, "links").Select(static one => OtlpReceiver.Text(one, "traceId"))],
-        resource,
-        (long.Parse(OtlpReceiver.Text(span, "startTimeUnixNano")), long.Parse(OtlpReceiver.Text(span, "endTimeUnixNano"))));
+    public static OtlpSpan Read(JsonElement span, IReadOnlyDictionary<string, string> resource) =>
+        new(
+            OtlpReceiver.Text(span, "traceId"),
+            OtlpReceiver.Text(span, "spanId"),
+            OtlpReceiver.Text(span, "parentSpanId"),
+            OtlpReceiver.Text(span, "name"),
+            OtlpReceiver.AttributesOf(span),
+            [.. OtlpReceiver.Items(span, "events").Select(static one => OtlpReceiver.Text(one, "name"))],
+            [.. OtlpReceiver.Items(span, "links").Select(static one => OtlpReceiver.Text(one, "traceId"))],
+            resource,
+            (
+                long.Parse(OtlpReceiver.Text(span, "startTimeUnixNano")),
+                long.Parse(OtlpReceiver.Text(span, "endTimeUnixNano"))
+            )
+        );
 
     /// <summary>The value of an attribute of any type: the only member of its object.</summary>
-    public static string ValueOf(JsonElement value) => value.EnumerateObject().Select(static one => one.Value.ToString()).FirstOrDefault("");
+    public static string ValueOf(JsonElement value) =>
+        value.EnumerateObject().Select(static one => one.Value.ToString()).FirstOrDefault("");
 
     public override string ToString() => $"{Name} r{Replica} {Trace[..8]} {Id} under {Parent}";
 }

@@ -8,21 +8,34 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>The port where a silo of an Orleans cluster listens for the others. Orleans greets whoever it lets in.</summary>
+/// <summary>
+/// The port where a silo of an Orleans cluster listens for the others. Orleans greets whoever it lets in.
+/// </summary>
 internal static class SiloPort
 {
-    /// <summary>Asserts that the key in a replica's folder gets in over TLS, and that neither another key nor no key does.</summary>
+    /// <summary>
+    /// Asserts that the key in a replica's folder gets in over TLS, and that neither another key nor no key does.
+    /// </summary>
     public static async Task AssertOnlyReplicasGetInAsync(int port, string replicaFolder)
     {
         var cluster = ClusterFile.Load(Path.Combine(replicaFolder, ConfigFolder.Cluster)).Membership.Id;
         using var member = KeyFile.Load(Path.Combine(replicaFolder, ConfigFolder.ReplicaKey));
         using var stranger = KeyPair.Create();
 
-        Assert.Equal((true, false, false), (await WithAsync(member), await WithAsync(stranger), await IsGreetedAsync(port, null)));
+        Assert.Equal(
+            (true, false, false),
+            (await WithAsync(member), await WithAsync(stranger), await IsGreetedAsync(port, null))
+        );
 
         async Task<bool> WithAsync(KeyPair key)
         {
-            using var certificate = ReplicaCertificate.Create(key, new(1), cluster, DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
+            using var certificate = ReplicaCertificate.Create(
+                key,
+                new(1),
+                cluster,
+                DateTimeOffset.UtcNow.AddDays(-1),
+                DateTimeOffset.UtcNow.AddDays(1)
+            );
             return await IsGreetedAsync(port, certificate);
         }
     }
@@ -31,7 +44,12 @@ internal static class SiloPort
     {
         using var tcp = new TcpClient();
         await tcp.ConnectAsync(IPAddress.Loopback, port, TestContext.Current.CancellationToken);
-        await using var tls = new SslStream(tcp.GetStream(), false, static (_, shown, _, _) => shown is not null, (_, _, _, _, _) => certificate!);
+        await using var tls = new SslStream(
+            tcp.GetStream(),
+            false,
+            static (_, shown, _, _) => shown is not null,
+            (_, _, _, _, _) => certificate!
+        );
         try
         {
             await tls.AuthenticateAsClientAsync("silo").InTime();

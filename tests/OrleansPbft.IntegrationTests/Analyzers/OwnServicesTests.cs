@@ -2,7 +2,8 @@ namespace OrleansPbft.Analyzers.Tests;
 
 public sealed class OwnServicesTests
 {
-    private const string ImplicitUsings = "global using System; global using System.Collections.Generic; global using System.Linq; global using System.Threading;";
+    private const string ImplicitUsings =
+        "global using System; global using System.Collections.Generic; global using System.Linq; global using System.Threading;";
 
     [Fact]
     public async Task The_services_of_this_project_are_deterministic()

@@ -19,28 +19,35 @@ internal static partial class Source
 
     private static readonly ImmutableArray<MetadataReference> References =
     [
-        .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator).Select(static path => MetadataReference.CreateFromFile(path)),
+        .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!)
+            .Split(Path.PathSeparator)
+            .Select(static path => MetadataReference.CreateFromFile(path)),
     ];
 
-    /// <summary>Checks a service with <paramref name="statements"/> in its Apply, and with <paramref name="members"/>.</summary>
-    public static Task CheckApplyAsync(string statements, string members = "", string types = "") => CheckAsync($$"""
-        record Command(string Text, long Amount, double Number);
+    /// <summary>
+    /// Checks a service with <paramref name="statements"/> in its Apply, and with <paramref name="members"/>.
+    /// </summary>
+    public static Task CheckApplyAsync(string statements, string members = "", string types = "") =>
+        CheckAsync(
+            $$"""
+            record Command(string Text, long Amount, double Number);
 
-        class Service : StateMachine<Command, object>
-        {
-            public override string Name => "Service/1";
-
-            protected override object Apply(Command command, ServiceState state, in OperationContext context)
+            class Service : StateMachine<Command, object>
             {
-                {{statements}}
-                return command;
+                public override string Name => "Service/1";
+
+                protected override object Apply(Command command, ServiceState state, in OperationContext context)
+                {
+                    {{statements}}
+                    return command;
+                }
+
+                {{members}}
             }
 
-            {{members}}
-        }
-
-        {{types}}
-        """);
+            {{types}}
+            """
+        );
 
     /// <summary>Checks that the analyzer warns exactly where <paramref name="marked"/> says so.</summary>
     public static async Task CheckAsync(string marked)
@@ -58,23 +65,34 @@ internal static partial class Source
 
         code.Append(marked, end, marked.Length - end);
         var warnings = await WarningsAsync([code.ToString()]);
-        var actual = warnings.Select(warning => (warning.Id, warning.Location.SourceSpan))
-            .Select(warning => $"{warning.Id} {warning.SourceSpan.Start} {code.ToString(warning.SourceSpan.Start, warning.SourceSpan.Length)}");
+        var actual = warnings
+            .Select(warning => (warning.Id, warning.Location.SourceSpan))
+            .Select(warning =>
+                $"{warning.Id} {warning.SourceSpan.Start} {code.ToString(warning.SourceSpan.Start, warning.SourceSpan.Length)}"
+            );
         Assert.Equal(expected.Order(StringComparer.Ordinal), actual.Order(StringComparer.Ordinal));
     }
 
     public static async Task<ImmutableArray<Diagnostic>> WarningsAsync(IEnumerable<string> files)
     {
         var compilation = Compile(files);
-        Assert.Empty(compilation.GetDiagnostics().Where(static problem => problem.Severity == DiagnosticSeverity.Error));
+        Assert.Empty(
+            compilation.GetDiagnostics().Where(static problem => problem.Severity == DiagnosticSeverity.Error)
+        );
         return await compilation.WithAnalyzers([new DeterminismAnalyzer()]).GetAnalyzerDiagnosticsAsync();
     }
 
-    public static CSharpCompilation Compile(IEnumerable<string> files) => CSharpCompilation.Create(
-        "OrleansPbft.UnitTests", // a name that may use internals, as the services of this project do
-        files.Select(static file => CSharpSyntaxTree.ParseText(file, new(LanguageVersion.Preview))),
-        References,
-        new(OutputKind.DynamicallyLinkedLibrary, specificDiagnosticOptions: [new("PBFT901", ReportDiagnostic.Suppress)])); // a service may use StateTree
+    public static CSharpCompilation Compile(IEnumerable<string> files) =>
+        CSharpCompilation.Create(
+            "OrleansPbft.UnitTests", // a name that may use internals, as the services of this project do
+            files.Select(static file => CSharpSyntaxTree.ParseText(file, new(LanguageVersion.Preview))),
+            References,
+            // A service may use StateTree.
+            new(
+                OutputKind.DynamicallyLinkedLibrary,
+                specificDiagnosticOptions: [new("PBFT901", ReportDiagnostic.Suppress)]
+            )
+        );
 
     public static string InRepository(string path) => Path.Combine(Repository.Root, path);
 

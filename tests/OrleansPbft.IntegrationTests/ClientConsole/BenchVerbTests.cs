@@ -19,7 +19,13 @@ public sealed class BenchVerbTests(TestCluster cluster) : IClassFixture<TestClus
         Assert.InRange(report.GetProperty("reads").GetInt64(), 1, 199);
         Assert.Empty(report.GetProperty("errors").EnumerateObject());
         Assert.Equal(4, report.GetProperty("replicas").GetArrayLength());
-        Assert.Single(report.GetProperty("replicas").EnumerateArray().Select(static replica => replica.GetProperty("stateDigest").GetString()).Distinct());
+        Assert.Single(
+            report
+                .GetProperty("replicas")
+                .EnumerateArray()
+                .Select(static replica => replica.GetProperty("stateDigest").GetString())
+                .Distinct()
+        );
         Assert.True(report.GetProperty("digestsAgree").GetBoolean());
     }
 
@@ -28,14 +34,32 @@ public sealed class BenchVerbTests(TestCluster cluster) : IClassFixture<TestClus
     {
         var before = (await ConsoleRun.OfAsync("status", "--endpoint", cluster.Address, "--json")).Json;
 
-        var run = await ConsoleRun.OfAsync("bench", "--endpoint", cluster.Address, "--concurrency", "64", "--operations", "640", "--warmup", "0", "--json");
+        var run = await ConsoleRun.OfAsync(
+            "bench",
+            "--endpoint",
+            cluster.Address,
+            "--concurrency",
+            "64",
+            "--operations",
+            "640",
+            "--warmup",
+            "0",
+            "--json"
+        );
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         int Number(string name) => run.Json.GetProperty(name).GetInt32();
-        Assert.Equal((1, 64, 1, 640), (Number("clients"), Number("concurrency"), Number("bundle"), Number("operations")));
+        Assert.Equal(
+            (1, 64, 1, 640),
+            (Number("clients"), Number("concurrency"), Number("bundle"), Number("operations"))
+        );
         Assert.InRange(Executed(run.Json) - Executed(before), 1, 639);
 
-        static long Executed(JsonElement report) => report.GetProperty("replicas").EnumerateArray().Max(static replica => replica.GetProperty("lastExecuted").GetInt64());
+        static long Executed(JsonElement report) =>
+            report
+                .GetProperty("replicas")
+                .EnumerateArray()
+                .Max(static replica => replica.GetProperty("lastExecuted").GetInt64());
     }
 
     [Fact]
@@ -53,10 +77,16 @@ public sealed class BenchVerbTests(TestCluster cluster) : IClassFixture<TestClus
     [Fact]
     public async Task A_benchmark_fails_if_replicas_end_in_different_states()
     {
-        cluster.StatusIs = static status => status with
-        {
-            Replicas = [.. status.Replicas.Select(static replica => replica.Id == 2 ? replica with { StateDigest = new('f', 64) } : replica)],
-        };
+        cluster.StatusIs = static status =>
+            status with
+            {
+                Replicas =
+                [
+                    .. status.Replicas.Select(static replica =>
+                        replica.Id == 2 ? replica with { StateDigest = new('f', 64) } : replica
+                    ),
+                ],
+            };
         try
         {
             var run = await RunAsync("--json");
@@ -64,7 +94,10 @@ public sealed class BenchVerbTests(TestCluster cluster) : IClassFixture<TestClus
             Assert.Equal(ExitCode.Failure, run.ExitCode);
             Assert.False(run.Json.GetProperty("digestsAgree").GetBoolean());
             Assert.Empty(run.Json.GetProperty("errors").EnumerateObject());
-            Assert.Equal(ExitCode.Failure, (await ConsoleRun.OfAsync("status", "--endpoint", cluster.Address)).ExitCode);
+            Assert.Equal(
+                ExitCode.Failure,
+                (await ConsoleRun.OfAsync("status", "--endpoint", cluster.Address)).ExitCode
+            );
         }
         finally
         {
@@ -78,11 +111,27 @@ public sealed class BenchVerbTests(TestCluster cluster) : IClassFixture<TestClus
         var run = await RunAsync("--bundle", "2000");
 
         Assert.Equal(ExitCode.Usage, run.ExitCode);
-        Assert.Contains("OperationsMax", run.Errors, StringComparison.Ordinal);
+        Assert.Contains("MaxOperationsPerRequest", run.Errors, StringComparison.Ordinal);
     }
 
-    private Task<ConsoleRun> RunAsync(params string[] more) => ConsoleRun.OfAsync(
-        more is ["--bundle", ..]
-            ? ["bench", "--endpoint", cluster.Address, .. more]
-            : ["bench", "--endpoint", cluster.Address, "--operations", "200", "--clients", "4", "--bundle", "8", "--warmup", "0", .. more]);
+    private Task<ConsoleRun> RunAsync(params string[] more) =>
+        ConsoleRun.OfAsync(
+            more is ["--bundle", ..]
+                ? ["bench", "--endpoint", cluster.Address, .. more]
+                :
+                [
+                    "bench",
+                    "--endpoint",
+                    cluster.Address,
+                    "--operations",
+                    "200",
+                    "--clients",
+                    "4",
+                    "--bundle",
+                    "8",
+                    "--warmup",
+                    "0",
+                    .. more,
+                ]
+        );
 }

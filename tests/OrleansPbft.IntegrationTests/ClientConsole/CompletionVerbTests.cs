@@ -18,8 +18,21 @@ public sealed class CompletionVerbTests
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         Assert.All(
-            (string[])["put", "status", "keys.init", "--if-version", "--watch", "--authentication", "Signatures", "four-steps", "equivocate", "pbft"],
-            word => Assert.Contains(word, run.Output, StringComparison.Ordinal));
+            (string[])
+                [
+                    "put",
+                    "status",
+                    "keys.init",
+                    "--if-version",
+                    "--watch",
+                    "--authentication",
+                    "Signatures",
+                    "four-steps",
+                    "equivocate",
+                    "pbft",
+                ],
+            word => Assert.Contains(word, run.Output, StringComparison.Ordinal)
+        );
         Assert.DoesNotContain('\t', run.Output);
         Assert.DoesNotContain('\r', run.Output);
     }
@@ -29,8 +42,15 @@ public sealed class CompletionVerbTests
     {
         var json = (await ConsoleRun.OfAsync("completion", "bash", "--json")).Json;
 
-        Assert.Equal(("bash", "client"), (json.GetProperty("shell").GetString(), json.GetProperty("command").GetString()));
-        Assert.EndsWith("complete -F _client client\n", json.GetProperty("script").GetString(), StringComparison.Ordinal);
+        Assert.Equal(
+            ("bash", "client"),
+            (json.GetProperty("shell").GetString(), json.GetProperty("command").GetString())
+        );
+        Assert.EndsWith(
+            "complete -F _client client\n",
+            json.GetProperty("script").GetString(),
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
@@ -64,9 +84,16 @@ public sealed class CompletionVerbTests
         var script = (await ConsoleRun.OfAsync("completion", "bash")).Output;
         var typed = line.Split(' ');
         var quoted = string.Join(' ', typed.Select(static word => $"'{word}'"));
-        var start = new ProcessStartInfo("/bin/bash", ["--norc", "-s"]) { RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true };
+        var start = new ProcessStartInfo("/bin/bash", ["--norc", "-s"])
+        {
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
         using var bash = Process.Start(start)!;
-        await bash.StandardInput.WriteAsync($"{script}\nCOMP_WORDS=(client {quoted})\nCOMP_CWORD={typed.Length}\n_client\necho \"${{COMPREPLY[*]}}\"\n");
+        await bash.StandardInput.WriteAsync(
+            $"{script}\nCOMP_WORDS=(client {quoted})\nCOMP_CWORD={typed.Length}\n_client\necho \"${{COMPREPLY[*]}}\"\n"
+        );
         bash.StandardInput.Close();
         var output = await bash.StandardOutput.ReadToEndAsync(TestContext.Current.CancellationToken).InTime();
         var errors = await bash.StandardError.ReadToEndAsync(TestContext.Current.CancellationToken).InTime();

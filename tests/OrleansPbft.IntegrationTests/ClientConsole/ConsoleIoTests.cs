@@ -2,7 +2,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>Output has colours only on a terminal, and only if the user has not switched them off (https://no-color.org).</summary>
+/// <summary>
+/// Output has colours only on a terminal, and only if the user has not switched them off (https://no-color.org).
+/// </summary>
 public sealed class ConsoleIoTests
 {
     [Theory]
@@ -12,17 +14,28 @@ public sealed class ConsoleIoTests
     [InlineData("1", "xterm", false)]
     [InlineData("0", "xterm", false)]
     [InlineData(null, "dumb", false)]
-    public void Colours_are_wanted_unless_the_environment_says_otherwise(string? noColour, string? terminal, bool areWanted) =>
-        Assert.Equal(areWanted, ConsoleIo.IsColourWanted(noColour, terminal));
+    public void Colours_are_wanted_unless_the_environment_says_otherwise(
+        string? noColour,
+        string? terminal,
+        bool areWanted
+    ) => Assert.Equal(areWanted, ConsoleIo.IsColourWanted(noColour, terminal));
 
     [Theory]
     [InlineData(true, true, "\e[31mIt failed.\e[39m\n")]
     [InlineData(true, false, "It failed.\n")]
     [InlineData(false, true, "It failed.\n")]
-    public async Task A_failure_is_red_only_on_a_terminal_that_wants_colours(bool isTerminal, bool wantsColour, string written)
+    public async Task A_failure_is_red_only_on_a_terminal_that_wants_colours(
+        bool isTerminal,
+        bool wantsColour,
+        string written
+    )
     {
         await using var errors = new StringWriter { NewLine = "\n" };
-        var io = new ConsoleIo(TextReader.Null, TextWriter.Null, errors) { ReportsToTerminal = isTerminal, WantsColour = wantsColour };
+        var io = new ConsoleIo(TextReader.Null, TextWriter.Null, errors)
+        {
+            ReportsToTerminal = isTerminal,
+            WantsColour = wantsColour,
+        };
 
         await VerbResult.Error(ExitCode.Failure, "failed", "It failed.").WriteAsync(io, asJson: false);
 
@@ -31,18 +44,38 @@ public sealed class ConsoleIoTests
 
     [Theory]
     [InlineData(false, "\e[2J", "\e[2J", "")]
-    [InlineData(true, "\e[2J", "\\u001b[2J", "\nSome bytes are escaped, because they could control the terminal. Write to a file or a pipe to get them unchanged.\n")]
+    [InlineData(
+        true,
+        "\e[2J",
+        "\\u001b[2J",
+        "\nSome bytes are escaped, because they could control the terminal. Write to a file or a pipe to get them unchanged.\n"
+    )]
     [InlineData(true, "two\nlines", "two\nlines", "")]
-    public async Task Raw_bytes_are_escaped_only_on_a_terminal(bool isTerminal, string value, string written, string notice)
+    public async Task Raw_bytes_are_escaped_only_on_a_terminal(
+        bool isTerminal,
+        string value,
+        string written,
+        string notice
+    )
     {
         await using var output = new StringWriter();
         await using var errors = new StringWriter { NewLine = "\n" };
         using var bytes = new MemoryStream();
-        var io = new ConsoleIo(TextReader.Null, output, errors) { WritesTerminal = isTerminal, OutputBytes = () => bytes };
+        var io = new ConsoleIo(TextReader.Null, output, errors)
+        {
+            WritesTerminal = isTerminal,
+            OutputBytes = () => bytes,
+        };
 
-        await (VerbResult.Done([], []) with { Raw = System.Text.Encoding.UTF8.GetBytes(value) }).WriteAsync(io, asJson: false);
+        await (VerbResult.Done([], []) with { Raw = System.Text.Encoding.UTF8.GetBytes(value) }).WriteAsync(
+            io,
+            asJson: false
+        );
 
-        Assert.Equal((written, notice), (output + System.Text.Encoding.UTF8.GetString(bytes.ToArray()), errors.ToString()));
+        Assert.Equal(
+            (written, notice),
+            (output + System.Text.Encoding.UTF8.GetString(bytes.ToArray()), errors.ToString())
+        );
     }
 
     [Theory]
@@ -50,7 +83,8 @@ public sealed class ConsoleIoTests
     [InlineData("a  one two three", "a  one two\n   three")]
     [InlineData("0123456789abcdef0 name", "0123456789abcdef0 name")]
     [InlineData("Try: dotnet run --project silo", "Try:\n  dotnet run --project silo")]
-    public void Long_lines_are_broken_at_spaces_but_commands_are_not(string line, string wrapped) => Assert.Equal(wrapped, Screen.Wrap(line, 12));
+    public void Long_lines_are_broken_at_spaces_but_commands_are_not(string line, string wrapped) =>
+        Assert.Equal(wrapped, Screen.Wrap(line, 12));
 
     [Fact]
     public async Task Without_a_terminal_progress_is_written_every_ten_seconds()
@@ -72,8 +106,15 @@ public sealed class ConsoleIoTests
     [Fact]
     public void Drawn_text_is_escaped_but_keeps_its_colours()
     {
-        var io = new ConsoleIo(TextReader.Null, TextWriter.Null, TextWriter.Null) { WritesTerminal = true, WantsColour = true };
+        var io = new ConsoleIo(TextReader.Null, TextWriter.Null, TextWriter.Null)
+        {
+            WritesTerminal = true,
+            WantsColour = true,
+        };
 
-        Assert.Matches(@"^\e\[\d+m\\u202ered\e\[0m$", Screen.Draw(io, new Spectre.Console.Text("\u202ered", Spectre.Console.Color.Red)));
+        Assert.Matches(
+            @"^\e\[\d+m\\u202ered\e\[0m$",
+            Screen.Draw(io, new Spectre.Console.Text("\u202ered", Spectre.Console.Color.Red))
+        );
     }
 }

@@ -2,7 +2,9 @@ using System.Text.Json;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>The console without a silo: its help, its errors for wrong command lines, and its error when no silo answers.</summary>
+/// <summary>
+/// The console without a silo: its help, its errors for wrong command lines, and its error when no silo answers.
+/// </summary>
 public sealed class ConsoleProgramTests
 {
     // The discard port. Nothing listens there.
@@ -104,8 +106,23 @@ public sealed class ConsoleProgramTests
 
         Assert.Equal(ExitCode.Done, exitCode);
         Assert.All(
-            (string[])["put", "get", "delete", "cas", "incr", "list", "submit", "status", "bench", "demo", "cost", "completion"],
-            verb => Assert.Contains($"\n  {verb} ", output, StringComparison.Ordinal));
+            (string[])
+                [
+                    "put",
+                    "get",
+                    "delete",
+                    "cas",
+                    "incr",
+                    "list",
+                    "submit",
+                    "status",
+                    "bench",
+                    "demo",
+                    "cost",
+                    "completion",
+                ],
+            verb => Assert.Contains($"\n  {verb} ", output, StringComparison.Ordinal)
+        );
         Assert.Contains("3 not found, 4 conflict, 5 no quorum in time, 6 busy", output, StringComparison.Ordinal);
     }
 
@@ -116,7 +133,10 @@ public sealed class ConsoleProgramTests
     [Fact]
     public async Task The_prompt_runs_every_line_and_returns_the_exit_code_of_the_first_failure()
     {
-        var (exitCode, output, errors) = await RunAsync([], $"# a comment\n\nhelp get\nfrob\nget a {Nowhere}\nexit\nget never");
+        var (exitCode, output, errors) = await RunAsync(
+            [],
+            $"# a comment\n\nhelp get\nfrob\nget a {Nowhere}\nexit\nget never"
+        );
 
         Assert.Equal(ExitCode.Usage, exitCode);
         Assert.Contains("Read an entry.", output, StringComparison.Ordinal);
@@ -125,7 +145,10 @@ public sealed class ConsoleProgramTests
         Assert.DoesNotContain("never", errors, StringComparison.Ordinal);
     }
 
-    private static async Task<(int ExitCode, string Output, string Errors)> RunAsync(string[] arguments, string input = "")
+    private static async Task<(int ExitCode, string Output, string Errors)> RunAsync(
+        string[] arguments,
+        string input = ""
+    )
     {
         using var reader = new StringReader(input);
         await using var output = new StringWriter { NewLine = "\n" };

@@ -4,7 +4,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>The cost of a request, from the command line: the measured numbers match the formula, and the plot and docs/internals/cost.md show them.</summary>
+/// <summary>
+/// The cost of a request, from the command line: the measured numbers match the formula, and the plot and
+/// docs/internals/cost.md show them.
+/// </summary>
 public sealed class CostVerbTests : IDisposable
 {
     private static readonly XNamespace Svg = "http://www.w3.org/2000/svg";
@@ -23,14 +26,36 @@ public sealed class CostVerbTests : IDisposable
         var points = run.Json.GetProperty("points").EnumerateArray().ToArray();
         Assert.Equal(8, points.Length);
         Assert.Equal(
-            [("Signatures", 1, 4), ("Signatures", 1, 7), ("Signatures", 3, 4), ("Signatures", 3, 7), ("Macs", 1, 4), ("Macs", 1, 7), ("Macs", 3, 4), ("Macs", 3, 7)],
-            points.Select(static point => (point.GetProperty("authentication").GetString()!, point.GetProperty("batch").GetInt32(), point.GetProperty("n").GetInt32())));
+            [
+                ("Signatures", 1, 4),
+                ("Signatures", 1, 7),
+                ("Signatures", 3, 4),
+                ("Signatures", 3, 7),
+                ("Macs", 1, 4),
+                ("Macs", 1, 7),
+                ("Macs", 3, 4),
+                ("Macs", 3, 7),
+            ],
+            points.Select(static point =>
+                (
+                    point.GetProperty("authentication").GetString()!,
+                    point.GetProperty("batch").GetInt32(),
+                    point.GetProperty("n").GetInt32()
+                )
+            )
+        );
         Assert.All(points, static point =>
         {
             var (n, b) = (point.GetProperty("n").GetDouble(), point.GetProperty("batch").GetDouble());
-            Assert.Equal(Math.Round((2 * n * (n - 1) / b) + n + 1, 4), point.GetProperty("perRequest").GetProperty("messages").GetDouble());
+            Assert.Equal(
+                Math.Round((2 * n * (n - 1) / b) + n + 1, 4),
+                point.GetProperty("perRequest").GetProperty("messages").GetDouble()
+            );
             Assert.Equal(point.GetProperty("formula").GetRawText(), point.GetProperty("perRequest").GetRawText());
-            Assert.Equal(Math.Round(n * (n - 1) / (128 * b), 4), point.GetProperty("checkpointPerRequest").GetProperty("messages").GetDouble());
+            Assert.Equal(
+                Math.Round(n * (n - 1) / (128 * b), 4),
+                point.GetProperty("checkpointPerRequest").GetProperty("messages").GetDouble()
+            );
             Assert.Equal(b > 1 ? 6 : 5, point.GetProperty("latencyDelays").GetProperty("max").GetDouble());
             Assert.Empty(point.GetProperty("differences").EnumerateArray());
         });
@@ -39,12 +64,28 @@ public sealed class CostVerbTests : IDisposable
     [Fact]
     public async Task The_text_has_a_row_for_each_cluster_and_for_each_kind_of_message()
     {
-        var run = await ConsoleRun.OfAsync("cost", "--from", "4", "--to", "4", "--batch", "1", "--requests", "4", "--authentication", "Macs");
+        var run = await ConsoleRun.OfAsync(
+            "cost",
+            "--from",
+            "4",
+            "--to",
+            "4",
+            "--batch",
+            "1",
+            "--requests",
+            "4",
+            "--authentication",
+            "Macs"
+        );
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         Assert.Matches(@"\n *4 +1 +1 +29 +29 +[\d,]+ +[\d,]+ +2 +2 +29 +29 +5 +5 +0\.094\n", run.Output);
         Assert.Matches(@"\n *Macs +1 +Prepare +9 +9 +", run.Output);
-        Assert.Contains("the measurements match the formula, by kind and to the byte, in all 1 clusters", run.Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "the measurements match the formula, by kind and to the byte, in all 1 clusters",
+            run.Output,
+            StringComparison.Ordinal
+        );
         Assert.DoesNotContain("mode Signatures", run.Output, StringComparison.Ordinal);
     }
 
@@ -52,34 +93,81 @@ public sealed class CostVerbTests : IDisposable
     public async Task The_plot_is_svg_with_a_dot_for_each_number_and_names_for_its_axes()
     {
         var path = Path.Combine(_directory.FullName, "cost.svg");
-        var run = await ConsoleRun.OfAsync("cost", "--from", "4", "--to", "10", "--batch", "1,4", "--requests", "4", "--svg", path);
+        var run = await ConsoleRun.OfAsync(
+            "cost",
+            "--from",
+            "4",
+            "--to",
+            "10",
+            "--batch",
+            "1,4",
+            "--requests",
+            "4",
+            "--svg",
+            path
+        );
         var first = await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken);
-        await ConsoleRun.OfAsync("cost", "--from", "4", "--to", "10", "--batch", "1,4", "--requests", "4", "--seed", "9", "--svg", path);
+        await ConsoleRun.OfAsync(
+            "cost",
+            "--from",
+            "4",
+            "--to",
+            "10",
+            "--batch",
+            "1,4",
+            "--requests",
+            "4",
+            "--seed",
+            "9",
+            "--svg",
+            path
+        );
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         Assert.Equal(first, await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken));
         var svg = XDocument.Parse(first).Root!;
         var texts = svg.Descendants(Svg + "text").Select(static text => text.Value).ToArray();
         Assert.All(
-            (string[])["Messages for each request", "Bytes for each request", "Signatures made for each request", "MACs made for each request", "message delays",
-                "4 requests in a batch"],
-            text => Assert.Contains(text, texts));
+            (string[])
+                [
+                    "Messages for each request",
+                    "Bytes for each request",
+                    "Signatures made for each request",
+                    "MACs made for each request",
+                    "message delays",
+                    "4 requests in a batch",
+                ],
+            text => Assert.Contains(text, texts)
+        );
         Assert.Equal(5, texts.Count(static text => text == "n, replicas"));
 
-        // Three sizes and two batches. Messages and delays are drawn for one mode, bytes and signatures for both. MACs are dashed, with squares.
+        // Three sizes and two batches. Messages and delays are drawn for one mode, bytes and signatures for both. MACs
+        // are dashed, with squares.
         Assert.Equal((3 * 2 * 4) + 1, svg.Descendants(Svg + "circle").Count()); // one more in the legend
-        Assert.Equal((3 * 2 * 3) + 1, svg.Descendants(Svg + "rect").Count(static rect => (string?)rect.Attribute("class") != "paper"));
+        Assert.Equal(
+            (3 * 2 * 3) + 1,
+            svg.Descendants(Svg + "rect").Count(static rect => (string?)rect.Attribute("class") != "paper")
+        );
         Assert.Contains("prefers-color-scheme: dark", first, StringComparison.Ordinal);
         Assert.Contains($"plot: {path}\n", run.Output, StringComparison.Ordinal);
     }
 
-    /// <summary>The command that docs/internals/cost.md names made that page. This test measures its rows for 4 and 7 replicas again.</summary>
+    /// <summary>
+    /// The command that docs/internals/cost.md names made that page. This test measures its rows for 4 and 7 replicas
+    /// again.
+    /// </summary>
     [Fact]
     [Trait("Category", "Long")]
     public async Task The_cost_page_matches_the_measurements()
     {
         var run = await ConsoleRun.OfAsync("cost", "--from", "4", "--to", "7");
-        var page = Rows(await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "internals", "cost.md"), TestContext.Current.CancellationToken)).ToHashSet();
+        var page = Rows(
+                await File.ReadAllTextAsync(
+                    Path.Combine(Repository.Root, "docs", "internals", "cost.md"),
+                    TestContext.Current.CancellationToken
+                )
+            )
+            .ToHashSet();
 
         var rows = Rows(run.Output).ToArray();
         Assert.Equal(2 * 3 * 2, rows.Length);
@@ -106,8 +194,11 @@ public sealed class CostVerbTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     /// <summary>The lines that consist of numbers, whatever separates them.</summary>
-    private static IEnumerable<string> Rows(string text) => text.Split('\n')
-        .Select(static line => line.Split([' ', '|'], StringSplitOptions.RemoveEmptyEntries))
-        .Where(static words => words.Length > 10 && words.All(static word => word.All(static c => char.IsDigit(c) || c is ',' or '.')))
-        .Select(static words => string.Join(' ', words));
+    private static IEnumerable<string> Rows(string text) =>
+        text.Split('\n')
+            .Select(static line => line.Split([' ', '|'], StringSplitOptions.RemoveEmptyEntries))
+            .Where(static words =>
+                words.Length > 10 && words.All(static word => word.All(static c => char.IsDigit(c) || c is ',' or '.'))
+            )
+            .Select(static words => string.Join(' ', words));
 }

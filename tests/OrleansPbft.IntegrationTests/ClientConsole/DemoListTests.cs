@@ -13,7 +13,10 @@ public sealed class DemoListTests
 
         string[] names = ["four-steps", "silent", "stuck", "wrong", "lie", "new-leader", "too-many", "generals"];
         Assert.Equal(names, text.Output.Split('\n').Take(names.Length).Select(static line => line.Split(' ')[0]));
-        Assert.Equal(names, json.Json.GetProperty("demos").EnumerateArray().Select(static demo => demo.GetProperty("name").GetString()));
+        Assert.Equal(
+            names,
+            json.Json.GetProperty("demos").EnumerateArray().Select(static demo => demo.GetProperty("name").GetString())
+        );
         Assert.Equal(ExitCode.Done, text.ExitCode);
     }
 
@@ -24,7 +27,17 @@ public sealed class DemoListTests
     [InlineData(10, 3)]
     public async Task Simulated_loyal_generals_agree_with_up_to_a_third_of_traitors(int generals, int traitors)
     {
-        var run = await ConsoleRun.OfAsync("demo", "generals", "--generals", $"{generals}", "--traitors", $"{traitors}", "--seed", "11", "--json");
+        var run = await ConsoleRun.OfAsync(
+            "demo",
+            "generals",
+            "--generals",
+            $"{generals}",
+            "--traitors",
+            $"{traitors}",
+            "--seed",
+            "11",
+            "--json"
+        );
 
         Assert.Equal(ExitCode.Done, run.ExitCode);
         Assert.True(run.Json.GetProperty("asExpected").GetBoolean());

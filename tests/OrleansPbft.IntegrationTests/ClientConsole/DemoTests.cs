@@ -6,7 +6,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>Every guided scenario against a real cluster: what it observes, what it checks, and that it heals everything at the end.</summary>
+/// <summary>
+/// Every guided scenario against a real cluster: what it observes, what it checks, and that it heals everything at the
+/// end.
+/// </summary>
 public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>, IAsyncDisposable
 {
     private Uri Endpoint => new(cluster.Address);
@@ -21,8 +24,12 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
         Assert.True(request.GetProperty("accepted").GetProperty("replicas").GetArrayLength() >= 2);
         Assert.Single(request.GetProperty("sent")[0].GetProperty("to").EnumerateArray());
         Assert.DoesNotContain("Different", Verdicts(request));
-        var replies = request.GetProperty("replies").EnumerateArray().Select(static reply => reply.GetProperty("milliseconds").GetDouble());
-        Assert.Contains(request.GetProperty("milliseconds").GetDouble(), replies); // the reply that completed the answer
+        var replies = request
+            .GetProperty("replies")
+            .EnumerateArray()
+            .Select(static reply => reply.GetProperty("milliseconds").GetDouble());
+        // The reply that completed the answer.
+        Assert.Contains(request.GetProperty("milliseconds").GetDouble(), replies);
         Assert.Equal(4, Observations(story, "broadcast-step").Single().GetProperty("lastExecuted").GetArrayLength());
     }
 
@@ -58,8 +65,16 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
         var (victim, requests) = WhileFaulty(story);
         Assert.Contains("Different", requests.Select(request => Verdicts(request)[victim]));
         Assert.DoesNotContain("Equal", requests.Select(request => Verdicts(request)[victim]));
-        Assert.All(requests, request => Assert.DoesNotContain(
-            victim, request.GetProperty("accepted").GetProperty("replicas").EnumerateArray().Select(static id => id.GetInt32())));
+        Assert.All(requests, request =>
+            Assert.DoesNotContain(
+                victim,
+                request
+                    .GetProperty("accepted")
+                    .GetProperty("replicas")
+                    .EnumerateArray()
+                    .Select(static id => id.GetInt32())
+            )
+        );
         Assert.Equal(["2", "3", "4"], requests.Take(3).Select(Accepted));
     }
 
@@ -77,7 +92,9 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
     {
         var story = await PlayAsync("new-leader");
 
-        var views = Observations(story, "status").Select(static status => status.GetProperty("view").GetInt64()).ToArray();
+        var views = Observations(story, "status")
+            .Select(static status => status.GetProperty("view").GetInt64())
+            .ToArray();
         Assert.True(views[^1] > views[0]);
         Assert.NotEmpty(Observations(story, "views").Single().GetProperty("changes").EnumerateArray());
         Assert.Equal(["1", "2", "3", "4", "5", "6", "7"], Observations(story, "request").Select(Accepted));
@@ -90,10 +107,18 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
         var story = await PlayAsync("too-many");
 
         var requests = Observations(story, "request").ToArray();
-        Assert.Equal(JsonValueKind.Null, requests[1].GetProperty("accepted").ValueKind); // the request with the short time-out
-        Assert.Equal(["1", "2", "3"], requests.Where(static request => request.GetProperty("accepted").ValueKind != JsonValueKind.Null).Select(Accepted));
+        // The request with the short time-out.
+        Assert.Equal(JsonValueKind.Null, requests[1].GetProperty("accepted").ValueKind);
         Assert.Equal(
-            Observations(story, "waiting").Single().GetProperty("number").GetInt64(), requests[2].GetProperty("number").GetInt64());
+            ["1", "2", "3"],
+            requests
+                .Where(static request => request.GetProperty("accepted").ValueKind != JsonValueKind.Null)
+                .Select(Accepted)
+        );
+        Assert.Equal(
+            Observations(story, "waiting").Single().GetProperty("number").GetInt64(),
+            requests[2].GetProperty("number").GetInt64()
+        );
         Assert.True(requests[2].GetProperty("sent").GetArrayLength() > 1);
     }
 
@@ -103,7 +128,11 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
         var story = await PlayAsync("generals");
 
         var decisions = Observations(story, "decisions").Single();
-        var decided = decisions.GetProperty("loyal").EnumerateArray().Select(static general => general.GetProperty("decides").GetString()).ToArray();
+        var decided = decisions
+            .GetProperty("loyal")
+            .EnumerateArray()
+            .Select(static general => general.GetProperty("decides").GetString())
+            .ToArray();
         Assert.Equal(3, decided.Length);
         Assert.Single(decided.Distinct());
         Assert.Contains(decided[0], (string[])[LoyalGeneral.Attack, LoyalGeneral.Retreat]);
@@ -116,7 +145,11 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
         var run = await RunAsync("demo", "generals", "--traitors", "2", "--json");
 
         Assert.Equal(ExitCode.Usage, run.ExitCode);
-        Assert.Contains("--generals 4 --traitors 2", run.Json.GetProperty("error").GetProperty("message").GetString(), StringComparison.Ordinal);
+        Assert.Contains(
+            "--generals 4 --traitors 2",
+            run.Json.GetProperty("error").GetProperty("message").GetString(),
+            StringComparison.Ordinal
+        );
         await AssertHealedAsync();
     }
 
@@ -143,7 +176,11 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
         Assert.Equal(ExitCode.Failure, run.ExitCode);
         Assert.False(run.Json.GetProperty("asExpected").GetBoolean());
         Assert.Equal("not-as-expected", run.Json.GetProperty("error").GetProperty("code").GetString());
-        Assert.Contains("answered none of the requests", run.Json.GetProperty("error").GetProperty("message").GetString(), StringComparison.Ordinal);
+        Assert.Contains(
+            "answered none of the requests",
+            run.Json.GetProperty("error").GetProperty("message").GetString(),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -175,9 +212,14 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
         cluster.Faults.OnSet = interrupt.Cancel;
         await using var output = new StringWriter();
         var narrator = new Narrator(new(TextReader.Null, output, TextWriter.Null), isJson: false, pauses: false);
-        var result = await DemoRun.PlayAsync(new TooManyDemo(), Endpoint, TimeSpan.FromSeconds(10), narrator, interrupt.Token).InTime();
+        var result = await DemoRun
+            .PlayAsync(new TooManyDemo(), Endpoint, TimeSpan.FromSeconds(10), narrator, interrupt.Token)
+            .InTime();
 
-        Assert.Equal((ExitCode.Failure, "stopped"), (result.ExitCode, result.Json["error"]!["code"]!.GetValue<string>()));
+        Assert.Equal(
+            (ExitCode.Failure, "stopped"),
+            (result.ExitCode, result.Json["error"]!["code"]!.GetValue<string>())
+        );
         Assert.Contains("is now faulty: silent", output.ToString(), StringComparison.Ordinal);
         await AssertHealedAsync();
     }
@@ -196,7 +238,13 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
                 return Task.CompletedTask;
             },
         };
-        var exitCode = await ConsoleProgram.RunAsync(["demo", "four-steps", "--pause", "--endpoint", cluster.Address], io, TestContext.Current.CancellationToken).InTime();
+        var exitCode = await ConsoleProgram
+            .RunAsync(
+                ["demo", "four-steps", "--pause", "--endpoint", cluster.Address],
+                io,
+                TestContext.Current.CancellationToken
+            )
+            .InTime();
 
         Assert.Equal((ExitCode.Done, 2), (exitCode, pressed));
     }
@@ -220,25 +268,43 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
         return run.Json;
     }
 
-    private Task<ConsoleRun> RunAsync(params string[] arguments) => ConsoleRun.OfAsync([.. arguments, "--endpoint", cluster.Address]);
+    private Task<ConsoleRun> RunAsync(params string[] arguments) =>
+        ConsoleRun.OfAsync([.. arguments, "--endpoint", cluster.Address]);
 
     private async Task AssertHealedAsync() =>
         Assert.Equal(0, (await FaultsDocument.FetchAsync(Endpoint, TestContext.Current.CancellationToken)).Faulty);
 
-    private static IEnumerable<JsonElement> Observations(JsonElement story, string kind) => story.GetProperty("steps").EnumerateArray()
-        .SelectMany(static step => step.GetProperty("observations").EnumerateArray()).Where(observed => observed.GetProperty("kind").GetString() == kind);
+    private static IEnumerable<JsonElement> Observations(JsonElement story, string kind) =>
+        story
+            .GetProperty("steps")
+            .EnumerateArray()
+            .SelectMany(static step => step.GetProperty("observations").EnumerateArray())
+            .Where(observed => observed.GetProperty("kind").GetString() == kind);
 
     /// <summary>The faulty replica, and the requests that were sent while it was faulty.</summary>
     private static (int Victim, JsonElement[] Requests) WhileFaulty(JsonElement story)
     {
-        var all = story.GetProperty("steps").EnumerateArray().SelectMany(static step => step.GetProperty("observations").EnumerateArray()).ToArray();
+        var all = story
+            .GetProperty("steps")
+            .EnumerateArray()
+            .SelectMany(static step => step.GetProperty("observations").EnumerateArray())
+            .ToArray();
         var from = Array.FindIndex(all, static observed => observed.GetProperty("kind").GetString() == "fault");
         var to = Array.FindIndex(all, static observed => observed.GetProperty("kind").GetString() == "healed");
-        return (all[from].GetProperty("replica").GetInt32(), [.. all[from..to].Where(static observed => observed.GetProperty("kind").GetString() == "request")]);
+        return (
+            all[from].GetProperty("replica").GetInt32(),
+            [.. all[from..to].Where(static observed => observed.GetProperty("kind").GetString() == "request")]
+        );
     }
 
     private static string[] Verdicts(JsonElement request) =>
-        [.. request.GetProperty("replies").EnumerateArray().Select(static reply => reply.GetProperty("verdict").GetString()!)];
+        [
+            .. request
+                .GetProperty("replies")
+                .EnumerateArray()
+                .Select(static reply => reply.GetProperty("verdict").GetString()!),
+        ];
 
-    private static string Accepted(JsonElement request) => request.GetProperty("accepted").GetProperty("says").GetString()!;
+    private static string Accepted(JsonElement request) =>
+        request.GetProperty("accepted").GetProperty("says").GetString()!;
 }

@@ -27,10 +27,18 @@ public sealed class EventsVerbTests(TestCluster cluster) : IClassFixture<TestClu
     {
         await RunAsync("fault", "1", "slow");
         await RunAsync("fault", "1", "heal");
-        var known = (await EventListDocument.FetchAsync(new(cluster.Address), cancellationToken: TestContext.Current.CancellationToken)).Items;
+        var known = (
+            await EventListDocument.FetchAsync(
+                new(cluster.Address),
+                cancellationToken: TestContext.Current.CancellationToken
+            )
+        ).Items;
 
         var heard = new List<EventDocument>();
-        await foreach (var what in EventFeed.FollowAsync(new(cluster.Address), known[^2].Id, TestContext.Current.CancellationToken)) heard.Add(what);
+        await foreach (
+            var what in EventFeed.FollowAsync(new(cluster.Address), known[^2].Id, TestContext.Current.CancellationToken)
+        )
+            heard.Add(what);
 
         Assert.Equal("replica 1 was healed", Assert.Single(heard, static what => what.Kind == "Healed").Text);
         Assert.DoesNotContain(heard, what => what.Id <= known[^2].Id);
@@ -53,17 +61,19 @@ public sealed class EventsVerbTests(TestCluster cluster) : IClassFixture<TestClu
     [Fact]
     public void The_text_of_an_event_cannot_control_the_terminal()
     {
-        var line = EventsVerb.LineOf(new()
-        {
-            Id = 1,
-            At = DateTime.UnixEpoch,
-            Replica = 0,
-            Kind = "Halted",
-            View = 0,
-            Sequence = 0,
-            Severity = EventDocument.Fault,
-            Text = "replica 0 \u001b[2J",
-        });
+        var line = EventsVerb.LineOf(
+            new()
+            {
+                Id = 1,
+                At = DateTime.UnixEpoch,
+                Replica = 0,
+                Kind = "Halted",
+                View = 0,
+                Sequence = 0,
+                Severity = EventDocument.Fault,
+                Text = "replica 0 \u001b[2J",
+            }
+        );
 
         Assert.Equal("00:00:00.000  fault    replica 0 \\u001b[2J", line);
     }
@@ -85,10 +95,23 @@ public sealed class EventsVerbTests(TestCluster cluster) : IClassFixture<TestClu
     public void An_idle_cluster_has_no_rows()
     {
         var result = PhasesVerb.Describe(
-            new() { OperationsPerSecond = 0, BatchesPerSecond = 0, BatchMean = 0, Phases = [], History = [] }, new(TextReader.Null, TextWriter.Null, TextWriter.Null));
+            new()
+            {
+                OperationsPerSecond = 0,
+                BatchesPerSecond = 0,
+                BatchMean = 0,
+                Phases = [],
+                History = [],
+            },
+            new(TextReader.Null, TextWriter.Null, TextWriter.Null)
+        );
 
-        Assert.Equal("0 operations/s in 0 batches/s of 0.0 requests\nNothing was ordered in the last ten seconds.", result.Text);
+        Assert.Equal(
+            "0 operations/s in 0 batches/s of 0.0 requests\nNothing was ordered in the last ten seconds.",
+            result.Text
+        );
     }
 
-    private Task<ConsoleRun> RunAsync(params string[] arguments) => ConsoleRun.OfAsync([.. arguments, "--endpoint", cluster.Address]);
+    private Task<ConsoleRun> RunAsync(params string[] arguments) =>
+        ConsoleRun.OfAsync([.. arguments, "--endpoint", cluster.Address]);
 }

@@ -5,22 +5,23 @@ namespace OrleansPbft.ClientConsole.Tests;
 
 public sealed class FailuresTests
 {
-    public static TheoryData<Exception, int, string> Known => new()
-    {
-        { new PbftTimeoutException("late", true), ExitCode.NoQuorum, "no-quorum" },
-        { new PbftBusyException("busy", TimeSpan.FromSeconds(1), true), ExitCode.Busy, "busy" },
-        { new PbftOperationException(OperationStatus.Rejected, "no"), ExitCode.Failure, "rejected" },
-        { new PbftOperationException(OperationStatus.Failed, "broken"), ExitCode.Failure, "failed" },
-        { new PbftConnectionException("nobody", false), ExitCode.Failure, "unreachable" },
-        { new PbftFaultyClusterException("liars"), ExitCode.Failure, "faulty-cluster" },
-        { new PbftRefusedException(403, "faults-disabled", "no"), ExitCode.Failure, "faults-disabled" },
-        { new PbftRefusedException(404, "not-found", "no such replica"), ExitCode.NotFound, "not-found" },
-        { new PbftRefusedException(400, "unknown-mode", "no such mode"), ExitCode.Usage, "unknown-mode" },
-        { new UsageException("wrong"), ExitCode.Usage, "usage" },
-        { new ArgumentException("too long", "operations"), ExitCode.Usage, "usage" },
-        { new FileNotFoundException("no file"), ExitCode.Failure, "file" },
-        { new OperationCanceledException(), ExitCode.Failure, "stopped" },
-    };
+    public static TheoryData<Exception, int, string> Known =>
+        new()
+        {
+            { new PbftTimeoutException("late", true), ExitCode.NoQuorum, "no-quorum" },
+            { new PbftBusyException("busy", TimeSpan.FromSeconds(1), true), ExitCode.Busy, "busy" },
+            { new PbftOperationException(OperationStatus.Rejected, "no"), ExitCode.Failure, "rejected" },
+            { new PbftOperationException(OperationStatus.Failed, "broken"), ExitCode.Failure, "failed" },
+            { new PbftConnectionException("nobody", false), ExitCode.Failure, "unreachable" },
+            { new PbftFaultyClusterException("liars"), ExitCode.Failure, "faulty-cluster" },
+            { new PbftRefusedException(403, "faults-disabled", "no"), ExitCode.Failure, "faults-disabled" },
+            { new PbftRefusedException(404, "not-found", "no such replica"), ExitCode.NotFound, "not-found" },
+            { new PbftRefusedException(400, "unknown-mode", "no such mode"), ExitCode.Usage, "unknown-mode" },
+            { new UsageException("wrong"), ExitCode.Usage, "usage" },
+            { new ArgumentException("too long", "operations"), ExitCode.Usage, "usage" },
+            { new FileNotFoundException("no file"), ExitCode.Failure, "file" },
+            { new OperationCanceledException(), ExitCode.Failure, "stopped" },
+        };
 
     [Theory]
     [MemberData(nameof(Known))]
@@ -37,5 +38,6 @@ public sealed class FailuresTests
     }
 
     [Fact]
-    public void A_bug_is_not_described_as_a_known_failure() => Assert.Null(Failures.Describe(new InvalidOperationException("a bug")));
+    public void A_bug_is_not_described_as_a_known_failure() =>
+        Assert.Null(Failures.Describe(new InvalidOperationException("a bug")));
 }

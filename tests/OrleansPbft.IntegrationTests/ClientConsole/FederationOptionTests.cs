@@ -39,7 +39,8 @@ public sealed class FederationOptionTests : IDisposable
     [Fact]
     public async Task A_key_that_others_can_read_is_not_used()
     {
-        if (OperatingSystem.IsWindows()) return;
+        if (OperatingSystem.IsWindows())
+            return;
         await InitAsync();
         File.SetUnixFileMode(Path.Combine(Client, "client.pem"), UnixFileMode.UserRead | UnixFileMode.OtherRead);
 
@@ -72,5 +73,6 @@ public sealed class FederationOptionTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     // Nothing listens on ports below 10 here.
-    private Task<ConsoleRun> InitAsync() => ConsoleRun.OfAsync("keys", "init", "--out", Path.Combine(_directory, "cluster"), "--port", "2");
+    private Task<ConsoleRun> InitAsync() =>
+        ConsoleRun.OfAsync("keys", "init", "--out", Path.Combine(_directory, "cluster"), "--port", "2");
 }

@@ -2,7 +2,9 @@ using OrleansPbft.ClientConsole.Prompt;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>The prompt remembers earlier lines. Only their owner can read them, and only useful ones are kept.</summary>
+/// <summary>
+/// The prompt remembers earlier lines. Only their owner can read them, and only useful ones are kept.
+/// </summary>
 public sealed class HistoryFileTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-history-");
@@ -27,11 +29,15 @@ public sealed class HistoryFileTests : IDisposable
     [Fact]
     public void Only_the_owner_can_read_the_history()
     {
-        if (OperatingSystem.IsWindows()) return;
+        if (OperatingSystem.IsWindows())
+            return;
         New().Append("put secret 1");
 
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, System.IO.File.GetUnixFileMode(File));
-        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute, System.IO.File.GetUnixFileMode(Path.GetDirectoryName(File)!));
+        Assert.Equal(
+            UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute,
+            System.IO.File.GetUnixFileMode(Path.GetDirectoryName(File)!)
+        );
 
         System.IO.File.SetUnixFileMode(File, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.OtherRead);
         New().Load();
@@ -43,7 +49,7 @@ public sealed class HistoryFileTests : IDisposable
     {
         var file = New();
         file.Append(" put secret 1");
-        file.Append(new('x', HistoryFile.LineLengthMax + 1));
+        file.Append(new('x', HistoryFile.MaxLineLength + 1));
         file.Append("a\nb");
         Assert.Equal(0, New().Load().Count);
 
@@ -55,14 +61,19 @@ public sealed class HistoryFileTests : IDisposable
     public void The_newest_lines_are_loaded_and_a_long_file_is_shortened()
     {
         var file = New();
-        for (var i = 0; i < (2 * LineHistory.LinesMax) + 1; i++) file.Append($"get {i}");
+        for (var i = 0; i < (2 * LineHistory.MaxLines) + 1; i++)
+            file.Append($"get {i}");
 
         var history = New().Load();
 
-        Assert.Equal((LineHistory.LinesMax, $"get {LineHistory.LinesMax + 1}", $"get {2 * LineHistory.LinesMax}"), (history.Count, history[0], history[^1]));
-        Assert.Equal(LineHistory.LinesMax, System.IO.File.ReadLines(File).Count());
+        Assert.Equal(
+            (LineHistory.MaxLines, $"get {LineHistory.MaxLines + 1}", $"get {2 * LineHistory.MaxLines}"),
+            (history.Count, history[0], history[^1])
+        );
+        Assert.Equal(LineHistory.MaxLines, System.IO.File.ReadLines(File).Count());
         Assert.Single(Directory.GetFiles(Path.GetDirectoryName(File)!));
-        if (!OperatingSystem.IsWindows()) Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, System.IO.File.GetUnixFileMode(File));
+        if (!OperatingSystem.IsWindows())
+            Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, System.IO.File.GetUnixFileMode(File));
     }
 
     [Fact]
@@ -94,8 +105,16 @@ public sealed class HistoryFileTests : IDisposable
     [InlineData(null, null, null)]
     public void The_history_file_is_in_the_users_state_folder(string? state, string? home, string? path)
     {
-        if (OperatingSystem.IsWindows()) return;
-        Assert.Equal(path, HistoryFile.DefaultPath(name => name == "XDG_STATE_HOME" ? state : name == "HOME" ? home : null));
+        if (OperatingSystem.IsWindows())
+            return;
+        Assert.Equal(
+            path,
+            HistoryFile.DefaultPath(name =>
+                name == "XDG_STATE_HOME" ? state
+                : name == "HOME" ? home
+                : null
+            )
+        );
     }
 
     public void Dispose()

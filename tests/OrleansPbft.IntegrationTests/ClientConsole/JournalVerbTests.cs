@@ -21,7 +21,11 @@ public sealed class JournalVerbTests : IDisposable
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         Assert.Contains("Prepared v0 n1", run.Output, StringComparison.Ordinal);
         Assert.Contains("... more with --from 2", run.Output, StringComparison.Ordinal);
-        Assert.Contains("r0 of cluster 0000000000000000000000000000002a, epoch 1", run.Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "r0 of cluster 0000000000000000000000000000002a, epoch 1",
+            run.Output,
+            StringComparison.Ordinal
+        );
         Assert.Contains($"process {Environment.ProcessId} on", run.Output, StringComparison.Ordinal);
         Assert.EndsWith("\nsound\n", run.Output, StringComparison.Ordinal);
     }
@@ -31,10 +35,15 @@ public sealed class JournalVerbTests : IDisposable
     {
         await WriteAsync(records: 5);
 
-        var json = (await ConsoleRun.OfAsync("journal", "inspect", Folder, "--kind", "prepared", "--from", "2", "--json")).Json;
+        var json = (
+            await ConsoleRun.OfAsync("journal", "inspect", Folder, "--kind", "prepared", "--from", "2", "--json")
+        ).Json;
 
         Assert.Equal("Sound", json.GetProperty("health").GetString());
-        Assert.Equal([2, 3, 4], json.GetProperty("shown").EnumerateArray().Select(static one => one.GetProperty("number").GetInt64()));
+        Assert.Equal(
+            [2, 3, 4],
+            json.GetProperty("shown").EnumerateArray().Select(static one => one.GetProperty("number").GetInt64())
+        );
         Assert.Equal("0000000001.segment", json.GetProperty("segments")[0].GetProperty("file").GetString());
         Assert.Equal(System.Text.Json.JsonValueKind.Null, json.GetProperty("next").ValueKind);
     }
@@ -55,7 +64,11 @@ public sealed class JournalVerbTests : IDisposable
         var json = (await ConsoleRun.OfAsync("journal", "verify", Folder, "--json")).Json;
 
         Assert.Equal(ExitCode.Failure, run.ExitCode);
-        Assert.Contains($"DAMAGED: The journal is damaged in {file} at byte {4096 + 88}", run.Errors, StringComparison.Ordinal);
+        Assert.Contains(
+            $"DAMAGED: The journal is damaged in {file} at byte {4096 + 88}",
+            run.Errors,
+            StringComparison.Ordinal
+        );
         Assert.Equal("Damaged", json.GetProperty("health").GetString());
     }
 
@@ -76,9 +89,15 @@ public sealed class JournalVerbTests : IDisposable
 
     private async Task WriteAsync(int records)
     {
-        using var directory = JournalDirectory.Acquire(Folder, new ClusterId(42), new(0), new() { SegmentBytes = 8 << 10 });
+        using var directory = JournalDirectory.Acquire(
+            Folder,
+            new ClusterId(42),
+            new(0),
+            new() { SegmentBytes = 8 << 10 }
+        );
         var journal = directory.Open().Journal;
-        for (var n = 1; n <= records; n++) journal.Append(new(JournalRecordKind.Prepared, View.Initial, new(n), Digest.Of([(byte)n]), null));
+        for (var n = 1; n <= records; n++)
+            journal.Append(new(JournalRecordKind.Prepared, View.Initial, new(n), Digest.Of([(byte)n]), null));
         await journal.FlushAsync(TestContext.Current.CancellationToken);
         await journal.DisposeAsync();
     }

@@ -6,7 +6,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>The JSON of every verb has exactly the members that docs/reference/console.md lists, because programs depend on them.</summary>
+/// <summary>
+/// The JSON of every verb has exactly the members that docs/reference/console.md lists, because programs depend on
+/// them.
+/// </summary>
 public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestCluster>, IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-fields-");
@@ -36,7 +39,10 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
     public async Task A_verb_answers_with_the_members_that_are_documented(string row, string line)
     {
         var run = await RunAsync(line.Split(' '));
-        AssertDocumented(run.Json.TryGetProperty("error", out _) && !run.Json.TryGetProperty("asExpected", out _) ? "error" : row, run.Json);
+        AssertDocumented(
+            run.Json.TryGetProperty("error", out _) && !run.Json.TryGetProperty("asExpected", out _) ? "error" : row,
+            run.Json
+        );
     }
 
     [Fact]
@@ -56,7 +62,10 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
         AssertDocumented("error", (await RunAsync("delete", "fields/x")).Json);
         AssertDocumented("error", (await RunAsync("cas", "fields/z", "0", "x")).Json);
         AssertDocumented("error", (await RunAsync("frob")).Json);
-        AssertDocumented("error", (await ConsoleRun.OfAsync("get", "a", "--endpoint", "http://127.0.0.1:9", "--json")).Json);
+        AssertDocumented(
+            "error",
+            (await ConsoleRun.OfAsync("get", "a", "--endpoint", "http://127.0.0.1:9", "--json")).Json
+        );
     }
 
     [Fact]
@@ -73,7 +82,10 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
     {
         var folder = Path.Combine(_directory.FullName, "cluster");
         AssertDocumented("keys init", (await RunAsync("keys", "init", "--out", folder)).Json);
-        AssertDocumented("keys client", (await RunAsync("keys", "client", "--name", "bob", "--out", Path.Combine(_directory.FullName, "bob"))).Json);
+        AssertDocumented(
+            "keys client",
+            (await RunAsync("keys", "client", "--name", "bob", "--out", Path.Combine(_directory.FullName, "bob"))).Json
+        );
         AssertDocumented("keys renew", (await RunAsync("keys", "renew", Path.Combine(folder, "replica-1"))).Json);
         AssertDocumented("keys show", (await RunAsync("keys", "show", folder)).Json);
         AssertDocumented("keys show", (await RunAsync("keys", "show", Path.Combine(folder, "replica-1"))).Json);
@@ -83,7 +95,14 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
     public async Task Json_about_a_journal_has_the_documented_members()
     {
         var folder = Path.Combine(_directory.FullName, "replica-0");
-        using (var directory = JournalDirectory.Acquire(folder, new ClusterId(42), new(0), new() { SegmentBytes = 8 << 10 }))
+        using (
+            var directory = JournalDirectory.Acquire(
+                folder,
+                new ClusterId(42),
+                new(0),
+                new() { SegmentBytes = 8 << 10 }
+            )
+        )
         {
             await using var journal = directory.Open().Journal;
             journal.Append(new(JournalRecordKind.Prepared, View.Initial, new(1), Digest.Of("a"u8), null));
@@ -97,15 +116,21 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
     [Fact]
     public void Every_verb_has_documented_json_members()
     {
-        var root = ConsoleProgram.CreateRoot(new(new(TextWriter.Null), new(TextReader.Null, TextWriter.Null, TextWriter.Null)));
-        var verbs = root.Subcommands.SelectMany(static verb => verb.Subcommands.Count == 0 ? [verb.Name] : verb.Subcommands.Select(sub => $"{verb.Name} {sub.Name}"));
+        var root = ConsoleProgram.CreateRoot(
+            new(new(TextWriter.Null), new(TextReader.Null, TextWriter.Null, TextWriter.Null))
+        );
+        var verbs = root.Subcommands.SelectMany(static verb =>
+            verb.Subcommands.Count == 0 ? [verb.Name] : verb.Subcommands.Select(sub => $"{verb.Name} {sub.Name}")
+        );
 
         Assert.All(verbs, static verb => Assert.Contains(verb, JsonFields.Documented));
     }
 
     public void Dispose() => _directory.Delete(recursive: true);
 
-    private static void AssertDocumented(string verb, JsonElement json) => Assert.Empty(JsonFields.Problems(verb, json));
+    private static void AssertDocumented(string verb, JsonElement json) =>
+        Assert.Empty(JsonFields.Problems(verb, json));
 
-    private Task<ConsoleRun> RunAsync(params string[] arguments) => ConsoleRun.OfAsync([.. arguments, "--endpoint", cluster.Address, "--json"]);
+    private Task<ConsoleRun> RunAsync(params string[] arguments) =>
+        ConsoleRun.OfAsync([.. arguments, "--endpoint", cluster.Address, "--json"]);
 }

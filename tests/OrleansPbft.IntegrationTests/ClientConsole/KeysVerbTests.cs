@@ -3,7 +3,9 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>The keys of a federation, from the command line: who gets which key, who can read it, and what is never shown.</summary>
+/// <summary>
+/// The keys of a federation, from the command line: who gets which key, who can read it, and what is never shown.
+/// </summary>
 public sealed class KeysVerbTests : IDisposable
 {
     private static readonly UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -20,7 +22,10 @@ public sealed class KeysVerbTests : IDisposable
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         var file = ClusterFile.Load(Path.Combine(Out, "cluster.json"));
         Assert.Equal(AccessMode.Listed, file.Access);
-        Assert.Equal([.. Enumerable.Range(0, 4).Select(static i => $"127.0.0.1:{7000 + i}")], file.Addresses.Select(static address => address.ToString()));
+        Assert.Equal(
+            [.. Enumerable.Range(0, 4).Select(static i => $"127.0.0.1:{7000 + i}")],
+            file.Addresses.Select(static address => address.ToString())
+        );
         for (var id = 0; id < 4; id++)
         {
             var folder = Path.Combine(Out, $"replica-{id}");
@@ -29,7 +34,10 @@ public sealed class KeysVerbTests : IDisposable
             using var certificate = ReplicaCertificate.Load(Path.Combine(folder, "certificate.pem"));
             Assert.True(file.Membership.TryFind(key.PublicKey, out var replica));
             Assert.Equal(id, replica.Index);
-            Assert.Equal(CertificateProblem.None, ReplicaCertificate.FindProblem(certificate, key.PublicKey, DateTimeOffset.UtcNow));
+            Assert.Equal(
+                CertificateProblem.None,
+                ReplicaCertificate.FindProblem(certificate, key.PublicKey, DateTimeOffset.UtcNow)
+            );
             Assert.Contains(new ListedClient(api.PublicKey, $"replica-{id}"), file.Clients);
             AssertSameAsPublic(folder, "cluster.json");
             var settings = await ReadAsync(Path.Combine(folder, "appsettings.json"));
@@ -42,19 +50,29 @@ public sealed class KeysVerbTests : IDisposable
         AssertSameAsPublic(Path.Combine(Out, "client"), "cluster.json");
     }
 
-    /// <summary>From the first moment, only the owner can read a private file. Each secret is in one file only.</summary>
+    /// <summary>
+    /// From the first moment, only the owner can read a private file. Each secret is in one file only.
+    /// </summary>
     [Fact]
     public async Task Only_the_owner_can_read_a_private_file_and_no_secret_is_in_two_files()
     {
         await InitAsync();
 
-        var secrets = Directory.GetFiles(Out, "*", SearchOption.AllDirectories)
+        var secrets = Directory
+            .GetFiles(Out, "*", SearchOption.AllDirectories)
             .Where(static path => File.ReadAllText(path).Contains("PRIVATE", StringComparison.Ordinal))
             .ToArray();
         Assert.Equal(9, secrets.Length);
         Assert.Equal(9, secrets.Select(File.ReadAllText).Distinct().Count());
-        Assert.All(secrets, static path => Assert.Contains("\n*\n", File.ReadAllText(Path.Combine(Path.GetDirectoryName(path)!, ".gitignore")), StringComparison.Ordinal));
-        if (OperatingSystem.IsWindows()) return;
+        Assert.All(secrets, static path =>
+            Assert.Contains(
+                "\n*\n",
+                File.ReadAllText(Path.Combine(Path.GetDirectoryName(path)!, ".gitignore")),
+                StringComparison.Ordinal
+            )
+        );
+        if (OperatingSystem.IsWindows())
+            return;
         foreach (var path in secrets)
         {
             Assert.Equal(OwnerOnly, File.GetUnixFileMode(path));
@@ -69,7 +87,14 @@ public sealed class KeysVerbTests : IDisposable
         var before = await ReadAsync(Path.Combine(Out, "replica-0", "replica.pem"));
 
         var again = await InitAsync();
-        var client = await ConsoleRun.OfAsync("keys", "client", "--name", "alice", "--out", Path.Combine(Out, "client"));
+        var client = await ConsoleRun.OfAsync(
+            "keys",
+            "client",
+            "--name",
+            "alice",
+            "--out",
+            Path.Combine(Out, "client")
+        );
 
         Assert.Equal((ExitCode.Failure, ExitCode.Failure), (again.ExitCode, client.ExitCode));
         Assert.Contains("never overwritten", again.Errors, StringComparison.Ordinal);
@@ -81,16 +106,49 @@ public sealed class KeysVerbTests : IDisposable
     public async Task The_cluster_file_contains_the_given_settings()
     {
         var run = await ConsoleRun.OfAsync(
-            "keys", "init", "--replicas", "4", "--out", Out, "--service", "Counter", "--access", "open", "--option", "LogWindow=512", "--option", "SessionsMax=7",
-            "--address", "a.example:1", "--address", "b.example:2", "--address", "[2001:db8::3]:3", "--address", "192.0.2.4:4", "--days", "3");
+            "keys",
+            "init",
+            "--replicas",
+            "4",
+            "--out",
+            Out,
+            "--service",
+            "Counter",
+            "--access",
+            "open",
+            "--option",
+            "LogWindow=512",
+            "--option",
+            "MaxSessions=7",
+            "--address",
+            "a.example:1",
+            "--address",
+            "b.example:2",
+            "--address",
+            "[2001:db8::3]:3",
+            "--address",
+            "192.0.2.4:4",
+            "--days",
+            "3"
+        );
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         var file = ClusterFile.Load(Path.Combine(Out, "cluster.json"));
-        Assert.Equal(("Counter", AccessMode.Open, 512, 7), (file.Service, file.Access, file.Options.LogWindow, file.Options.SessionsMax));
-        Assert.Equal(["a.example:1", "b.example:2", "[2001:db8::3]:3", "192.0.2.4:4"], file.Addresses.Select(static address => address.ToString()));
+        Assert.Equal(
+            ("Counter", AccessMode.Open, 512, 7),
+            (file.Service, file.Access, file.Options.LogWindow, file.Options.MaxSessions)
+        );
+        Assert.Equal(
+            ["a.example:1", "b.example:2", "[2001:db8::3]:3", "192.0.2.4:4"],
+            file.Addresses.Select(static address => address.ToString())
+        );
         foreach (var (id, listens) in new[] { (0, "0.0.0.0:1"), (2, "[::]:3"), (3, "0.0.0.0:4") })
         {
-            Assert.Contains($"\"{listens}\"", await ReadAsync(Path.Combine(Out, $"replica-{id}", "appsettings.json")), StringComparison.Ordinal);
+            Assert.Contains(
+                $"\"{listens}\"",
+                await ReadAsync(Path.Combine(Out, $"replica-{id}", "appsettings.json")),
+                StringComparison.Ordinal
+            );
         }
 
         using var certificate = ReplicaCertificate.Load(Path.Combine(Out, "replica-1", "certificate.pem"));
@@ -103,7 +161,16 @@ public sealed class KeysVerbTests : IDisposable
         await InitAsync();
 
         var run = await ConsoleRun.OfAsync(
-            "keys", "client", "--name", "alice", "--out", Path.Combine(_directory, "alice"), "--cluster", Path.Combine(Out, "cluster.json"), "--json");
+            "keys",
+            "client",
+            "--name",
+            "alice",
+            "--out",
+            Path.Combine(_directory, "alice"),
+            "--cluster",
+            Path.Combine(Out, "cluster.json"),
+            "--json"
+        );
 
         Assert.Equal(ExitCode.Done, run.ExitCode);
         using var key = KeyFile.Load(Path.Combine(_directory, "alice", "client.pem"));
@@ -126,7 +193,10 @@ public sealed class KeysVerbTests : IDisposable
         using var key = KeyFile.Load(Path.Combine(folder, "replica.pem"));
         using var after = ReplicaCertificate.Load(Path.Combine(folder, "certificate.pem"));
         Assert.NotEqual(before.Thumbprint, after.Thumbprint);
-        Assert.Equal(CertificateProblem.None, ReplicaCertificate.FindProblem(after, key.PublicKey, DateTimeOffset.UtcNow.AddDays(1990)));
+        Assert.Equal(
+            CertificateProblem.None,
+            ReplicaCertificate.FindProblem(after, key.PublicKey, DateTimeOffset.UtcNow.AddDays(1990))
+        );
     }
 
     [Fact]
@@ -135,18 +205,37 @@ public sealed class KeysVerbTests : IDisposable
         await InitAsync();
         var folder = Path.Combine(Out, "replica-2");
         using var key = KeyFile.Load(Path.Combine(folder, "replica.pem"));
-        var secret = string.Concat((await File.ReadAllLinesAsync(Path.Combine(folder, "replica.pem"), TestContext.Current.CancellationToken))[1..^1]);
+        var secret = string.Concat(
+            (await File.ReadAllLinesAsync(Path.Combine(folder, "replica.pem"), TestContext.Current.CancellationToken))[
+                1..^1
+            ]
+        );
 
         var run = await ConsoleRun.OfAsync("keys", "show", folder);
         var json = await ConsoleRun.OfAsync("keys", "show", Path.Combine(folder, "replica.pem"), "--json");
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
-        Assert.Contains("a private key of replica 2; only its owner can read it. ", run.Output, StringComparison.Ordinal);
-        Assert.Contains($"Fingerprint {key.PublicKey.Fingerprint}, public key {key.PublicKey}", run.Output, StringComparison.Ordinal);
-        Assert.Contains($"a certificate of replica 2, key {key.PublicKey.Fingerprint}; valid", run.Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "a private key of replica 2; only its owner can read it. ",
+            run.Output,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            $"Fingerprint {key.PublicKey.Fingerprint}, public key {key.PublicKey}",
+            run.Output,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            $"a certificate of replica 2, key {key.PublicKey.Fingerprint}; valid",
+            run.Output,
+            StringComparison.Ordinal
+        );
         Assert.Contains($"replica 3 at 127.0.0.1:7003, key ", run.Output, StringComparison.Ordinal);
         Assert.Contains("  client replica-3, key ", run.Output, StringComparison.Ordinal);
-        Assert.Equal(key.PublicKey.Fingerprint, json.Json.GetProperty("files")[0].GetProperty("fingerprint").GetString());
+        Assert.Equal(
+            key.PublicKey.Fingerprint,
+            json.Json.GetProperty("files")[0].GetProperty("fingerprint").GetString()
+        );
         foreach (var said in new[] { run.Output, json.Output })
         {
             Assert.DoesNotContain(secret[..40], said, StringComparison.Ordinal);
@@ -157,7 +246,8 @@ public sealed class KeysVerbTests : IDisposable
     [Fact]
     public async Task A_private_key_that_others_can_read_is_refused_with_the_command_to_fix_it()
     {
-        if (OperatingSystem.IsWindows()) return;
+        if (OperatingSystem.IsWindows())
+            return;
         await InitAsync();
         var path = Path.Combine(Out, "replica-1", "replica.pem");
         File.SetUnixFileMode(path, OwnerOnly | UnixFileMode.GroupRead);
@@ -206,7 +296,9 @@ public sealed class KeysVerbTests : IDisposable
 
     private Task<ConsoleRun> InitAsync() => ConsoleRun.OfAsync("keys", "init", "--replicas", "4", "--out", Out);
 
-    private void AssertSameAsPublic(string folder, string name) => Assert.Equal(File.ReadAllText(Path.Combine(Out, name)), File.ReadAllText(Path.Combine(folder, name)));
+    private void AssertSameAsPublic(string folder, string name) =>
+        Assert.Equal(File.ReadAllText(Path.Combine(Out, name)), File.ReadAllText(Path.Combine(folder, name)));
 
-    private static Task<string> ReadAsync(string path) => File.ReadAllTextAsync(path, TestContext.Current.CancellationToken);
+    private static Task<string> ReadAsync(string path) =>
+        File.ReadAllTextAsync(path, TestContext.Current.CancellationToken);
 }

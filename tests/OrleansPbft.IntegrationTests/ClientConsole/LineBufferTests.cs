@@ -88,7 +88,8 @@ public sealed class LineBufferTests
     [Fact]
     public void Control_R_finds_the_newest_line_and_then_older_ones()
     {
-        foreach (var earlier in (string[])["put a 1", "get a", "put b 2"]) _history.Add(earlier);
+        foreach (var earlier in (string[])["put a 1", "get a", "put b 2"])
+            _history.Add(earlier);
         var line = Line();
 
         Type(line, "draft<^R>PUT");
@@ -110,9 +111,14 @@ public sealed class LineBufferTests
     [InlineData("draft<^R>nothing<Enter>", true, "draft")]
     [InlineData("draft<^R>b<Backspace>g<Enter>", true, "get a")]
     [InlineData("draft<^R>get<Left>X", false, "get Xa")]
-    public void A_search_ends_with_the_line_that_was_found_or_with_what_was_being_typed(string keys, bool isComplete, string text)
+    public void A_search_ends_with_the_line_that_was_found_or_with_what_was_being_typed(
+        string keys,
+        bool isComplete,
+        string text
+    )
     {
-        foreach (var earlier in (string[])["put b 1", "get a"]) _history.Add(earlier);
+        foreach (var earlier in (string[])["put b 1", "get a"])
+            _history.Add(earlier);
         var line = Line();
 
         Assert.Equal((isComplete ? LineState.Complete : LineState.Editing, text), (Type(line, keys), line.Text));
@@ -121,13 +127,14 @@ public sealed class LineBufferTests
     [Fact]
     public void The_history_keeps_the_newest_lines_and_none_twice_in_a_row()
     {
-        for (var i = 0; i < LineHistory.LinesMax + 10; i++) _history.Add($"line {i}");
-        _history.Add($"line {LineHistory.LinesMax + 9}");
+        for (var i = 0; i < LineHistory.MaxLines + 10; i++)
+            _history.Add($"line {i}");
+        _history.Add($"line {LineHistory.MaxLines + 9}");
         _history.Add("  ");
 
-        Assert.Equal(LineHistory.LinesMax, _history.Count);
+        Assert.Equal(LineHistory.MaxLines, _history.Count);
         Assert.Equal("line 10", _history[0]);
-        Assert.Equal($"line {LineHistory.LinesMax + 9}", _history[^1]);
+        Assert.Equal($"line {LineHistory.MaxLines + 9}", _history[^1]);
     }
 
     private static LineState Type(LineBuffer line, string keys)
@@ -143,24 +150,28 @@ public sealed class LineBufferTests
 
             var name = keys[(i + 1)..keys.IndexOf('>', i)];
             i += name.Length + 1;
-            state = name[0] == '^'
-                ? line.Press(new((char)(name[1] - '@'), Enum.Parse<ConsoleKey>(name[1..]), false, false, control: true))
-                : line.Press(new('\0', KeyOf(name), false, false, false));
+            state =
+                name[0] == '^'
+                    ? line.Press(
+                        new((char)(name[1] - '@'), Enum.Parse<ConsoleKey>(name[1..]), false, false, control: true)
+                    )
+                    : line.Press(new('\0', KeyOf(name), false, false, false));
         }
 
         return state;
     }
 
-    private static ConsoleKey KeyOf(string name) => name switch
-    {
-        "Left" or "Right" or "Up" or "Down" => Enum.Parse<ConsoleKey>(name + "Arrow"),
-        _ => Enum.Parse<ConsoleKey>(name),
-    };
+    private static ConsoleKey KeyOf(string name) =>
+        name switch
+        {
+            "Left" or "Right" or "Up" or "Down" => Enum.Parse<ConsoleKey>(name + "Arrow"),
+            _ => Enum.Parse<ConsoleKey>(name),
+        };
 
     private LineBuffer Line() => new(_history, static before =>
-    {
-        LineWords.Before(before, out var typed, out var start);
-        string[] words = ["a key", "censor:", "exit", "list", "push", "put"];
-        return new(start, [.. words.Where(word => word.StartsWith(typed, StringComparison.Ordinal))]);
-    });
+        {
+            LineWords.Before(before, out var typed, out var start);
+            string[] words = ["a key", "censor:", "exit", "list", "push", "put"];
+            return new(start, [.. words.Where(word => word.StartsWith(typed, StringComparison.Ordinal))]);
+        });
 }

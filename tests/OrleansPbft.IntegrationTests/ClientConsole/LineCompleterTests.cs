@@ -2,7 +2,9 @@ using OrleansPbft.ClientConsole.Prompt;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>What Tab offers at the prompt: the arguments that the verbs accept, and the names that this session has seen.</summary>
+/// <summary>
+/// What Tab offers at the prompt: the arguments that the verbs accept, and the names that this session has seen.
+/// </summary>
 public sealed class LineCompleterTests
 {
     private readonly ConsoleProgramFixture _console = new();
@@ -65,10 +67,18 @@ public sealed class LineCompleterTests
     {
         public ConsoleProgramFixture()
         {
-            var context = new Verbs.VerbContext(new(TextWriter.Null), new(TextReader.Null, TextWriter.Null, TextWriter.Null));
-            foreach (var key in (string[])["groups", "greeting", "two words"]) context.Seen.SeeKey(key);
+            var context = new Verbs.VerbContext(
+                new(TextWriter.Null),
+                new(TextReader.Null, TextWriter.Null, TextWriter.Null)
+            );
+            foreach (var key in (string[])["groups", "greeting", "two words"])
+                context.Seen.SeeKey(key);
             context.Seen.Replicas = 4;
-            context.Seen.Grains = [new("Account", [new("Balance", [], "", true), new("Deposit", [], "", false)], []), new("Lot", [new("Bid", [], "", false)], [])];
+            context.Seen.Grains =
+            [
+                new("Account", [new("Balance", [], "", true), new("Deposit", [], "", false)], []),
+                new("Lot", [new("Bid", [], "", false)], []),
+            ];
             Completer = new(ConsoleProgram.CreateRoot(context), CommandPrompt.Words);
         }
 

@@ -8,7 +8,10 @@ using static OrleansPbft.ClientConsole.Tests.StatusDocuments;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>The terminal shows text that silos, replicas and other clients wrote. It can neither control the terminal nor imitate a line of the console.</summary>
+/// <summary>
+/// The terminal shows text that silos, replicas and other clients wrote. It can neither control the terminal nor
+/// imitate a line of the console.
+/// </summary>
 public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
 {
     private readonly TestCluster _cluster;
@@ -47,7 +50,8 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [InlineData("incr lies/told")]
     [InlineData("delete lies/none")]
     [InlineData("submit AA==")]
-    public async Task No_verb_lets_a_lying_silo_control_the_terminal(string verb) => AssertHarmless(await RunAsync(verb));
+    public async Task No_verb_lets_a_lying_silo_control_the_terminal(string verb) =>
+        AssertHarmless(await RunAsync(verb));
 
     [Theory]
     [InlineData("status")]
@@ -77,7 +81,15 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     public async Task Watched_output_of_a_lying_silo_cannot_control_the_terminal(string verb)
     {
         using var stop = new CancellationTokenSource();
-        _cluster.Lies = new() { OnAsked = questions => { if (questions == 3) stop.Cancel(); } }; // the answers before this question have been shown
+        // The answers before this question have been shown.
+        _cluster.Lies = new()
+        {
+            OnAsked = questions =>
+            {
+                if (questions == 3)
+                    stop.Cancel();
+            },
+        };
 
         var run = await RunAsync(verb, stop);
 
@@ -118,7 +130,10 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
         await using var output = new StringWriter();
         var narrator = new Narrator(new(TextReader.Null, output, TextWriter.Null), isJson: false, pauses: false);
 
-        await narrator.ObserveAsync(Wording.Of(Status(Replica(0, 1, Lies.Text, Lies.Text) with { Fault = Lies.Text })), []);
+        await narrator.ObserveAsync(
+            Wording.Of(Status(Replica(0, 1, Lies.Text, Lies.Text) with { Fault = Lies.Text })),
+            []
+        );
 
         AssertHarmless(new(ExitCode.Done, output.ToString(), ""));
     }
@@ -129,7 +144,14 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
         var folder = Directory.CreateTempSubdirectory("orleanspbft-lies-");
         try
         {
-            using (var directory = JournalDirectory.Acquire(folder.FullName, new ClusterId(42), new(0), new() { SegmentBytes = 8 << 10, Owner = Lies.Text }))
+            using (
+                var directory = JournalDirectory.Acquire(
+                    folder.FullName,
+                    new ClusterId(42),
+                    new(0),
+                    new() { SegmentBytes = 8 << 10, Owner = Lies.Text }
+                )
+            )
             {
                 await using var journal = directory.Open().Journal;
             }
@@ -152,16 +174,26 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
         Assert.DoesNotContain($"\n{Lies.Forgery}", shown, StringComparison.Ordinal);
     }
 
-    private static IEnumerable<string?> TextsOf(JsonElement json) => json.ValueKind switch
-    {
-        JsonValueKind.Object => json.EnumerateObject().SelectMany(static member => TextsOf(member.Value)),
-        JsonValueKind.Array => json.EnumerateArray().SelectMany(TextsOf),
-        JsonValueKind.String => [json.GetString()],
-        _ => [],
-    };
+    private static IEnumerable<string?> TextsOf(JsonElement json) =>
+        json.ValueKind switch
+        {
+            JsonValueKind.Object => json.EnumerateObject().SelectMany(static member => TextsOf(member.Value)),
+            JsonValueKind.Array => json.EnumerateArray().SelectMany(TextsOf),
+            JsonValueKind.String => [json.GetString()],
+            _ => [],
+        };
 
-    private Task<ConsoleRun> RunAsync(string verb, CancellationTokenSource? stop = null) => ConsoleRun.OfAsync(
-        [.. verb.Split(' ').Select(static word => word == "LIE" ? Lies.Text : word), "--endpoint", _cluster.Address], TextReader.Null, isTerminal: true, stop: stop);
+    private Task<ConsoleRun> RunAsync(string verb, CancellationTokenSource? stop = null) =>
+        ConsoleRun.OfAsync(
+            [
+                .. verb.Split(' ').Select(static word => word == "LIE" ? Lies.Text : word),
+                "--endpoint",
+                _cluster.Address,
+            ],
+            TextReader.Null,
+            isTerminal: true,
+            stop: stop
+        );
 
     [GeneratedRegex(@"[\p{Cc}\p{Cf}\p{Zl}\p{Zp}-[\n\t]]")]
     private static partial Regex Steering();
@@ -178,8 +210,18 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
         public async ValueTask InitializeAsync()
         {
             await Cluster.InitializeAsync();
-            string[][] lines = [["fault", "3", "lie"], ["put", "lies/told", Lies.Text], ["put", "lies/\u202e", "x"], ["fault", "3", "heal"]];
-            foreach (var line in lines) Assert.Equal(ExitCode.Done, (await ConsoleRun.OfAsync([.. line, "--endpoint", Cluster.Address])).ExitCode);
+            string[][] lines =
+            [
+                ["fault", "3", "lie"],
+                ["put", "lies/told", Lies.Text],
+                ["put", "lies/\u202e", "x"],
+                ["fault", "3", "heal"],
+            ];
+            foreach (var line in lines)
+                Assert.Equal(
+                    ExitCode.Done,
+                    (await ConsoleRun.OfAsync([.. line, "--endpoint", Cluster.Address])).ExitCode
+                );
             Cluster.Lies = new();
         }
 

@@ -6,7 +6,10 @@ using static OrleansPbft.ClientConsole.Tests.StatusDocuments;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>Watching a page, here the status: redrawn in place on a terminal, elsewhere one page or document for each change. It survives outages.</summary>
+/// <summary>
+/// Watching a page, here the status: redrawn in place on a terminal, elsewhere one page or document for each change. It
+/// survives outages.
+/// </summary>
 public sealed class PageWatchTests : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
@@ -38,7 +41,12 @@ public sealed class PageWatchTests : IAsyncDisposable
         Assert.Equal(ExitCode.Done, await WatchAsync(Status(1), Status(1), Status(2)));
 
         var lines = _output.ToString().TrimEnd('\n').Split('\n');
-        Assert.Equal([1, 2], lines.Select(static line => JsonDocument.Parse(line).RootElement.GetProperty("replicas")[0].GetProperty("lastExecuted").GetInt64()));
+        Assert.Equal(
+            [1, 2],
+            lines.Select(static line =>
+                JsonDocument.Parse(line).RootElement.GetProperty("replicas")[0].GetProperty("lastExecuted").GetInt64()
+            )
+        );
     }
 
     [Fact]
@@ -49,7 +57,12 @@ public sealed class PageWatchTests : IAsyncDisposable
         _answers.Enqueue(static () => throw new PbftConnectionException("Nobody is there.", false));
         Assert.Equal(ExitCode.Done, await WatchAsync(Status(1)));
 
-        var lines = _output.ToString().TrimEnd('\n').Split('\n').Select(static line => JsonDocument.Parse(line).RootElement).ToArray();
+        var lines = _output
+            .ToString()
+            .TrimEnd('\n')
+            .Split('\n')
+            .Select(static line => JsonDocument.Parse(line).RootElement)
+            .ToArray();
         Assert.Equal(3, lines.Length);
         Assert.Equal("unreachable", lines[1].GetProperty("error").GetProperty("code").GetString());
         Assert.Equal("c", lines[2].GetProperty("clusterId").GetString());
@@ -117,19 +130,30 @@ public sealed class PageWatchTests : IAsyncDisposable
     /// <summary>Watches until all answers were given, and then stops.</summary>
     private async Task<int> WatchAsync(params StatusDocument[] answers)
     {
-        foreach (var answer in answers) _answers.Enqueue(() => answer);
+        foreach (var answer in answers)
+            _answers.Enqueue(() => answer);
         var watching = new PageWatch<StatusDocument>(
-            _ => Task.FromResult(_answers.Dequeue()()), now => StatusView.Describe(now, _io), now => StatusView.Parts(now, _io), _io, _isJson, Interval).RunAsync(_stop.Token);
+            _ => Task.FromResult(_answers.Dequeue()()),
+            now => StatusView.Describe(now, _io),
+            now => StatusView.Parts(now, _io),
+            _io,
+            _isJson,
+            Interval
+        ).RunAsync(_stop.Token);
         while (!watching.IsCompleted)
         {
             await Task.Yield();
-            if (_time.Armed == 0) continue; // it has not begun to wait, and may still take an answer
-            if (_answers.Count == 0) await _stop.CancelAsync();
-            else _time.Advance(Interval);
+            if (_time.Armed == 0)
+                continue; // it has not begun to wait, and may still take an answer
+            if (_answers.Count == 0)
+                await _stop.CancelAsync();
+            else
+                _time.Advance(Interval);
         }
 
         return (await watching.InTime()).ExitCode;
     }
 
-    private static StatusDocument Status(long executed) => StatusDocuments.Status(Replica(0, executed, "aa"), Replica(1, executed, "aa"));
+    private static StatusDocument Status(long executed) =>
+        StatusDocuments.Status(Replica(0, executed, "aa"), Replica(1, executed, "aa"));
 }

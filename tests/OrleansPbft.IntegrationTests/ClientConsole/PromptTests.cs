@@ -20,7 +20,7 @@ public sealed class PromptTests : IAsyncLifetime
 
         Assert.Equal(ExitCode.NotFound, run.ExitCode);
         Assert.Empty(run.Errors);
-        Assert.Contains("\"sequence\": 2", run.Output, StringComparison.Ordinal);
+        Assert.Contains("\"sequence\": 1", run.Output, StringComparison.Ordinal);
         Assert.Contains("\"code\": \"not-found\"", run.Output, StringComparison.Ordinal);
     }
 
@@ -39,9 +39,14 @@ public sealed class PromptTests : IAsyncLifetime
 
         Assert.Equal(ExitCode.Done, run.ExitCode);
         Assert.Equal(
-            ["a = 1", "a = 2", "a = 42"], // at 2, 3 and 4: only one session was opened, at 1
-            run.Output.Split('\n').Where(static line => line.StartsWith("a =", StringComparison.Ordinal)));
-        Assert.Contains("sequence 4,", run.Output, StringComparison.Ordinal);
+            ["a = 1", "a = 2", "a = 42"],
+            run.Output.Split('\n').Where(static line => line.StartsWith("a =", StringComparison.Ordinal))
+        );
+        var status = await Client.StatusDocument.FetchAsync(
+            new(_cluster.Address),
+            TestContext.Current.CancellationToken
+        );
+        Assert.Equal(1, status.Replicas.Max(static replica => replica.Sessions));
     }
 
     [Fact]
@@ -56,11 +61,18 @@ public sealed class PromptTests : IAsyncLifetime
     [Fact]
     public async Task The_error_for_an_unknown_key_suggests_a_similar_one()
     {
-        var run = await RunAsync(["--endpoint", _cluster.Address], "put greeting hello", "get greting", "delete greting");
+        var run = await RunAsync(
+            ["--endpoint", _cluster.Address],
+            "put greeting hello",
+            "get greting",
+            "delete greting"
+        );
 
         Assert.Equal(ExitCode.NotFound, run.ExitCode);
         Assert.Equal(
-            "There is no entry 'greting'. Did you mean 'greeting'?\nThere is no entry 'greting'. Did you mean 'greeting'?\n", run.Errors);
+            "There is no entry 'greting'. Did you mean 'greeting'?\nThere is no entry 'greting'. Did you mean 'greeting'?\n",
+            run.Errors
+        );
     }
 
     [Fact]
@@ -87,7 +99,8 @@ public sealed class PromptTests : IAsyncLifetime
                 await _cluster.StartAsync();
                 return "get a";
             },
-            () => Task.FromResult("put a c"));
+            () => Task.FromResult("put a c")
+        );
         var run = await ConsoleRun.OfAsync(["--endpoint", _cluster.Address, "--timeout", "5"], lines);
 
         Assert.Equal(ExitCode.Failure, run.ExitCode);
@@ -105,21 +118,39 @@ public sealed class PromptTests : IAsyncLifetime
         await using var session = new ConsoleSession(notices);
         var endpoint = new Uri(_cluster.Address);
         var forever = TimeSpan.FromHours(1);
-        var before = await session.ConnectAsync(ClusterTarget.Silo(endpoint), forever, TestContext.Current.CancellationToken).InTime();
-        await new OrleansPbft.Client.KeyValueClient(before).GetAsync("a", cancellationToken: TestContext.Current.CancellationToken).InTime();
-        Assert.Same(before, await session.ConnectAsync(ClusterTarget.Silo(endpoint), forever, TestContext.Current.CancellationToken).InTime());
+        var before = await session
+            .ConnectAsync(ClusterTarget.Silo(endpoint), forever, TestContext.Current.CancellationToken)
+            .InTime();
+        await new OrleansPbft.Client.KeyValueClient(before)
+            .GetAsync("a", cancellationToken: TestContext.Current.CancellationToken)
+            .InTime();
+        Assert.Same(
+            before,
+            await session
+                .ConnectAsync(ClusterTarget.Silo(endpoint), forever, TestContext.Current.CancellationToken)
+                .InTime()
+        );
 
         await _cluster.StopAsync();
         await _cluster.StartAsync();
-        await Task.Run(async () =>
-        {
-            while (session.IsConnected) await Task.Yield();
-        }, TestContext.Current.CancellationToken).InTime();
-        var after = await session.ConnectAsync(ClusterTarget.Silo(endpoint), forever, TestContext.Current.CancellationToken).InTime();
+        await Task.Run(
+                async () =>
+                {
+                    while (session.IsConnected)
+                        await Task.Yield();
+                },
+                TestContext.Current.CancellationToken
+            )
+            .InTime();
+        var after = await session
+            .ConnectAsync(ClusterTarget.Silo(endpoint), forever, TestContext.Current.CancellationToken)
+            .InTime();
 
         Assert.NotEqual(before.Cluster.Id, after.Cluster.Id);
         Assert.Contains(after.Cluster.Id.ToString(), notices.ToString(), StringComparison.Ordinal);
-        await new OrleansPbft.Client.KeyValueClient(after).GetAsync("a", cancellationToken: TestContext.Current.CancellationToken).InTime();
+        await new OrleansPbft.Client.KeyValueClient(after)
+            .GetAsync("a", cancellationToken: TestContext.Current.CancellationToken)
+            .InTime();
     }
 
     private static Task<ConsoleRun> RunAsync(string[] arguments, params string[] lines) =>

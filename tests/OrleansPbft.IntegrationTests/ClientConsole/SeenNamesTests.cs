@@ -6,10 +6,11 @@ public sealed class SeenNamesTests
     public void Each_key_is_kept_once_and_the_oldest_are_dropped()
     {
         var seen = new SeenNames();
-        for (var i = 0; i < SeenNames.KeysMax + 2; i++) seen.SeeKey($"k{i}");
+        for (var i = 0; i < SeenNames.MaxKeys + 2; i++)
+            seen.SeeKey($"k{i}");
         seen.SeeKey("k5");
 
-        Assert.Equal(SeenNames.KeysMax, seen.Keys.Count);
+        Assert.Equal(SeenNames.MaxKeys, seen.Keys.Count);
         Assert.DoesNotContain("k1", seen.Keys);
         Assert.Single(seen.Keys, "k5");
         seen.SeeKey("k1");

@@ -2,7 +2,9 @@ using OrleansPbft.ClientConsole.Tests.Support;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>Simulations from the command line: what they print, how they end, and that the printed command repeats a failure.</summary>
+/// <summary>
+/// Simulations from the command line: what they print, how they end, and that the printed command repeats a failure.
+/// </summary>
 public sealed class SimulateVerbTests
 {
     [Fact]
@@ -32,7 +34,18 @@ public sealed class SimulateVerbTests
     [Fact]
     public async Task Two_liars_of_four_make_a_sweep_fail_and_the_printed_command_repeats_it()
     {
-        var sweep = await ConsoleRun.OfAsync("simulate", "--seeds", "1..12", "--replicas", "4", "--byzantine", "2", "--shrink", "10", "--json");
+        var sweep = await ConsoleRun.OfAsync(
+            "simulate",
+            "--seeds",
+            "1..12",
+            "--replicas",
+            "4",
+            "--byzantine",
+            "2",
+            "--shrink",
+            "10",
+            "--json"
+        );
 
         Assert.Equal(ExitCode.Failure, sweep.ExitCode);
         Assert.InRange(sweep.Json.GetProperty("failed").GetInt32(), 1, 12);
@@ -49,22 +62,57 @@ public sealed class SimulateVerbTests
     public async Task The_number_of_jobs_does_not_change_the_result()
     {
         var one = await ConsoleRun.OfAsync("simulate", "--seeds", "1..8", "--byzantine", "0", "--jobs", "1", "--json");
-        var three = await ConsoleRun.OfAsync("simulate", "--seeds", "1..8", "--byzantine", "0", "--jobs", "3", "--json");
+        var three = await ConsoleRun.OfAsync(
+            "simulate",
+            "--seeds",
+            "1..8",
+            "--byzantine",
+            "0",
+            "--jobs",
+            "3",
+            "--json"
+        );
 
-        Assert.Equal(one.Json.GetProperty("occurrences").GetRawText(), three.Json.GetProperty("occurrences").GetRawText());
+        Assert.Equal(
+            one.Json.GetProperty("occurrences").GetRawText(),
+            three.Json.GetProperty("occurrences").GetRawText()
+        );
     }
 
     [Fact]
     public async Task A_trace_shows_only_the_lines_that_match_the_filters()
     {
-        var run = await ConsoleRun.OfAsync("simulate", "--seed", "3", "--replicas", "4", "--byzantine", "0", "--ops", "5", "--filter", "n1", "--filter", "PRE-PREPARE|committed");
+        var run = await ConsoleRun.OfAsync(
+            "simulate",
+            "--seed",
+            "3",
+            "--replicas",
+            "4",
+            "--byzantine",
+            "0",
+            "--ops",
+            "5",
+            "--filter",
+            "n1",
+            "--filter",
+            "PRE-PREPARE|committed"
+        );
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
-        var lines = run.Output.Split('\n').Where(static line => line.StartsWith("t=", StringComparison.Ordinal)).ToList();
+        var lines = run
+            .Output.Split('\n')
+            .Where(static line => line.StartsWith("t=", StringComparison.Ordinal))
+            .ToList();
         Assert.Contains(lines, static line => line.Contains("PRE-PREPARE v0 n1", StringComparison.Ordinal));
-        Assert.All(lines, static line => Assert.True(
-            line.Contains("n1", StringComparison.Ordinal) &&
-            (line.Contains("PRE-PREPARE", StringComparison.Ordinal) || line.Contains("committed", StringComparison.Ordinal))));
+        Assert.All(lines, static line =>
+            Assert.True(
+                line.Contains("n1", StringComparison.Ordinal)
+                    && (
+                        line.Contains("PRE-PREPARE", StringComparison.Ordinal)
+                        || line.Contains("committed", StringComparison.Ordinal)
+                    )
+            )
+        );
     }
 
     [Theory]

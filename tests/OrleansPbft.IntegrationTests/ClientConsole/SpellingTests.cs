@@ -17,7 +17,8 @@ public sealed class SpellingTests
         Assert.Equal(nearest, Spelling.Nearest(written, ["put", "list", "status", "simulate", "--endpoint"]));
 
     [Fact]
-    public void A_word_that_is_far_too_long_has_no_nearest_word() => Assert.Null(Spelling.Nearest(new('x', 1 << 20), ["put"]));
+    public void A_word_that_is_far_too_long_has_no_nearest_word() =>
+        Assert.Null(Spelling.Nearest(new('x', 1 << 20), ["put"]));
 
     [Theory]
     [InlineData("", "abc", 3)]

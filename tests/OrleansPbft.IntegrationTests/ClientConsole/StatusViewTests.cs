@@ -29,7 +29,9 @@ public sealed class StatusViewTests
     [Fact]
     public void Rows_are_not_wrapped_without_a_terminal()
     {
-        var lines = StatusView.Describe(Status(Replica(0, 5, new('a', 64)), Replica(1, 5, new('a', 64))), Elsewhere).Text.Split('\n');
+        var lines = StatusView
+            .Describe(Status(Replica(0, 5, new('a', 64)), Replica(1, 5, new('a', 64))), Elsewhere)
+            .Text.Split('\n');
 
         Assert.Equal(4, lines.Length); // the cluster, the headings, and two replicas
         Assert.All(lines[2..], static line => Assert.Matches(@"^ *[01].* Normal +0 +5 +0 +a{16} +0 +0 +0$", line));
@@ -40,7 +42,9 @@ public sealed class StatusViewTests
     {
         var replica = Replica(1, 1_000_000, new('a', 64)) with { Fault = "silent" };
 
-        var text = StatusView.Describe(Status(Replica(0, 1_000_000, new('a', 64)), replica), Terminal with { Width = static () => 80 }).Text;
+        var text = StatusView
+            .Describe(Status(Replica(0, 1_000_000, new('a', 64)), replica), Terminal with { Width = static () => 80 })
+            .Text;
 
         Assert.Matches(@"\n replica +state +view +executed +stable +state digest +pending\n", text);
         Assert.Matches(@"\n 1 +Normal, silent +0 +1000000 +0 +a{16} +0$", text);
@@ -49,22 +53,34 @@ public sealed class StatusViewTests
     [Fact]
     public void The_status_has_a_row_for_each_replica()
     {
-        var result = StatusView.Describe(Status(Replica(0, 5, "aa"), Replica(1, 4, "bb"), Replica(2, 5, "aa"), Replica(3, 0, "", "Silent")), Elsewhere);
+        var result = StatusView.Describe(
+            Status(Replica(0, 5, "aa"), Replica(1, 4, "bb"), Replica(2, 5, "aa"), Replica(3, 0, "", "Silent")),
+            Elsewhere
+        );
 
         Assert.Equal(ExitCode.Done, result.ExitCode);
         Assert.Contains("n = 4, f = 1, quorum = 3", result.Text, StringComparison.Ordinal);
         Assert.Contains("0 primary", result.Text, StringComparison.Ordinal);
-        Assert.Contains(result.Text.Split('\n'), static line => line.Contains('3') && line.Contains("Silent", StringComparison.Ordinal));
+        Assert.Contains(result.Text.Split('\n'), static line =>
+            line.Contains('3') && line.Contains("Silent", StringComparison.Ordinal)
+        );
         Assert.Equal(4, result.Json["replicas"]!.AsArray().Count);
     }
 
     [Fact]
     public void Replicas_with_different_states_after_the_same_operations_are_a_failure()
     {
-        var result = StatusView.Describe(Status(Replica(0, 5, "aa"), Replica(1, 5, "aa"), Replica(2, 5, "ab"), Replica(3, 4, "cc")), Elsewhere);
+        var result = StatusView.Describe(
+            Status(Replica(0, 5, "aa"), Replica(1, 5, "aa"), Replica(2, 5, "ab"), Replica(3, 4, "cc")),
+            Elsewhere
+        );
 
         Assert.Equal(ExitCode.Failure, result.ExitCode);
-        Assert.Contains("Replicas 0, 1, 2 have executed up to 5, but have different states.", result.Text, StringComparison.Ordinal);
+        Assert.Contains(
+            "Replicas 0, 1, 2 have executed up to 5, but have different states.",
+            result.Text,
+            StringComparison.Ordinal
+        );
         Assert.Equal("diverged", result.Json["error"]!["code"]!.GetValue<string>());
     }
 
@@ -82,7 +98,10 @@ public sealed class StatusViewTests
     [Fact]
     public void An_injected_fault_is_shown_beside_the_state_of_its_replica()
     {
-        var result = StatusView.Describe(Status(Replica(0, 5, "aa"), Replica(1, 5, "aa") with { Fault = "lie" }), Elsewhere);
+        var result = StatusView.Describe(
+            Status(Replica(0, 5, "aa"), Replica(1, 5, "aa") with { Fault = "lie" }),
+            Elsewhere
+        );
 
         Assert.Contains("Normal, lie", result.Text, StringComparison.Ordinal);
         Assert.Equal("lie", result.Json["replicas"]![1]!["fault"]!.GetValue<string>());

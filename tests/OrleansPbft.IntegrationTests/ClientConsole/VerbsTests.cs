@@ -3,7 +3,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>Each verb against a real cluster: its text, its JSON and its exit code. Each test has its own keys.</summary>
+/// <summary>
+/// Each verb against a real cluster: its text, its JSON and its exit code. Each test has its own keys.
+/// </summary>
 public sealed class VerbsTests(TestCluster cluster) : IClassFixture<TestCluster>
 {
     [Fact]
@@ -15,7 +17,10 @@ public sealed class VerbsTests(TestCluster cluster) : IClassFixture<TestCluster>
         Assert.All([put, get], static run =>
         {
             Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
-            Assert.Matches(@"^greeting = hello world\n  version \d+, sequence \d+, view 0, agreed by replicas [0-3](, [0-3])+(, by quorum read)?\n$", run.Output);
+            Assert.Matches(
+                @"^greeting = hello world\n  version \d+, sequence \d+, view 0, agreed by replicas [0-3](, [0-3])+(, by quorum read)?\n$",
+                run.Output
+            );
         });
     }
 
@@ -36,7 +41,11 @@ public sealed class VerbsTests(TestCluster cluster) : IClassFixture<TestCluster>
     public async Task A_binary_value_is_returned_unchanged()
     {
         byte[] bytes = [0xFF, 0x00, (byte)'\n', 0x80];
-        var put = await ConsoleRun.OfAsync(["put", "bytes", "-", "--endpoint", cluster.Address], TextReader.Null, bytes);
+        var put = await ConsoleRun.OfAsync(
+            ["put", "bytes", "-", "--endpoint", cluster.Address],
+            TextReader.Null,
+            bytes
+        );
 
         Assert.Equal(ExitCode.Done, put.ExitCode);
         Assert.Equal(System.Text.Encoding.Latin1.GetString(bytes), (await RunAsync("get", "bytes", "--raw")).Output);
@@ -55,7 +64,10 @@ public sealed class VerbsTests(TestCluster cluster) : IClassFixture<TestCluster>
     public async Task A_value_is_taken_literally(string value)
     {
         var key = $"literal/{value}";
-        Assert.Equal((ExitCode.Done, ""), await RunAsync("put", key, value) is var run ? (run.ExitCode, run.Errors) : default);
+        Assert.Equal(
+            (ExitCode.Done, ""),
+            await RunAsync("put", key, value) is var run ? (run.ExitCode, run.Errors) : default
+        );
         Assert.Equal(value, (await RunAsync("get", key, "--json")).Json.GetProperty("value").GetString());
     }
 
@@ -63,8 +75,14 @@ public sealed class VerbsTests(TestCluster cluster) : IClassFixture<TestCluster>
     public async Task A_missing_entry_exits_with_3()
     {
         Assert.Equal((ExitCode.NotFound, "There is no entry 'nothing'.\n"), Failed(await RunAsync("get", "nothing")));
-        Assert.Equal((ExitCode.NotFound, "There is no entry 'nothing'.\n"), Failed(await RunAsync("delete", "nothing")));
-        Assert.Equal("not-found", (await RunAsync("get", "nothing", "--json")).Json.GetProperty("error").GetProperty("code").GetString());
+        Assert.Equal(
+            (ExitCode.NotFound, "There is no entry 'nothing'.\n"),
+            Failed(await RunAsync("delete", "nothing"))
+        );
+        Assert.Equal(
+            "not-found",
+            (await RunAsync("get", "nothing", "--json")).Json.GetProperty("error").GetProperty("code").GetString()
+        );
     }
 
     [Fact]
@@ -72,8 +90,14 @@ public sealed class VerbsTests(TestCluster cluster) : IClassFixture<TestCluster>
     {
         var version = (await RunAsync("cas", "cas", "0", "first", "--json")).Json.GetProperty("version").GetInt64();
 
-        Assert.Equal((ExitCode.Conflict, $"'cas' has version {version}; nothing changed.\n"), Failed(await RunAsync("cas", "cas", "0", "second")));
-        Assert.Equal((ExitCode.Conflict, "There is no entry 'cas/none'; nothing changed.\n"), Failed(await RunAsync("cas", "cas/none", "7", "x")));
+        Assert.Equal(
+            (ExitCode.Conflict, $"'cas' has version {version}; nothing changed.\n"),
+            Failed(await RunAsync("cas", "cas", "0", "second"))
+        );
+        Assert.Equal(
+            (ExitCode.Conflict, "There is no entry 'cas/none'; nothing changed.\n"),
+            Failed(await RunAsync("cas", "cas/none", "7", "x"))
+        );
         var conflict = await RunAsync("put", "cas", "second", "--if-version", "0", "--json");
         Assert.Equal(ExitCode.Conflict, conflict.ExitCode);
         Assert.Equal(version, conflict.Json.GetProperty("error").GetProperty("version").GetInt64());
@@ -89,8 +113,14 @@ public sealed class VerbsTests(TestCluster cluster) : IClassFixture<TestCluster>
 
         await RunAsync("put", "n/text", "many");
         await RunAsync("put", "n/full", $"{long.MaxValue}");
-        Assert.Equal((ExitCode.Conflict, "'n/text' holds no decimal number of 64 bits; nothing changed.\n"), Failed(await RunAsync("incr", "n/text")));
-        Assert.Equal((ExitCode.Conflict, "The sum does not fit into 64 bits; 'n/full' did not change.\n"), Failed(await RunAsync("incr", "n/full")));
+        Assert.Equal(
+            (ExitCode.Conflict, "'n/text' holds no decimal number of 64 bits; nothing changed.\n"),
+            Failed(await RunAsync("incr", "n/text"))
+        );
+        Assert.Equal(
+            (ExitCode.Conflict, "The sum does not fit into 64 bits; 'n/full' did not change.\n"),
+            Failed(await RunAsync("incr", "n/full"))
+        );
     }
 
     [Fact]
@@ -99,21 +129,36 @@ public sealed class VerbsTests(TestCluster cluster) : IClassFixture<TestCluster>
         var version = (await RunAsync("put", "gone", "x", "--json")).Json.GetProperty("version").GetInt64();
 
         Assert.Equal(ExitCode.Conflict, (await RunAsync("delete", "gone", "--if-version", $"{version + 1}")).ExitCode);
-        Assert.StartsWith("gone is deleted\n", (await RunAsync("delete", "gone", "--if-version", $"{version}")).Output, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "gone is deleted\n",
+            (await RunAsync("delete", "gone", "--if-version", $"{version}")).Output,
+            StringComparison.Ordinal
+        );
         Assert.Equal(ExitCode.NotFound, (await RunAsync("get", "gone")).ExitCode);
     }
 
     [Fact]
     public async Task List_continues_after_the_given_key()
     {
-        foreach (var key in (string[])["list/a", "list/b", "list/c"]) await RunAsync("put", key, "x");
+        foreach (var key in (string[])["list/a", "list/b", "list/c"])
+            await RunAsync("put", key, "x");
 
         var first = await RunAsync("list", "list/", "--limit", "2");
-        Assert.Matches(@"^list/a = x  \(version \d+\)\nlist/b = x  \(version \d+\)\n  more: --after 'list/b'\n", first.Output);
+        Assert.Matches(
+            @"^list/a = x  \(version \d+\)\nlist/b = x  \(version \d+\)\n  more: --after 'list/b'\n",
+            first.Output
+        );
         var rest = (await RunAsync("list", "list/", "--after", "list/b", "--json")).Json;
-        Assert.Equal(["list/c"], rest.GetProperty("items").EnumerateArray().Select(static item => item.GetProperty("key").GetString()));
+        Assert.Equal(
+            ["list/c"],
+            rest.GetProperty("items").EnumerateArray().Select(static item => item.GetProperty("key").GetString())
+        );
         Assert.Equal(System.Text.Json.JsonValueKind.Null, rest.GetProperty("next").ValueKind);
-        Assert.StartsWith("There are no such entries.\n", (await RunAsync("list", "nothing/")).Output, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "There are no such entries.\n",
+            (await RunAsync("list", "nothing/")).Output,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -124,10 +169,18 @@ public sealed class VerbsTests(TestCluster cluster) : IClassFixture<TestCluster>
         try
         {
             await File.WriteAllBytesAsync(path, operation, TestContext.Current.CancellationToken);
-            foreach (var run in (ConsoleRun[])[await RunAsync("submit", Convert.ToBase64String(operation), "--json"), await RunAsync("submit", "--file", path, "--json")])
+            foreach (
+                var run in (ConsoleRun[])
+                    [
+                        await RunAsync("submit", Convert.ToBase64String(operation), "--json"),
+                        await RunAsync("submit", "--file", path, "--json"),
+                    ]
+            )
             {
                 Assert.Equal(ExitCode.Done, run.ExitCode);
-                Assert.True(KeyValueResult.TryRead(run.Json.GetProperty("result").GetBytesFromBase64(), out var result));
+                Assert.True(
+                    KeyValueResult.TryRead(run.Json.GetProperty("result").GetBytesFromBase64(), out var result)
+                );
                 Assert.Equal(KeyValueOutcome.Written, result.Outcome);
             }
         }
@@ -164,7 +217,8 @@ public sealed class VerbsTests(TestCluster cluster) : IClassFixture<TestCluster>
 
         Assert.Equal(
             ["quorum", "ordered", "quorum", "ordered"],
-            new[] { get, ordered, list, orderedList }.Select(static json => json.GetProperty("read").GetString()));
+            new[] { get, ordered, list, orderedList }.Select(static json => json.GetProperty("read").GetString())
+        );
         Assert.True(ordered.GetProperty("sequence").GetInt64() > get.GetProperty("sequence").GetInt64());
         Assert.EndsWith(", by quorum read\n", (await RunAsync("get", "read/a")).Output, StringComparison.Ordinal);
         Assert.EndsWith(", ordered\n", (await RunAsync("list", "read/", "--ordered")).Output, StringComparison.Ordinal);
@@ -193,5 +247,6 @@ public sealed class VerbsTests(TestCluster cluster) : IClassFixture<TestCluster>
         return (run.ExitCode, run.Errors);
     }
 
-    private Task<ConsoleRun> RunAsync(params string[] arguments) => ConsoleRun.OfAsync(["--endpoint", cluster.Address, .. arguments]);
+    private Task<ConsoleRun> RunAsync(params string[] arguments) =>
+        ConsoleRun.OfAsync(["--endpoint", cluster.Address, .. arguments]);
 }

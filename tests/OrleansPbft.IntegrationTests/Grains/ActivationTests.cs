@@ -23,7 +23,8 @@ public sealed class ActivationTests
         using var machine = new GatedMachine(metrics);
         var takenOver = 0;
 
-        for (var i = 0; i < 10; i++) machine.Tick();
+        for (var i = 0; i < 10; i++)
+            machine.Tick();
         var firstClaim = machine.TakeOver(static _ => { }, () => takenOver++);
         machine.Before = firstClaim;
         machine.Entered.Wait(TestContext.Current.CancellationToken); // the first activation is in its first step
@@ -49,8 +50,14 @@ public sealed class ActivationTests
         var proposed = new ConcurrentDictionary<(long View, long Sequence), ConcurrentDictionary<Digest, bool>>();
         silo.Peers.OnSent = (_, _, envelope) =>
         {
-            if (silo.Cluster.Opener.TryOpen(envelope.Bytes, out var input) != RejectReason.None || input.Kind != InputKind.PrePrepare) return;
-            proposed.GetOrAdd((input.PrePrepare.View.Number, input.PrePrepare.Sequence.Value), static _ => new()).TryAdd(input.PrePrepare.Digest, true);
+            if (
+                silo.Cluster.Opener.TryOpen(envelope.Bytes, out var input) != RejectReason.None
+                || input.Kind != InputKind.PrePrepare
+            )
+                return;
+            proposed
+                .GetOrAdd((input.PrePrepare.View.Number, input.PrePrepare.Sequence.Value), static _ => new())
+                .TryAdd(input.PrePrepare.Digest, true);
         };
         var client = silo.Connect();
 
@@ -74,12 +81,22 @@ public sealed class ActivationTests
     public async Task A_repeatedly_reactivated_replica_never_votes_for_two_digests()
     {
         await using var silo = await TestSilo.StartAsync(
-            configure: static options => options.Protocol = options.Protocol with { Authentication = AuthenticationMode.Signatures }); // votes that the test can read
+            // Votes that the test can read.
+            configure: static options =>
+            options.Protocol = options.Protocol with { Authentication = AuthenticationMode.Signatures }
+        );
         var votes = new ConcurrentDictionary<(VotePhase Phase, long Sequence), ConcurrentDictionary<Digest, bool>>();
         silo.Peers.OnSent = (from, _, envelope) =>
         {
-            if (from.Index != 2 || silo.Cluster.Opener.TryOpen(envelope.Bytes, out var input) != RejectReason.None || input.Kind != InputKind.Vote) return;
-            votes.GetOrAdd((input.Vote.Phase, input.Vote.Sequence.Value), static _ => new()).TryAdd(input.Vote.Digest, true);
+            if (
+                from.Index != 2
+                || silo.Cluster.Opener.TryOpen(envelope.Bytes, out var input) != RejectReason.None
+                || input.Kind != InputKind.Vote
+            )
+                return;
+            votes
+                .GetOrAdd((input.Vote.Phase, input.Vote.Sequence.Value), static _ => new())
+                .TryAdd(input.Vote.Digest, true);
         };
         silo.Peers.Silent = ReplicaSet.Empty.With(new(3)); // now replica 2 is needed for a quorum
         var client = silo.Connect();
@@ -103,8 +120,13 @@ public sealed class ActivationTests
     {
         var replicas = 0;
         await using var silo = await TestSilo.StartAsync(
-            services: services => services.AddSingleton(new ServiceRegistration("Fragile", _ => new FragileService(breaks: ++replicas == 4))), // only the last replica breaks
-            configure: static options => options.Service = "Fragile");
+            // Only the last replica breaks.
+            services: services =>
+                services.AddSingleton(
+                    new ServiceRegistration("Fragile", _ => new FragileService(breaks: ++replicas == 4))
+                ),
+            configure: static options => options.Service = "Fragile"
+        );
         var client = silo.Connect();
 
         var accepted = await client.SubmitAsync([FragileService.Breaking]);
@@ -119,7 +141,9 @@ public sealed class ActivationTests
         Assert.Equal("", halted.StateDigest);
     }
 
-    /// <summary>A machine whose first step waits for a gate. Every step records whether the first claim had ended.</summary>
+    /// <summary>
+    /// A machine whose first step waits for a gate. Every step records whether the first claim had ended.
+    /// </summary>
     private sealed class GatedMachine : MachineHost, IDisposable
     {
         public GatedMachine(ReplicaMetrics metrics)
@@ -128,9 +152,19 @@ public sealed class ActivationTests
             var options = new ProtocolOptions { Cluster = new(1) };
             using var keys = KeyPair.Create();
             var membership = new Membership([keys.PublicKey]);
-            var replicaKeys = new ReplicaKeys(new(membership.Id, new(0), keys), Sessions: null, Seals: null!); // this replica is never faulty
+            // This replica is never faulty.
+            var replicaKeys = new ReplicaKeys(new(membership.Id, new(0), keys), Sessions: null, Seals: null!);
             Rejects = new(metrics, 0);
-            Loop = new GatedLoop(this, MakeContext(options, new NullJournal(), replicaKeys, new EnvelopeOpener(membership, options, new(new())), new Nowhere()));
+            Loop = new GatedLoop(
+                this,
+                MakeContext(
+                    options,
+                    new NullJournal(),
+                    replicaKeys,
+                    new EnvelopeOpener(membership, options, new(new())),
+                    new Nowhere()
+                )
+            );
         }
 
         public ManualResetEventSlim Entered { get; } = new();
@@ -166,19 +200,13 @@ public sealed class ActivationTests
 
     private sealed class Nobody : ILoopObserver
     {
-        public void OnHalted(Exception reason)
-        {
-        }
+        public void OnHalted(Exception reason) { }
     }
 
     private sealed class Nowhere : IPeers
     {
-        public void Send(ReplicaId from, ReplicaId to, in Envelope envelope)
-        {
-        }
+        public void Send(ReplicaId from, ReplicaId to, in Envelope envelope) { }
 
-        public void Reply(ReplicaId from, ClientId to, in Envelope envelope)
-        {
-        }
+        public void Reply(ReplicaId from, ClientId to, in Envelope envelope) { }
     }
 }

@@ -16,13 +16,18 @@ public sealed class CallQueueTests
     private readonly Channel<Exception?> _told = Channel.CreateUnbounded<Exception?>();
     private readonly CallQueue<(int Number, int Bytes)> _queue;
 
-    public CallQueueTests() => _queue = new(Receive, static message => message.Bytes, failure => _told.Writer.TryWrite(failure), _time);
+    public CallQueueTests() =>
+        _queue = new(Receive, static message => message.Bytes, failure => _told.Writer.TryWrite(failure), _time);
 
     [Theory]
     [InlineData(600, 1, new[] { 256, 256, 88 })]
     [InlineData(5, MiB / 2, new[] { 2, 2, 1 })]
     [InlineData(2, 2 * MiB, new[] { 1, 1 })]
-    public async Task What_waits_for_a_call_to_return_leaves_in_order_with_at_most_256_messages_or_1_MiB_in_a_call(int count, int bytes, int[] sizes)
+    public async Task What_waits_for_a_call_to_return_leaves_in_order_with_at_most_256_messages_or_1_MiB_in_a_call(
+        int count,
+        int bytes,
+        int[] sizes
+    )
     {
         var batches = await PileUpAsync(count, bytes);
 
@@ -58,12 +63,16 @@ public sealed class CallQueueTests
         Assert.Null(await ToldAsync());
     }
 
-    /// <summary>Adds the messages from 1 on while a first call is unanswered. Then answers all calls, and returns what they brought.</summary>
+    /// <summary>
+    /// Adds the messages from 1 on while a first call is unanswered. Then answers all calls, and returns what they
+    /// brought.
+    /// </summary>
     private async Task<List<int[]>> PileUpAsync(int count, int bytes)
     {
         _queue.Add((0, 1));
         var call = await NextAsync();
-        for (var number = 1; number <= count; number++) _queue.Add((number, bytes));
+        for (var number = 1; number <= count; number++)
+            _queue.Add((number, bytes));
         var batches = new List<int[]>();
         while (call.Numbers[^1] != count)
         {

@@ -22,17 +22,34 @@ public sealed class DiagramTests
 
         var trace = await DrawnAsync(silo, id, static trace => IsWhole(trace));
 
-        Assert.Equal((1, peers, peers * peers, n * peers, n), (
-            CountOf(trace, "request"), CountOf(trace, "pre-prepare"), CountOf(trace, "prepare"), CountOf(trace, "commit"), CountOf(trace, "reply")));
+        Assert.Equal(
+            (1, peers, peers * peers, n * peers, n),
+            (
+                CountOf(trace, "request"),
+                CountOf(trace, "pre-prepare"),
+                CountOf(trace, "prepare"),
+                CountOf(trace, "commit"),
+                CountOf(trace, "reply")
+            )
+        );
         Assert.Equal(1 + peers + (peers * peers) + (n * peers) + n, trace.Messages.Length);
         Assert.All(trace.Messages, static message => Assert.Null(message.Mark));
         Assert.DoesNotContain(trace.Messages, static message => message.From == message.To);
-        Assert.Equal((n, (n - 1) / 3, 0L, 0, 1), (trace.Replicas, trace.Tolerated, trace.View, trace.Primary, trace.Requests));
+        Assert.Equal(
+            (n, (n - 1) / 3, 0L, 0, 1),
+            (trace.Replicas, trace.Tolerated, trace.View, trace.Primary, trace.Requests)
+        );
         Assert.Equal(8, trace.Digest?.Length);
         Assert.Equal(0, trace.Messages.Min(static message => message.SentUs ?? message.ArrivedUs));
-        Assert.All(trace.Messages.Where(IsBetweenReplicas), static message => Assert.True(message.ArrivedUs >= message.SentUs));
-        Assert.All(Enumerable.Range(0, n), replica => Assert.Equal(
-            ["pre-prepare", "prepare", "commit", "execute", "reply"], trace.Phases.Where(phase => phase.Replica == replica).Select(static phase => phase.Phase)));
+        Assert.All(trace.Messages.Where(IsBetweenReplicas), static message =>
+            Assert.True(message.ArrivedUs >= message.SentUs)
+        );
+        Assert.All(Enumerable.Range(0, n), replica =>
+            Assert.Equal(
+                ["pre-prepare", "prepare", "commit", "execute", "reply"],
+                trace.Phases.Where(phase => phase.Replica == replica).Select(static phase => phase.Phase)
+            )
+        );
         Assert.All(trace.Phases, phase => Assert.InRange(phase.EndedUs!.Value, phase.BeganUs, trace.DurationUs));
         var times = trace.Messages.Select(static one => one.SentUs ?? one.ArrivedUs).ToArray();
         Assert.Equal(times.Order(), times);
@@ -47,9 +64,19 @@ public sealed class DiagramTests
         await MakeFaultyAsync(silo, 3, fault);
         var id = await SubmitAsync(silo);
 
-        var trace = await DrawnAsync(silo, id, static trace => IsWhole(trace, without: 3) && MarkedFrom(trace, 3, TraceMessageDocument.Missing) == 7);
+        var trace = await DrawnAsync(silo, id, static trace =>
+            IsWhole(trace, without: 3) && MarkedFrom(trace, 3, TraceMessageDocument.Missing) == 7
+        );
 
-        Assert.Equal((3, 9, 12, 4), (CountOf(trace, "pre-prepare"), CountOf(trace, "prepare"), CountOf(trace, "commit"), CountOf(trace, "reply")));
+        Assert.Equal(
+            (3, 9, 12, 4),
+            (
+                CountOf(trace, "pre-prepare"),
+                CountOf(trace, "prepare"),
+                CountOf(trace, "commit"),
+                CountOf(trace, "reply")
+            )
+        );
         Assert.True(trace.Complete);
         Assert.All(trace.Messages.Where(static message => message.From == 3), message =>
         {
@@ -57,8 +84,15 @@ public sealed class DiagramTests
             Assert.Null(message.ArrivedUs);
             Assert.Equal(fault == "silent", message.SentUs is not null); // a silent replica still records it
         });
-        Assert.All(trace.Messages.Where(static message => IsBetweenReplicas(message) && message is { From: < 3, To: < 3 }), static message => Assert.NotNull(message.ArrivedUs));
-        Assert.Equal(7 + (fault == "crash" ? 6 : 0), silo.History.List(10).Items.Single(item => item.Id == id).Anomalies); // a crashed replica receives nothing either
+        Assert.All(
+            trace.Messages.Where(static message => IsBetweenReplicas(message) && message is { From: < 3, To: < 3 }),
+            static message => Assert.NotNull(message.ArrivedUs)
+        );
+        // A crashed replica receives nothing either.
+        Assert.Equal(
+            7 + (fault == "crash" ? 6 : 0),
+            silo.History.List(10).Items.Single(item => item.Id == id).Anomalies
+        );
     }
 
     [Fact]
@@ -68,13 +102,25 @@ public sealed class DiagramTests
         await MakeFaultyAsync(silo, 2, "lie");
         var id = await SubmitAsync(silo);
 
-        var trace = await DrawnAsync(silo, id, static trace => IsWhole(trace) && MarkedFrom(trace, 2, TraceMessageDocument.Lying) >= 4);
+        var trace = await DrawnAsync(silo, id, static trace =>
+            IsWhole(trace) && MarkedFrom(trace, 2, TraceMessageDocument.Lying) >= 4
+        );
 
-        Assert.All(trace.Messages.Where(static message => message.Mark == TraceMessageDocument.Lying), static message => Assert.Equal(2, message.From));
-        Assert.Contains(trace.Messages, static message => message is { Kind: "reply", From: 2, Mark: TraceMessageDocument.Lying });
-        Assert.Contains(trace.Messages, static message => message is { Kind: "prepare", From: 2, Mark: TraceMessageDocument.Lying });
-        Assert.Contains(silo.History.NewestEvents(100), static what => what is { Kind: "MadeFaulty", Replica: 2, Severity: EventDocument.Fault });
-        await TestSilo.Eventually(() => Task.FromResult(silo.History.NewestEvents(100).Any(static what => what is { Kind: "Accused", About: 2 })));
+        Assert.All(trace.Messages.Where(static message => message.Mark == TraceMessageDocument.Lying), static message =>
+            Assert.Equal(2, message.From)
+        );
+        Assert.Contains(trace.Messages, static message =>
+            message is { Kind: "reply", From: 2, Mark: TraceMessageDocument.Lying }
+        );
+        Assert.Contains(trace.Messages, static message =>
+            message is { Kind: "prepare", From: 2, Mark: TraceMessageDocument.Lying }
+        );
+        Assert.Contains(silo.History.NewestEvents(100), static what =>
+            what is { Kind: "MadeFaulty", Replica: 2, Severity: EventDocument.Fault }
+        );
+        await TestSilo.Eventually(() =>
+            Task.FromResult(silo.History.NewestEvents(100).Any(static what => what is { Kind: "Accused", About: 2 }))
+        );
     }
 
     [Fact]
@@ -93,42 +139,70 @@ public sealed class DiagramTests
     [Fact]
     public async Task A_view_change_and_the_request_that_it_delayed_are_drawn()
     {
-        await using var silo = await StartAsync(4, static options => options.Protocol = options.Protocol with { StatusInterval = TimeSpan.FromMilliseconds(250) });
+        await using var silo = await StartAsync(4, static options =>
+            options.Protocol = options.Protocol with { StatusInterval = TimeSpan.FromMilliseconds(250) }
+        );
         await SubmitAsync(silo);
         await MakeFaultyAsync(silo, 0, "silent");
         var client = silo.Connect(TimeSpan.FromMilliseconds(50));
         await client.SubmitAsync([0]); // waits for the view change
         var accepted = await client.SubmitAsync([1]);
 
-        var change = await DrawnAsync(silo, "v1", static trace => trace.Complete
+        var change = await DrawnAsync(silo, "v1", static trace =>
+            trace.Complete
             && trace.Messages.Count(static message => message is { Kind: "new-view", ArrivedUs: not null }) == 3
-            && trace.Messages.All(static message => message.From != 0 || message.Mark is not null));
-        var request = await DrawnAsync(silo, $"n{accepted.Reply.Sequence.Value}", static trace => trace.Complete && MarkedFrom(trace, 0, TraceMessageDocument.Missing) >= 3);
+            && trace.Messages.All(static message => message.From != 0 || message.Mark is not null)
+        );
+        var request = await DrawnAsync(silo, $"n{accepted.Reply.Sequence.Value}", static trace =>
+            trace.Complete && MarkedFrom(trace, 0, TraceMessageDocument.Missing) >= 3
+        );
 
         Assert.Equal((TraceDocument.ViewChangeKind, 1L, 1), (change.Kind, change.View, change.Primary));
-        Assert.All(change.Messages.Where(static message => message.Kind == "new-view"), static message => Assert.Equal(1, message.From));
+        Assert.All(change.Messages.Where(static message => message.Kind == "new-view"), static message =>
+            Assert.Equal(1, message.From)
+        );
         foreach (var kind in (string[])["suspect", "view-change"])
         {
-            Assert.True(change.Messages.Where(message => message.Kind == kind && message.ArrivedUs is not null).Select(static message => message.From).Distinct().Count() >= 2);
+            Assert.True(
+                change
+                    .Messages.Where(message => message.Kind == kind && message.ArrivedUs is not null)
+                    .Select(static message => message.From)
+                    .Distinct()
+                    .Count() >= 2
+            );
         }
 
-        Assert.All(change.Messages.Where(static message => message.From == 0), static message => Assert.Equal(TraceMessageDocument.Missing, message.Mark));
+        Assert.All(change.Messages.Where(static message => message.From == 0), static message =>
+            Assert.Equal(TraceMessageDocument.Missing, message.Mark)
+        );
         Assert.Contains(change.Phases, static phase => phase is { Phase: "change", EndedUs: not null });
-        Assert.Contains(change.Events, static what => what.Text.StartsWith("suspects view 0", StringComparison.Ordinal));
+        Assert.Contains(change.Events, static what =>
+            what.Text.StartsWith("suspects view 0", StringComparison.Ordinal)
+        );
         Assert.True(request.View >= 1);
         Assert.Contains(silo.History.List(100, TraceDocument.ViewChangeKind).Items, static item => item.Id == "v1");
-        Assert.Contains(silo.History.NewestEvents(1000), static what => what is { Kind: "ViewGivenUp", View: 0, Replica: 1 });
-        Assert.Contains(silo.History.NewestEvents(1000), static what => what is { Kind: "ViewEntered", View: 1, About: 1 });
+        Assert.Contains(silo.History.NewestEvents(1000), static what =>
+            what is { Kind: "ViewGivenUp", View: 0, Replica: 1 }
+        );
+        Assert.Contains(silo.History.NewestEvents(1000), static what =>
+            what is { Kind: "ViewEntered", View: 1, About: 1 }
+        );
     }
 
     [Fact]
     public async Task A_checkpoint_is_drawn()
     {
-        await using var silo = await StartAsync(4, static options => options.Protocol = options.Protocol with { CheckpointInterval = 2, LogWindow = 8 });
+        await using var silo = await StartAsync(4, static options =>
+            options.Protocol = options.Protocol with { CheckpointInterval = 2, LogWindow = 8 }
+        );
         await SubmitAsync(silo);
         await SubmitAsync(silo);
 
-        var trace = await DrawnAsync(silo, "c2", static trace => Arrived(trace) == 12 && trace.Phases.All(static phase => phase.EndedUs is not null) && trace.Phases.Length == 4);
+        var trace = await DrawnAsync(silo, "c2", static trace =>
+            Arrived(trace) == 12
+            && trace.Phases.All(static phase => phase.EndedUs is not null)
+            && trace.Phases.Length == 4
+        );
 
         Assert.Equal(12, CountOf(trace, "checkpoint"));
         Assert.All(trace.Messages, static message => Assert.Null(message.Mark));
@@ -144,16 +218,33 @@ public sealed class DiagramTests
         await DrawnAsync(silo, id, static trace => IsWhole(trace));
         var own = silo.History.TimelinesOf(new(2)).CopySlot(1)!;
 
-        var scope = new DiagramScope(new(4), ReplicaSet.Empty.With(new(2)), own.ExecutedAt + (10 * DiagramScope.GraceUs));
-        var trace = SlotDiagram.Draw(scope, 1, [null, null, own, null], (_, _) => default, static _ => []).ToDocument([]);
+        var scope = new DiagramScope(
+            new(4),
+            ReplicaSet.Empty.With(new(2)),
+            own.ExecutedAt + (10 * DiagramScope.GraceUs)
+        );
+        var trace = SlotDiagram
+            .Draw(scope, 1, [null, null, own, null], (_, _) => default, static _ => [])
+            .ToDocument([]);
 
         Assert.Equal([2], trace.Hosted);
         Assert.True(trace.Complete);
-        Assert.Equal((1, 2 + 3, 3 + 3, 1), (CountOf(trace, "pre-prepare"), CountOf(trace, "prepare"), CountOf(trace, "commit"), CountOf(trace, "reply")));
+        Assert.Equal(
+            (1, 2 + 3, 3 + 3, 1),
+            (
+                CountOf(trace, "pre-prepare"),
+                CountOf(trace, "prepare"),
+                CountOf(trace, "commit"),
+                CountOf(trace, "reply")
+            )
+        );
         Assert.All(trace.Messages.Where(IsBetweenReplicas), static message =>
         {
             Assert.Equal(TraceMessageDocument.Unseen, message.Mark);
-            Assert.Equal((message.From == 2, message.To == 2), (message.SentUs is not null, message.ArrivedUs is not null));
+            Assert.Equal(
+                (message.From == 2, message.To == 2),
+                (message.SentUs is not null, message.ArrivedUs is not null)
+            );
         });
     }
 
@@ -171,20 +262,29 @@ public sealed class DiagramTests
                 {
                     foreach (var item in silo.History.List(20).Items)
                     {
-                        if (silo.History.Find(item.Id) is not { } trace) continue;
+                        if (silo.History.Find(item.Id) is not { } trace)
+                            continue;
                         drawn++;
-                        var whole = trace.Messages.Where(static message => message is { SentUs: not null, ArrivedUs: not null });
+                        var whole = trace.Messages.Where(static message =>
+                            message is { SentUs: not null, ArrivedUs: not null }
+                        );
                         Assert.All(whole, static message => Assert.True(message.SentUs <= message.ArrivedUs));
-                        Assert.All(trace.Phases.Where(static phase => phase.EndedUs is not null), static phase => Assert.True(phase.BeganUs <= phase.EndedUs));
-                        Assert.All(trace.Messages, static message => Assert.NotEqual(TraceMessageDocument.Lying, message.Mark));
+                        Assert.All(trace.Phases.Where(static phase => phase.EndedUs is not null), static phase =>
+                            Assert.True(phase.BeganUs <= phase.EndedUs)
+                        );
+                        Assert.All(trace.Messages, static message =>
+                            Assert.NotEqual(TraceMessageDocument.Lying, message.Mark)
+                        );
                     }
 
                     silo.History.Measure();
                 }
             },
-            TestContext.Current.CancellationToken);
+            TestContext.Current.CancellationToken
+        );
 
-        for (var i = 0; i < 300; i++) await client.SubmitAsync([1]);
+        for (var i = 0; i < 300; i++)
+            await client.SubmitAsync([1]);
         await over.CancelAsync();
         await reading;
 
@@ -233,12 +333,13 @@ public sealed class DiagramTests
     }
 
     // Long intervals, so that nothing is sent again just because the machine is busy.
-    private static Task<TestSilo> StartAsync(int replicas, Action<PbftOptions>? configure = null) => TestSilo.StartAsync(replicas, options =>
-    {
-        options.FaultInjection.Enabled = true;
-        options.Protocol = options.Protocol with { StatusInterval = Long, HeartbeatInterval = Long };
-        configure?.Invoke(options);
-    });
+    private static Task<TestSilo> StartAsync(int replicas, Action<PbftOptions>? configure = null) =>
+        TestSilo.StartAsync(replicas, options =>
+        {
+            options.FaultInjection.Enabled = true;
+            options.Protocol = options.Protocol with { StatusInterval = Long, HeartbeatInterval = Long };
+            configure?.Invoke(options);
+        });
 
     /// <summary>Submits one request, and returns the id of its trace.</summary>
     private static async Task<string> SubmitAsync(TestSilo silo)
@@ -247,7 +348,8 @@ public sealed class DiagramTests
         return $"n{(await client.SubmitAsync([1])).Reply.Sequence.Value}";
     }
 
-    private static Task<FaultDocument> MakeFaultyAsync(TestSilo silo, int replica, string fault) => silo.Grains.GetGrain<IReplicaGrain>(replica).SetFault(fault);
+    private static Task<FaultDocument> MakeFaultyAsync(TestSilo silo, int replica, string fault) =>
+        silo.Grains.GetGrain<IReplicaGrain>(replica).SetFault(fault);
 
     /// <summary>Waits until the trace is drawn, and returns it.</summary>
     private static async Task<TraceDocument> DrawnAsync(TestSilo silo, string id, Predicate<TraceDocument> isDrawn)
@@ -257,21 +359,33 @@ public sealed class DiagramTests
         return trace!;
     }
 
-    /// <summary>Whether all messages between correct replicas arrived, and all of them answered. One replica may be faulty.</summary>
+    /// <summary>
+    /// Whether all messages between correct replicas arrived, and all of them answered. One replica may be faulty.
+    /// </summary>
     private static bool IsWhole(TraceDocument trace, int? without = null)
     {
         var n = trace.Replicas;
         return trace.Complete
             && trace.Messages.Count(IsBetweenReplicas) == (n - 1) + ((n - 1) * (n - 1)) + (n * (n - 1))
-            && trace.Messages.All(message => !IsBetweenReplicas(message) || message.From == without || message.To == without || message.ArrivedUs is not null)
-            && trace.Messages.Count(message => message.Kind == "reply" && (message.From == without || message.SentUs is not null)) == n;
+            && trace.Messages.All(message =>
+                !IsBetweenReplicas(message)
+                || message.From == without
+                || message.To == without
+                || message.ArrivedUs is not null
+            )
+            && trace.Messages.Count(message =>
+                message.Kind == "reply" && (message.From == without || message.SentUs is not null)
+            ) == n;
     }
 
     private static bool IsBetweenReplicas(TraceMessageDocument message) => message is { From: >= 0, To: >= 0 };
 
-    private static int Arrived(TraceDocument trace) => trace.Messages.Count(static message => IsBetweenReplicas(message) && message.ArrivedUs is not null);
+    private static int Arrived(TraceDocument trace) =>
+        trace.Messages.Count(static message => IsBetweenReplicas(message) && message.ArrivedUs is not null);
 
-    private static int CountOf(TraceDocument trace, string kind) => trace.Messages.Count(message => message.Kind == kind);
+    private static int CountOf(TraceDocument trace, string kind) =>
+        trace.Messages.Count(message => message.Kind == kind);
 
-    private static int MarkedFrom(TraceDocument trace, int from, string mark) => trace.Messages.Count(message => message.From == from && message.Mark == mark);
+    private static int MarkedFrom(TraceDocument trace, int from, string mark) =>
+        trace.Messages.Count(message => message.From == from && message.Mark == mark);
 }

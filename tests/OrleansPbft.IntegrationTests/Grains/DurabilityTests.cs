@@ -8,7 +8,9 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Grains.Tests;
 
-/// <summary>In a silo: everything acknowledged is there after a restart, and only one silo at a time can use a journal.</summary>
+/// <summary>
+/// In a silo: everything acknowledged is there after a restart, and only one silo at a time can use a journal.
+/// </summary>
 public sealed class DurabilityTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-durability-");
@@ -25,11 +27,18 @@ public sealed class DurabilityTests : IDisposable
         {
             await using var silo = await StartAsync();
             var before = await silo.Converge(silo.Cluster.Options.Cluster.All);
-            Assert.All(before, status => Assert.Equal((executed, start == 0 ? status.StateDigest : digest), (status.LastExecuted, status.StateDigest)));
+            Assert.All(before, status =>
+                Assert.Equal(
+                    (executed, start == 0 ? status.StateDigest : digest),
+                    (status.LastExecuted, status.StateDigest)
+                )
+            );
             Assert.True(start == 0 || cluster == silo.Cluster.Id);
 
             var client = silo.Connect();
-            for (var i = 0; i < 24; i++) Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([(byte)i])).Reply.Status); // up to a checkpoint, so the stop adds nothing
+            // Up to a checkpoint, so the stop adds nothing.
+            for (var i = 0; i < 24; i++)
+                Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([(byte)i])).Reply.Status);
             var after = await silo.Converge(silo.Cluster.Options.Cluster.All);
 
             (executed, digest, cluster) = (after[0].LastExecuted, after[0].StateDigest, silo.Cluster.Id);
@@ -62,7 +71,10 @@ public sealed class DurabilityTests : IDisposable
         await (await StartAsync()).DisposeAsync();
     }
 
-    /// <summary>A replica without its journal could contradict its own votes. It joins as a recovering replica, says so, and takes part again after more requests.</summary>
+    /// <summary>
+    /// A replica without its journal could contradict its own votes. It joins as a recovering replica, says so, and
+    /// takes part again after more requests.
+    /// </summary>
     [Trait("Category", "Long")]
     [Fact]
     public async Task A_replica_that_lost_its_journal_is_recovering_until_it_cannot_contradict_itself()
@@ -82,10 +94,13 @@ public sealed class DurabilityTests : IDisposable
             await TestSilo.Eventually(async () => (await silo.StatusOf(2)).SilentUpTo is not null);
             var recovering = await silo.StatusOf(2);
             Assert.Equal("Recovering", recovering.State);
-            Assert.All(await silo.Converge(silo.Cluster.Options.Cluster.All.Without(new(2))), static status => Assert.Equal(("Normal", null), (status.State, status.SilentUpTo)));
+            Assert.All(await silo.Converge(silo.Cluster.Options.Cluster.All.Without(new(2))), static status =>
+                Assert.Equal(("Normal", null), (status.State, status.SilentUpTo))
+            );
             bound = recovering.SilentUpTo!.Value;
             Assert.Equal(24, bound); // the checkpoint of the clean stop, plus L
-            if (start == 0) continue;
+            if (start == 0)
+                continue;
 
             var client = silo.Connect();
             await TestSilo.Eventually(async () =>
@@ -97,7 +112,10 @@ public sealed class DurabilityTests : IDisposable
         }
 
         await using var again = await StartAsync();
-        Assert.All(await again.Converge(again.Cluster.Options.Cluster.All), static status => Assert.Equal("Normal", status.State)); // and stays normal
+        // And stays normal.
+        Assert.All(await again.Converge(again.Cluster.Options.Cluster.All), static status =>
+            Assert.Equal("Normal", status.State)
+        );
     }
 
     /// <summary>If more than f journals are lost, acknowledged operations may be lost with them.</summary>
@@ -113,8 +131,17 @@ public sealed class DurabilityTests : IDisposable
         Directory.Delete(Path.Combine(_directory.FullName, "replica-2"), recursive: true);
         Directory.Delete(Path.Combine(_directory.FullName, "replica-3"), recursive: true);
 
-        Assert.Contains("The journals of r2, r3 are lost", (await Assert.ThrowsAsync<JournalLostException>(StartAsync)).Message, StringComparison.Ordinal);
-        Assert.Contains("The journals of r2, r3 are lost", (await Assert.ThrowsAsync<JournalLostException>(StartAsync)).Message, StringComparison.Ordinal); // and again
+        Assert.Contains(
+            "The journals of r2, r3 are lost",
+            (await Assert.ThrowsAsync<JournalLostException>(StartAsync)).Message,
+            StringComparison.Ordinal
+        );
+        // And again.
+        Assert.Contains(
+            "The journals of r2, r3 are lost",
+            (await Assert.ThrowsAsync<JournalLostException>(StartAsync)).Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -140,15 +167,21 @@ public sealed class DurabilityTests : IDisposable
         Assert.Equal((file, 4096L), (damage.File, damage.Offset));
     }
 
-    /// <summary>A replica whose disk is full says so and is silent. The others continue. Once there is room, it continues too, and nothing is lost.</summary>
+    /// <summary>
+    /// A replica whose disk is full says so and is silent. The others continue. Once there is room, it continues too,
+    /// and nothing is lost.
+    /// </summary>
     [Fact]
     public async Task A_replica_with_a_full_disk_is_silent_until_there_is_room()
     {
-        var disks = Enumerable.Range(0, 4).Select(i => new SimulatedStorage(Path.Combine(_directory.FullName, $"replica-{i}"))).ToArray();
+        var disks = Enumerable
+            .Range(0, 4)
+            .Select(i => new SimulatedStorage(Path.Combine(_directory.FullName, $"replica-{i}")))
+            .ToArray();
         await using var silo = await StartAsync(path => disks.Single(disk => disk.Name == path));
         var client = silo.Connect();
         await client.SubmitAsync([0]);
-        disks[2].BytesMax = 0;
+        disks[2].MaxBytes = 0;
         var large = new byte[200 << 10];
 
         await TestSilo.Eventually(async () =>
@@ -158,9 +191,10 @@ public sealed class DurabilityTests : IDisposable
         });
         var silent = await silo.StatusOf(2);
         Assert.Contains("has no room", silent.HaltedBecause, StringComparison.Ordinal);
-        for (var i = 0; i < 5; i++) Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([(byte)i])).Reply.Status);
+        for (var i = 0; i < 5; i++)
+            Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([(byte)i])).Reply.Status);
 
-        disks[2].BytesMax = long.MaxValue;
+        disks[2].MaxBytes = long.MaxValue;
         var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);
         Assert.Single(statuses.Select(static status => status.StateDigest).Distinct());
         Assert.All(statuses, static status => Assert.Null(status.HaltedBecause));
@@ -168,15 +202,18 @@ public sealed class DurabilityTests : IDisposable
 
     private Task<TestSilo> StartAsync() => StartAsync(media: null);
 
-    private Task<TestSilo> StartAsync(Func<string, IJournalStorage>? media) => TestSilo.StartAsync(
-        configure: options =>
-        {
-            options.Durability = Durability.Sync;
-            options.JournalDirectory = _directory.FullName;
-            options.Protocol = options.Protocol with { CheckpointInterval = 8, LogWindow = 16 };
-        },
-        services: services =>
-        {
-            if (media is not null) services.AddSingleton(media);
-        });
+    private Task<TestSilo> StartAsync(Func<string, IJournalStorage>? media) =>
+        TestSilo.StartAsync(
+            configure: options =>
+            {
+                options.Durability = Durability.Sync;
+                options.JournalDirectory = _directory.FullName;
+                options.Protocol = options.Protocol with { CheckpointInterval = 8, LogWindow = 16 };
+            },
+            services: services =>
+            {
+                if (media is not null)
+                    services.AddSingleton(media);
+            }
+        );
 }

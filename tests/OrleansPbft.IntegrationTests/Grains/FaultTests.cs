@@ -9,10 +9,20 @@ public sealed class FaultTests
     private const int Faulty = 2;
 
     public static TheoryData<string> Modes =>
-    [
-        "silent", "stuck", "wrong", "lie", "equivocate", "slow", "forge", "replay", "corrupt", "drop:0.5", "crash",
-        "censor:000000000000000000000000000000ff",
-    ];
+        [
+            "silent",
+            "stuck",
+            "wrong",
+            "lie",
+            "equivocate",
+            "slow",
+            "forge",
+            "replay",
+            "corrupt",
+            "drop:0.5",
+            "crash",
+            "censor:000000000000000000000000000000ff",
+        ];
 
     [Theory]
     [MemberData(nameof(Modes))]
@@ -24,12 +34,14 @@ public sealed class FaultTests
 
         var made = await silo.Grains.GetGrain<IReplicaGrain>(Faulty).SetFault(mode);
         Assert.Equal((Faulty, mode), (made.Replica, made.Mode));
-        for (byte i = 1; i <= 5; i++) Assert.Equal(i + 1, CountOf(await client.SubmitAsync([i])));
+        for (byte i = 1; i <= 5; i++)
+            Assert.Equal(i + 1, CountOf(await client.SubmitAsync([i])));
         Assert.Equal(mode, (await silo.StatusOf(Faulty)).Fault);
 
         var healed = await silo.Grains.GetGrain<IReplicaGrain>(Faulty).SetFault(null);
         Assert.Null(healed.Mode);
-        for (byte i = 6; i <= 10; i++) Assert.Equal(i + 1, CountOf(await client.SubmitAsync([i])));
+        for (byte i = 6; i <= 10; i++)
+            Assert.Equal(i + 1, CountOf(await client.SubmitAsync([i])));
         var all = await silo.Converge(silo.Cluster.Options.Cluster.All);
         Assert.Single(all.Select(static status => status.StateDigest).Distinct());
         Assert.All(all, static status => Assert.Null(status.Fault));
@@ -47,7 +59,8 @@ public sealed class FaultTests
         await using var silo = await StartAsync(replicas: 4);
         await silo.Grains.GetGrain<IReplicaGrain>(Faulty).SetFault(mode);
         var client = silo.Connect();
-        for (byte i = 0; i < 5; i++) await client.SubmitAsync([i]);
+        for (byte i = 0; i < 5; i++)
+            await client.SubmitAsync([i]);
 
         await TestSilo.Eventually(async () => (await silo.Grains.GetGrain<IReplicaGrain>(Faulty).GetFault()).Acts > 0);
         Assert.Equal(0, (await silo.Grains.GetGrain<IReplicaGrain>(1).GetFault()).Acts);
@@ -58,7 +71,8 @@ public sealed class FaultTests
     {
         await using var silo = await StartAsync(replicas: 4);
         var client = silo.Connect();
-        foreach (var id in (int[])[2, 3]) await silo.Grains.GetGrain<IReplicaGrain>(id).SetFault("silent");
+        foreach (var id in (int[])[2, 3])
+            await silo.Grains.GetGrain<IReplicaGrain>(id).SetFault("silent");
 
         var answer = client.SubmitAsync([1]);
         await TestSilo.Eventually(async () => (await silo.StatusOf(1)).InFlight > 0);
@@ -79,7 +93,8 @@ public sealed class FaultTests
 
         await crashed.SetFault("crash");
         var before = await silo.StatusOf(Faulty);
-        for (byte i = 0; i < 5; i++) await client.SubmitAsync([i]);
+        for (byte i = 0; i < 5; i++)
+            await client.SubmitAsync([i]);
 
         var during = await silo.StatusOf(Faulty);
         Assert.Equal((before.LastExecuted, before.StateDigest), (during.LastExecuted, during.StateDigest));
@@ -87,7 +102,11 @@ public sealed class FaultTests
 
         await crashed.SetFault(null);
         await client.SubmitAsync([5]);
-        Assert.Single((await silo.Converge(silo.Cluster.Options.Cluster.All)).Select(static status => status.StateDigest).Distinct());
+        Assert.Single(
+            (await silo.Converge(silo.Cluster.Options.Cluster.All))
+                .Select(static status => status.StateDigest)
+                .Distinct()
+        );
     }
 
     [Fact]
@@ -122,11 +141,16 @@ public sealed class FaultTests
         await using var silo = await StartAsync(replicas: 4);
         await silo.Grains.GetGrain<IReplicaGrain>(Faulty).SetFault("forge");
         var client = silo.Connect();
-        for (byte i = 0; i < 20; i++) await client.SubmitAsync([i]);
+        for (byte i = 0; i < 20; i++)
+            await client.SubmitAsync([i]);
 
         await TestSilo.Eventually(async () =>
-            (await silo.StatusOfAll()).Where(static status => status.Id != Faulty).Any(static status => status.Rejected.ContainsKey(nameof(RejectReason.Repeated))));
-        Assert.All(await silo.StatusOfAll(), static status => Assert.Equal(0, status.Accusations)); // no replica is blamed for forged messages
+            (await silo.StatusOfAll())
+                .Where(static status => status.Id != Faulty)
+                .Any(static status => status.Rejected.ContainsKey(nameof(RejectReason.Repeated)))
+        );
+        // No replica is blamed for forged messages.
+        Assert.All(await silo.StatusOfAll(), static status => Assert.Equal(0, status.Accusations));
     }
 
     [Fact]
@@ -134,7 +158,9 @@ public sealed class FaultTests
     {
         await using var silo = await StartAsync(replicas: 1);
 
-        var refusal = await Assert.ThrowsAsync<ArgumentException>(() => silo.Grains.GetGrain<IReplicaGrain>(0).SetFault("lei"));
+        var refusal = await Assert.ThrowsAsync<ArgumentException>(() =>
+            silo.Grains.GetGrain<IReplicaGrain>(0).SetFault("lei")
+        );
 
         Assert.Contains("Did you mean lie?", refusal.Message, StringComparison.Ordinal);
         Assert.Null((await silo.Grains.GetGrain<IReplicaGrain>(0).GetFault()).Mode);
@@ -145,17 +171,19 @@ public sealed class FaultTests
     {
         await using var silo = await TestSilo.StartAsync(replicas: 1);
 
-        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => silo.Grains.GetGrain<IReplicaGrain>(0).SetFault("lie"));
+        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() =>
+            silo.Grains.GetGrain<IReplicaGrain>(0).SetFault("lie")
+        );
 
         Assert.Contains("Pbft:FaultInjection:Enabled", refusal.Message, StringComparison.Ordinal);
         Assert.Null((await silo.StatusOf(0)).Fault);
     }
 
-    private static Task<TestSilo> StartAsync(int replicas) =>
-        TestSilo.StartAsync(replicas, static options =>
+    private static Task<TestSilo> StartAsync(int replicas) => TestSilo.StartAsync(replicas, static options =>
         {
             options.FaultInjection.Enabled = true;
-            options.Protocol = options.Protocol with { RequestTimeout = TimeSpan.FromSeconds(1) }; // above a slow replica's delay
+            // Above a slow replica's delay.
+            options.Protocol = options.Protocol with { RequestTimeout = TimeSpan.FromSeconds(1) };
         });
 
     /// <summary>How many operations the register has executed, this one included, as f + 1 replicas say.</summary>

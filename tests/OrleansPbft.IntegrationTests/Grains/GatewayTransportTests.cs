@@ -9,13 +9,18 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Grains.Tests;
 
-/// <summary>How an Orleans client goes on through another silo. Each time, it sends all that is in flight to all replicas.</summary>
+/// <summary>
+/// How an Orleans client goes on through another silo. Each time, it sends all that is in flight to all replicas.
+/// </summary>
 public sealed class GatewayTransportTests
 {
     [Theory]
     [InlineData(true, new[] { 220, 440, 880 })]
     [InlineData(false, new[] { 22, 44, 88 })]
-    public async Task Silos_that_are_silent_or_refuse_are_left_soon_and_then_less_and_less_often(bool isSilent, int[] waits)
+    public async Task Silos_that_are_silent_or_refuse_are_left_soon_and_then_less_and_less_often(
+        bool isSilent,
+        int[] waits
+    )
     {
         var (time, receiver) = (new ManualTime(), new Receiver());
         var grains = DispatchProxy.Create<IGrainFactory, BadSilos>();
@@ -33,7 +38,11 @@ public sealed class GatewayTransportTests
     }
 
     /// <summary>Stands for the grain factory, and for every gateway grain.</summary>
-    [System.Diagnostics.CodeAnalysis.SuppressMessage("Performance", "CA1852", Justification = "DispatchProxy derives from it.")]
+    [System.Diagnostics.CodeAnalysis.SuppressMessage(
+        "Performance",
+        "CA1852",
+        Justification = "DispatchProxy derives from it."
+    )]
     internal class BadSilos : DispatchProxy, IGatewayGrain
     {
         public bool IsSilent { get; set; }
@@ -43,7 +52,9 @@ public sealed class GatewayTransportTests
         public Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent) => Task.CompletedTask;
 
         public Task<ImmutableArray<ReadOnlyMemory<byte>>> Receive(UInt128 client, Guid listener) =>
-            IsSilent ? new TaskCompletionSource<ImmutableArray<ReadOnlyMemory<byte>>>().Task : throw new GatewayTooBusyException();
+            IsSilent
+                ? new TaskCompletionSource<ImmutableArray<ReadOnlyMemory<byte>>>().Task
+                : throw new GatewayTooBusyException();
 
         protected override object Invoke(MethodInfo? targetMethod, object?[]? args) => this;
     }

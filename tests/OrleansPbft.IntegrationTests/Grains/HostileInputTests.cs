@@ -20,7 +20,9 @@ public sealed class HostileInputTests
         {
             for (var replica = 0; replica < silo.Replicas; replica++)
             {
-                await silo.Grains.GetGrain<IReplicaGrain>(replica).Deliver(new(bytes, Envelope.FromClients, "not a trace"));
+                await silo
+                    .Grains.GetGrain<IReplicaGrain>(replica)
+                    .Deliver(new(bytes, Envelope.FromClients, "not a trace"));
                 await silo.Grains.GetGrain<IReplicaGrain>(replica).Deliver(new(bytes, origin: 2));
                 await silo.Grains.GetGrain<IReplicaGrain>(replica).Deliver(new(bytes, origin: int.MaxValue));
                 silo.Machines.Leader(replica).Deliver(new(bytes, origin: replica));
@@ -28,8 +30,12 @@ public sealed class HostileInputTests
         }
 
         var accepted = await client.SubmitAsync([2]);
-        await TestSilo.Eventually(async () => (await silo.StatusOf(1)).Rejected.Values.Sum() - before >= 3 * garbage.Length);
-        await TestSilo.Eventually(async () => (await silo.Grains.GetGrain<ILeaderGrain>(1).GetStatus()).Rejected >= garbage.Length);
+        await TestSilo.Eventually(async () =>
+            (await silo.StatusOf(1)).Rejected.Values.Sum() - before >= 3 * garbage.Length
+        );
+        await TestSilo.Eventually(async () =>
+            (await silo.Grains.GetGrain<ILeaderGrain>(1).GetStatus()).Rejected >= garbage.Length
+        );
         var status = await silo.StatusOf(1);
         Assert.Equal(ReplyStatus.Executed, accepted.Reply.Status);
         Assert.Equal(3 * garbage.Length, status.Rejected.Values.Sum() - before);
@@ -45,31 +51,45 @@ public sealed class HostileInputTests
         var client = silo.Connect();
         var first = await client.SubmitAsync([1]);
         var replayed = client.RequestOf(1).Envelope;
+        await silo.Converge(silo.Cluster.Options.Cluster.All); // a backup that is behind would not answer from its cache
 
         for (var i = 0; i < 1000; i++)
         {
-            for (var replica = 0; replica < silo.Replicas; replica++) client.SendTo(replica, replayed);
+            for (var replica = 0; replica < silo.Replicas; replica++)
+                client.SendTo(replica, replayed);
         }
 
         var second = await client.SubmitAsync([2]);
         Assert.Equal(first.Reply.Sequence.Next, second.Reply.Sequence);
         Assert.Equal(2, CountIn(second.Reply));
-        await TestSilo.Eventually(() => Task.FromResult(client.Received.Count(reply => reply.Request.Number == 1 && reply.Request.Session == client.Session) >= 4000));
+        await TestSilo.Eventually(() =>
+            Task.FromResult(
+                client.Received.Count(reply => reply.Request.Number == 1 && reply.Request.Session == client.Session)
+                    >= 4000
+            )
+        );
         Assert.All(
-            client.Received.Where(reply => reply.Request.Number == 1 && reply.Request.Session == client.Session),
-            reply => Assert.True(reply.Results.Span.SequenceEqual(first.Reply.Results.Span)));
-        await TestSilo.Eventually(async () => (await silo.StatusOfAll()).All(status => status.LastExecuted == second.Reply.Sequence.Value));
+            client.Received.Where(static reply => reply.Request.Number == 1 && reply.Status != ReplyStatus.NotPrimary),
+            reply => Assert.True(reply.Results.Span.SequenceEqual(first.Reply.Results.Span))
+        );
+        await TestSilo.Eventually(async () =>
+            (await silo.StatusOfAll()).All(status => status.LastExecuted == second.Reply.Sequence.Value)
+        );
     }
 
     [Fact]
     public async Task Requests_beyond_the_limit_are_refused_as_busy_and_executed_later()
     {
-        await using var silo = await TestSilo.StartAsync(configure: static options => options.Protocol = options.Protocol with { PendingMax = 2 });
+        await using var silo = await TestSilo.StartAsync(configure: static options =>
+            options.Protocol = options.Protocol with { MaxPendingRequests = 2 }
+        );
         var client = silo.Connect();
 
         silo.Peers.Silent = ReplicaSet.Empty.With(new(1)).With(new(2)).With(new(3)); // too many, so nothing is executed
         var answers = Enumerable.Range(0, 10).Select(i => client.SubmitAsync([(byte)i])).ToArray();
-        await TestSilo.Eventually(() => Task.FromResult(client.Received.Any(static reply => reply.Status == ReplyStatus.Busy)));
+        await TestSilo.Eventually(() =>
+            Task.FromResult(client.Received.Any(static reply => reply.Status == ReplyStatus.Busy))
+        );
         Assert.DoesNotContain(answers, static answer => answer.IsCompleted);
         silo.Peers.Silent = default;
         var accepted = await Task.WhenAll(answers);
@@ -106,7 +126,8 @@ public sealed class HostileInputTests
     {
         var random = new Random(46);
         yield return [];
-        for (var length = 1; length < valid.Length; length += 7) yield return valid[..length];
+        for (var length = 1; length < valid.Length; length += 7)
+            yield return valid[..length];
         yield return [.. valid, 0];
         var proven = valid.Length - EnvelopeEncoding.AuthenticatorBytes(4); // the MACs behind it decide nothing
         for (var i = 0; i < proven; i++)

@@ -9,10 +9,19 @@ public sealed class OrderingTests
 {
     public static TheoryData<int, int[]> SilentBackups()
     {
-        var cases = new TheoryData<int, int[]> { { 4, [1] }, { 4, [2] }, { 4, [3] }, { 5, [4] }, { 6, [1] }, { 10, [1, 5, 9] } };
+        var cases = new TheoryData<int, int[]>
+        {
+            { 4, [1] },
+            { 4, [2] },
+            { 4, [3] },
+            { 5, [4] },
+            { 6, [1] },
+            { 10, [1, 5, 9] },
+        };
         for (var a = 1; a < 7; a++)
         {
-            for (var b = a + 1; b < 7; b++) cases.Add(7, [a, b]);
+            for (var b = a + 1; b < 7; b++)
+                cases.Add(7, [a, b]);
         }
 
         return cases;
@@ -37,7 +46,10 @@ public sealed class OrderingTests
         Assert.True(accepted.Agreed.Count >= silo.Cluster.Options.Cluster.WeakQuorum);
     }
 
-    /// <summary>Nobody sends a proposal to its own replica again, and others may have prepared it. So it does not wait in the grain's queue, which peers can fill.</summary>
+    /// <summary>
+    /// Nobody sends a proposal to its own replica again, and others may have prepared it. So it does not wait in the
+    /// grain's queue, which peers can fill.
+    /// </summary>
     [Fact]
     public async Task A_leader_gives_its_proposals_to_its_own_replica_directly()
     {
@@ -57,14 +69,16 @@ public sealed class OrderingTests
     {
         await using var silo = await TestSilo.StartAsync(replicas);
         Assert.Equal(silo.Cluster.Options.Cluster.MaxFaulty, silent.Length);
-        foreach (var id in silent) silo.Peers.Silent = silo.Peers.Silent.With(new(id));
+        foreach (var id in silent)
+            silo.Peers.Silent = silo.Peers.Silent.With(new(id));
         var client = silo.Connect();
 
         for (var i = 0; i < 10; i++)
         {
             var accepted = await client.SubmitAsync([(byte)i]);
             Assert.Equal(ReplyStatus.Executed, accepted.Reply.Status);
-            foreach (var replica in accepted.Agreed) Assert.DoesNotContain(replica.Index, silent);
+            foreach (var replica in accepted.Agreed)
+                Assert.DoesNotContain(replica.Index, silent);
         }
 
         var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);
@@ -76,12 +90,14 @@ public sealed class OrderingTests
     [InlineData(AuthenticationMode.Signatures)]
     public async Task Many_clients_at_once_leave_equal_digests_on_all_replicas(AuthenticationMode mode)
     {
-        await using var silo = await TestSilo.StartAsync(
-            configure: options => options.Protocol = options.Protocol with { CheckpointInterval = 4, LogWindow = 8, Authentication = mode });
+        await using var silo = await TestSilo.StartAsync(configure: options =>
+            options.Protocol = options.Protocol with { CheckpointInterval = 4, LogWindow = 8, Authentication = mode }
+        );
         var clients = Enumerable.Range(0, 16).Select(_ => silo.Connect()).ToArray();
 
         var answers = new List<Task<AcceptedReply>>();
-        for (byte i = 0; i < 32; i++) answers.AddRange(clients.Select(client => client.SubmitAsync([i])));
+        for (byte i = 0; i < 32; i++)
+            answers.AddRange(clients.Select(client => client.SubmitAsync([i])));
         var accepted = await Task.WhenAll(answers);
 
         var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);

@@ -14,7 +14,8 @@ namespace OrleansPbft.Grains.Tests;
 [Trait("Category", "Long")]
 public sealed class RedisTests : IDisposable
 {
-    private const string Missing = "There is no redis-server here. Install it (Debian: apt-get install redis-server). CI sets PBFT_REQUIRE_REDIS=1 and needs one.";
+    private const string Missing =
+        "There is no redis-server here. Install it (Debian: apt-get install redis-server). CI sets PBFT_REQUIRE_REDIS=1 and needs one.";
 
     private readonly KeyPair[] _keys = [.. Enumerable.Range(0, 4).Select(static _ => KeyPair.Create())];
     private readonly int _port = FreePort();
@@ -33,7 +34,8 @@ public sealed class RedisTests : IDisposable
         }
         finally
         {
-            foreach (var host in hosts) await ((IAsyncDisposable)host).DisposeAsync();
+            foreach (var host in hosts)
+                await ((IAsyncDisposable)host).DisposeAsync();
             redis.Kill();
         }
     }
@@ -42,19 +44,25 @@ public sealed class RedisTests : IDisposable
     public async Task A_store_that_cannot_be_reached_is_reported()
     {
         var host = Build(0);
-        var refused = await Assert.ThrowsAsync<CannotJoinException>(() => host.StartAsync(TestContext.Current.CancellationToken));
+        var refused = await Assert.ThrowsAsync<CannotJoinException>(() =>
+            host.StartAsync(TestContext.Current.CancellationToken)
+        );
         Assert.Contains("The list of this cluster's silos cannot be read", refused.Message, StringComparison.Ordinal);
         await ((IAsyncDisposable)host).DisposeAsync();
     }
 
     public void Dispose()
     {
-        foreach (var key in _keys) key.Dispose();
+        foreach (var key in _keys)
+            key.Dispose();
     }
 
     private static async Task PutAsync(IHost host, string key) =>
-        await new KeyValueClient(host.Services.GetRequiredService<IGrainFactory>().GetPbftClient("caller"))
-            .PutAsync(key, "value"u8.ToArray(), cancellationToken: TestContext.Current.CancellationToken);
+        await new KeyValueClient(host.Services.GetRequiredService<IGrainFactory>().GetPbftClient("caller")).PutAsync(
+            key,
+            "value"u8.ToArray(),
+            cancellationToken: TestContext.Current.CancellationToken
+        );
 
     private IHost Build(int replica)
     {

@@ -46,9 +46,10 @@ public sealed class ReplyRouterTests
     public void A_listener_beyond_the_limit_replaces_the_oldest()
     {
         var router = new ReplyRouter();
-        var sinks = Enumerable.Range(0, ReplyRouter.SinksMax + 1).Select(static _ => new Sink()).ToArray();
+        var sinks = Enumerable.Range(0, ReplyRouter.MaxSinks + 1).Select(static _ => new Sink()).ToArray();
 
-        foreach (var sink in sinks) router.Register(Client(1), sink);
+        foreach (var sink in sinks)
+            router.Register(Client(1), sink);
         router.Route(Client(1), new(0), Reply);
 
         Assert.Empty(sinks[0].From);
@@ -59,7 +60,7 @@ public sealed class ReplyRouterTests
     public void A_client_beyond_the_limit_replaces_the_one_that_was_quiet_longest()
     {
         const int RoomInAStripe = 2;
-        var router = new ReplyRouter(clientsMax: 16 * RoomInAStripe);
+        var router = new ReplyRouter(maxClients: 16 * RoomInAStripe);
         var sinks = Enumerable.Range(0, 3).Select(static _ => new Sink()).ToArray();
 
         // All three are in one stripe, because their low bits are equal.

@@ -17,45 +17,82 @@ public sealed class RotationTests
     [Theory]
     [InlineData(AuthenticationMode.Macs)]
     [InlineData(AuthenticationMode.Signatures)]
-    public async Task A_busy_cluster_rotates_without_a_failed_call_a_repeated_execution_or_a_warning(AuthenticationMode mode)
+    public async Task A_busy_cluster_rotates_without_a_failed_call_a_repeated_execution_or_a_warning(
+        AuthenticationMode mode
+    )
     {
-        const int Views = 5; // more than a lap
+        const int Views = 5; // more than a lap, and longer than a client uses a session
+        var term = TimeSpan.FromSeconds(20);
+        var time = new SkippingTime();
         using var warnings = new Warnings();
-        await using var silo = await StartAsync(mode, warnings);
-        var counts = new ConcurrentBag<long>();
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
-        patience.CancelAfter(Long);
-
-        await Task.WhenAll(Enumerable.Range(0, 16).Select(async caller =>
-        {
-            var client = silo.Grains.GetPbftClient($"client {caller % 4}");
-            for (var view = 0L; view < Views;)
+        await using var silo = await TestSilo.StartAsync(
+            configure: options =>
             {
-                var outcome = await client.SubmitAsync([Operation], patience.Token);
-                counts.Add(BinaryPrimitives.ReadInt64LittleEndian(outcome.Results[0].Data.Span));
-                view = outcome.View.Number;
-            }
-        }));
+                options.ClientTimeout = Long;
+                options.Protocol = WithTerm(options.Protocol, term) with { Authentication = mode };
+            },
+            services: services => services.AddSingleton<ILoggerProvider>(warnings).AddSingleton<TimeProvider>(time)
+        );
+        var counts = new ConcurrentBag<long>();
+
+        var rotating = RotateAsync();
+        await Task.WhenAll([rotating, .. Enumerable.Range(0, 16).Select(CallAsync)]);
 
         // The service counts its operations. One that was executed twice leaves a gap, or raises the last count.
-        var last = await silo.Grains.GetPbftClient("last").SubmitAsync([Operation], patience.Token);
-        counts.Add(BinaryPrimitives.ReadInt64LittleEndian(last.Results[0].Data.Span));
+        await CountAsync("last");
         Assert.Equal(Enumerable.Range(1, counts.Count).Select(static count => (long)count), counts.Order());
-        Assert.Single((await silo.Converge(silo.Cluster.Options.Cluster.All)).Select(static status => status.StateDigest).Distinct());
+        Assert.Single(
+            (await silo.Converge(silo.Cluster.Options.Cluster.All))
+                .Select(static status => status.StateDigest)
+                .Distinct()
+        );
         Assert.Empty(warnings.Lines);
         Assert.Contains(silo.History.NewestEvents(1000), static what => what.Kind == "Rotated");
+
+        async Task CallAsync(int caller)
+        {
+            while (!rotating.IsCompleted)
+                await CountAsync($"client {caller % 4}");
+        }
+
+        async Task CountAsync(string client)
+        {
+            var outcome = await silo
+                .Grains.GetPbftClient(client)
+                .SubmitAsync([Operation], TestContext.Current.CancellationToken);
+            counts.Add(BinaryPrimitives.ReadInt64LittleEndian(outcome.Results[0].Data.Span));
+        }
+
+        // Skips each term in two steps, because a pause of a whole term would begin it again.
+        async Task RotateAsync()
+        {
+            for (var view = 0; view < Views; view++)
+            {
+                for (var step = 0; step < 2; step++)
+                {
+                    await AllMakeProgressAsync(silo, view);
+                    time.Skip(term * 0.55);
+                }
+            }
+
+            await AllMakeProgressAsync(silo, Views);
+        }
     }
 
     [Fact]
     public async Task A_censored_request_is_executed_after_the_term_of_the_censoring_primary()
     {
-        using var warnings = new Warnings();
-        await using var silo = await StartAsync(AuthenticationMode.Macs, warnings);
+        await using var silo = await TestSilo.StartAsync(configure: static options =>
+        {
+            options.FaultInjection.Enabled = true;
+            options.Protocol = WithTerm(options.Protocol, TimeSpan.FromMilliseconds(400));
+        });
         var (victim, other) = (silo.Connect(TimeSpan.FromMilliseconds(50)), silo.Connect());
         await silo.Grains.GetGrain<IReplicaGrain>(0).SetFault($"censor:{victim.Id}");
 
         var censored = victim.SubmitAsync([1]);
-        while (!censored.IsCompleted) await other.SubmitAsync([2]); // so the primary makes progress all the time
+        while (!censored.IsCompleted)
+            await other.SubmitAsync([2]); // so the primary makes progress all the time
 
         var reply = (await censored).Reply;
         Assert.Equal(ReplyStatus.Executed, reply.Status);
@@ -64,41 +101,70 @@ public sealed class RotationTests
     }
 
     /// <summary>Only the term can end a view here, however slow the machine is.</summary>
-    private static Task<TestSilo> StartAsync(AuthenticationMode mode, Warnings warnings) => TestSilo.StartAsync(
-        configure: options =>
+    private static ProtocolOptions WithTerm(ProtocolOptions options, TimeSpan term) =>
+        options with
         {
-            options.FaultInjection.Enabled = true;
-            options.Protocol = options.Protocol with
-            {
-                Authentication = mode,
-                PrimaryTerm = TimeSpan.FromMilliseconds(400),
-                RequestTimeout = Long,
-                SilenceTimeout = Long,
-                ViewChangeTimeout = Long,
-                ViewChangeTimeoutMax = Long,
-            };
-        },
-        services: services => services.AddSingleton<ILoggerProvider>(warnings));
+            PrimaryTerm = term,
+            RequestTimeout = Long,
+            SilenceTimeout = Long,
+            ViewChangeTimeout = Long,
+            MaxViewChangeTimeout = Long,
+        };
+
+    /// <summary>Waits until all replicas are in the view, and have executed new batches in it.</summary>
+    private static async Task AllMakeProgressAsync(TestSilo silo, long view)
+    {
+        await TestSilo.Eventually(async () =>
+            (await silo.StatusOfAll()).All(status => status.View >= view && status.State == "Normal")
+        );
+        var before = (await silo.StatusOfAll()).Max(static status => status.LastExecuted);
+        await TestSilo.Eventually(async () =>
+            (await silo.StatusOfAll()).All(status => status.LastExecuted > before + 20)
+        );
+    }
+
+    /// <summary>
+    /// The system's clock, which a test can move ahead. Terms can then be long compared with the delays of a slow
+    /// machine, so all replicas agree on when one ends.
+    /// </summary>
+    private sealed class SkippingTime : TimeProvider
+    {
+        private long _skippedTicks;
+
+        private TimeSpan Skipped => new(Interlocked.Read(ref _skippedTicks));
+
+        public void Skip(TimeSpan time) => Interlocked.Add(ref _skippedTicks, time.Ticks);
+
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Skipped;
+
+        public override long GetTimestamp() => base.GetTimestamp() + (long)(Skipped.TotalSeconds * TimestampFrequency);
+    }
 
     /// <summary>Keeps what this project logs at level Warning or above.</summary>
     private sealed class Warnings : ILoggerProvider, ILogger
     {
         public ConcurrentQueue<string> Lines { get; } = [];
 
-        public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("OrleansPbft", StringComparison.Ordinal) ? this : NullLogger.Instance;
+        public ILogger CreateLogger(string categoryName) =>
+            categoryName.StartsWith("OrleansPbft", StringComparison.Ordinal) ? this : NullLogger.Instance;
 
         public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        )
         {
-            if (IsEnabled(logLevel)) Lines.Enqueue(formatter(state, exception));
+            if (IsEnabled(logLevel))
+                Lines.Enqueue(formatter(state, exception));
         }
 
         public IDisposable? BeginScope<TState>(TState state)
             where TState : notnull => null;
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }

@@ -9,12 +9,20 @@ namespace OrleansPbft.Grains.Tests;
 /// <summary>Grains return types of the client library, which does not know Orleans.</summary>
 public sealed class SerializerTests : IDisposable
 {
-    private static readonly ImmutableArray<OperationResult> Results = [new(OperationStatus.Done, new byte[] { 1, 2 }), new(OperationStatus.Rejected, default)];
+    private static readonly ImmutableArray<OperationResult> Results =
+    [
+        new(OperationStatus.Done, new byte[] { 1, 2 }),
+        new(OperationStatus.Rejected, default),
+    ];
 
-    private static readonly BundleOutcome Outcome = new(Results, new(3), new(4), ReplicaSet.FirstN(2)) { Path = AnswerPath.Quorum };
+    private static readonly BundleOutcome Outcome = new(Results, new(3), new(4), ReplicaSet.FirstN(2))
+    {
+        Path = AnswerPath.Quorum,
+    };
 
-    private readonly ServiceProvider _services =
-        new ServiceCollection().AddSerializer(static serializers => serializers.AddAssembly(typeof(IReplicaGrain).Assembly)).BuildServiceProvider();
+    private readonly ServiceProvider _services = new ServiceCollection()
+        .AddSerializer(static serializers => serializers.AddAssembly(typeof(IReplicaGrain).Assembly))
+        .BuildServiceProvider();
 
     public void Dispose() => _services.Dispose();
 
@@ -41,7 +49,12 @@ public sealed class SerializerTests : IDisposable
             Fault = "lie",
             SilentUpTo = 13,
         };
-        var fault = new FaultDocument { Replica = 1, Mode = "lie", Acts = 2 };
+        var fault = new FaultDocument
+        {
+            Replica = 1,
+            Mode = "lie",
+            Acts = 2,
+        };
 
         Assert.Equivalent(status, Cross(status), strict: true);
         Assert.Equal(fault, Cross(fault));
@@ -52,7 +65,12 @@ public sealed class SerializerTests : IDisposable
     public void Inside_a_process_nothing_is_copied()
     {
         var copier = _services.GetRequiredService<DeepCopier>();
-        var fault = new FaultDocument { Replica = 1, Mode = "lie", Acts = 2 };
+        var fault = new FaultDocument
+        {
+            Replica = 1,
+            Mode = "lie",
+            Acts = 2,
+        };
         var failure = new PbftFaultyClusterException("faulty");
 
         Assert.Same(fault, copier.Copy(fault));
@@ -68,7 +86,8 @@ public sealed class SerializerTests : IDisposable
         Assert.Equal(Outcome with { Results = crossed.Results }, crossed);
         Assert.Equal(
             Outcome.Results.Select(static result => (result.Status, Convert.ToHexString(result.Data.Span))),
-            crossed.Results.Select(static result => (result.Status, Convert.ToHexString(result.Data.Span))));
+            crossed.Results.Select(static result => (result.Status, Convert.ToHexString(result.Data.Span)))
+        );
     }
 
     [Fact]
@@ -88,13 +107,21 @@ public sealed class SerializerTests : IDisposable
             new PbftRefusedException(429, "busy", "later"),
         ];
 
-        Assert.Empty(typeof(PbftException).Assembly.GetTypes().Where(static type => type.IsSubclassOf(typeof(PbftException))).Except(failures.Select(static one => one.GetType())));
+        Assert.Empty(
+            typeof(PbftException)
+                .Assembly.GetTypes()
+                .Where(static type => type.IsSubclassOf(typeof(PbftException)))
+                .Except(failures.Select(static one => one.GetType()))
+        );
         foreach (var failure in failures)
         {
             var crossed = Cross<Exception>(failure);
             Assert.Equal(failure.GetType(), crossed.GetType());
             Assert.Equal(failure.Message, crossed.Message);
-            var own = failure.GetType().GetProperties().Where(static property => property.DeclaringType!.IsAssignableTo(typeof(PbftException)));
+            var own = failure
+                .GetType()
+                .GetProperties()
+                .Where(static property => property.DeclaringType!.IsAssignableTo(typeof(PbftException)));
             Assert.All(own, property => Assert.Equal(property.GetValue(failure), property.GetValue(crossed)));
         }
     }

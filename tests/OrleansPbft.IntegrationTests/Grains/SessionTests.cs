@@ -4,7 +4,10 @@ using OrleansPbft.Grains.Tests.Support;
 
 namespace OrleansPbft.Grains.Tests;
 
-/// <summary>Mode Macs in a silo: which messages have a MAC, how keys are replaced under load, and that a client's MACs decide nothing.</summary>
+/// <summary>
+/// Mode Macs in a silo: which messages have a MAC, how keys are replaced under load, and that a client's MACs decide
+/// nothing.
+/// </summary>
 public sealed class SessionTests
 {
     [Fact]
@@ -28,29 +31,44 @@ public sealed class SessionTests
             await silo.Converge(silo.Cluster.Options.Cluster.All);
             return SealsOfVotes().SequenceEqual([(byte)SealType.Mac]);
         });
-        for (byte i = 0; i < 20; i++) await client.SubmitAsync([i]);
+        for (byte i = 0; i < 20; i++)
+            await client.SubmitAsync([i]);
 
         Assert.Equal([(byte)SealType.Mac], SealsOfVotes());
-        Assert.All(seals.Where(static seal => seal.Key.Kind == MessageKind.PrePrepare), static seal => Assert.Equal((byte)SealType.Signature, seal.Key.Seal));
+        Assert.All(seals.Where(static seal => seal.Key.Kind == MessageKind.PrePrepare), static seal =>
+            Assert.Equal((byte)SealType.Signature, seal.Key.Seal)
+        );
         var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);
         Assert.All(statuses, static status => Assert.Equal(0, status.Accusations));
 
         byte[] SealsOfVotes() =>
-            [.. seals.Keys.Where(static seal => seal.Kind is MessageKind.Prepare or MessageKind.Commit or MessageKind.Pack).Select(static seal => seal.Seal).Distinct()];
+            [
+                .. seals
+                    .Keys.Where(static seal =>
+                        seal.Kind is MessageKind.Prepare or MessageKind.Commit or MessageKind.Pack
+                    )
+                    .Select(static seal => seal.Seal)
+                    .Distinct(),
+            ];
     }
 
     [Fact]
     public async Task Session_keys_are_replaced_under_load_without_disturbing_requests()
     {
-        await using var silo = await TestSilo.StartAsync(configure: static options => options.SessionKeyLifetime = TimeSpan.FromSeconds(1));
+        await using var silo = await TestSilo.StartAsync(configure: static options =>
+            options.SessionKeyLifetime = TimeSpan.FromSeconds(1)
+        );
         var keys = 0;
         silo.Peers.OnSent = (_, _, envelope) =>
         {
-            if (envelope.Bytes.Span[1] == (byte)MessageKind.SessionKey) Interlocked.Increment(ref keys);
+            if (envelope.Bytes.Span[1] == (byte)MessageKind.SessionKey)
+                Interlocked.Increment(ref keys);
         };
         var client = silo.Connect();
 
-        while (Volatile.Read(ref keys) < 24) Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([1])).Reply.Status); // each replica replaces its keys twice
+        // Each replica replaces its keys twice.
+        while (Volatile.Read(ref keys) < 24)
+            Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([1])).Reply.Status);
 
         var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);
         Assert.Single(statuses.Select(static status => status.StateDigest).Distinct());
@@ -63,29 +81,42 @@ public sealed class SessionTests
     {
         await using var silo = await TestSilo.StartAsync();
         var (client, honest) = (silo.Connect(), silo.Connect());
-        for (var i = 0; i < 3; i++) await client.SubmitAsync([1]); // by now it shares session keys with all replicas
+        for (var i = 0; i < 3; i++)
+            await client.SubmitAsync([1]); // by now it shares session keys with all replicas
         var number = 100L;
 
         for (var subset = 0; subset < 16; subset++)
         {
             foreach (var isSignedWell in new[] { true, false })
             {
-                var envelope = client.Sealer.SealRequest(client.Session, (subset * 2) + (isSignedWell ? 0 : 1) - 96 + number, [new byte[] { 7 }]).Envelope.ToArray();
+                var envelope = client
+                    .Sealer.SealRequest(
+                        client.Session,
+                        (subset * 2) + (isSignedWell ? 0 : 1) - 96 + number,
+                        [new byte[] { 7 }]
+                    )
+                    .Envelope.ToArray();
                 var macs = envelope.Length - (4 * EnvelopeEncoding.MacBytes);
                 for (var i = 0; i < 4; i++)
                 {
-                    if ((subset >> i & 1) == 0) envelope[macs + (i * EnvelopeEncoding.MacBytes)] ^= 1;
+                    if ((subset >> i & 1) == 0)
+                        envelope[macs + (i * EnvelopeEncoding.MacBytes)] ^= 1;
                 }
 
-                if (!isSignedWell) envelope[macs - sizeof(long) - 2] ^= 1;
-                for (var replica = 0; replica < 4; replica++) client.SendTo(replica, envelope);
+                if (!isSignedWell)
+                    envelope[macs - sizeof(long) - 2] ^= 1;
+                for (var replica = 0; replica < 4; replica++)
+                    client.SendTo(replica, envelope);
             }
         }
 
-        for (byte i = 0; i < 10; i++) Assert.Equal(ReplyStatus.Executed, (await honest.SubmitAsync([i])).Reply.Status);
+        for (byte i = 0; i < 10; i++)
+            Assert.Equal(ReplyStatus.Executed, (await honest.SubmitAsync([i])).Reply.Status);
         var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);
         Assert.Single(statuses.Select(static status => status.StateDigest).Distinct());
         Assert.All(statuses, static status => Assert.Equal((0L, 0L), (status.View, status.Accusations)));
-        Assert.All(statuses, static status => Assert.Equal(16, status.Rejected.GetValueOrDefault(nameof(RejectReason.BadSignature))));
+        Assert.All(statuses, static status =>
+            Assert.Equal(16, status.Rejected.GetValueOrDefault(nameof(RejectReason.BadSignature)))
+        );
     }
 }

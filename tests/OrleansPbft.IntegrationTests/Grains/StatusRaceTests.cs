@@ -11,20 +11,28 @@ public sealed class StatusRaceTests
     [Fact]
     public async Task A_replica_reports_its_status_while_it_accuses_a_liar()
     {
-        await using var silo = await TestSilo.StartAsync(configure: static options => options.Protocol = options.Protocol with { Authentication = AuthenticationMode.Signatures });
-        var byzantine = silo.Cluster.SealerOf(new(0)); // the primary of view 0, which must not send a PREPARE in that view
+        await using var silo = await TestSilo.StartAsync(configure: static options =>
+            options.Protocol = options.Protocol with { Authentication = AuthenticationMode.Signatures }
+        );
+        // The primary of view 0, which must not send a PREPARE in that view.
+        var byzantine = silo.Cluster.SealerOf(new(0));
         var bytes = byzantine.Seal(new Vote(VotePhase.Prepare, new(0), new(1), default, new(0)));
         using var isOver = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
-        var lying = Task.Run(async () =>
-        {
-            while (!isOver.IsCancellationRequested)
+        var lying = Task.Run(
+            async () =>
             {
-                for (var i = 0; i < 200; i++) silo.Machines.Replica(1).Deliver(new(bytes, origin: 0));
-                await Task.Delay(1);
-            }
-        }, TestContext.Current.CancellationToken);
+                while (!isOver.IsCancellationRequested)
+                {
+                    for (var i = 0; i < 200; i++)
+                        silo.Machines.Replica(1).Deliver(new(bytes, origin: 0));
+                    await Task.Delay(1);
+                }
+            },
+            TestContext.Current.CancellationToken
+        );
 
-        for (var asked = 0; asked < Questions; asked++) await silo.StatusOf(1);
+        for (var asked = 0; asked < Questions; asked++)
+            await silo.StatusOf(1);
         await isOver.CancelAsync();
         await lying;
         var status = await silo.StatusOf(1);

@@ -11,7 +11,9 @@ namespace OrleansPbft.Grains.Tests;
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Naming", "CA1711", Justification = "It is one.")]
 public sealed class TelemetryTestCollection;
 
-/// <summary>DESIGN.md 12: a sampled request has one trace, written afterwards and joined by the context beside the signed bytes.</summary>
+/// <summary>
+/// A sampled request has one trace, written afterwards and joined by the context beside the signed bytes.
+/// </summary>
 [Collection(nameof(TelemetryTests))]
 public sealed class TelemetryTests
 {
@@ -20,7 +22,11 @@ public sealed class TelemetryTests
     [Fact]
     public async Task A_sampled_request_leaves_one_span_for_each_phase_at_each_replica()
     {
-        var client = new ActivityContext(ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded);
+        var client = new ActivityContext(
+            ActivityTraceId.CreateRandom(),
+            ActivitySpanId.CreateRandom(),
+            ActivityTraceFlags.Recorded
+        );
         var spans = new ConcurrentQueue<Activity>();
         using var listener = Listen(client.TraceId, spans);
         await using var silo = await TestSilo.StartAsync();
@@ -28,14 +34,22 @@ public sealed class TelemetryTests
 
         session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-01";
         var accepted = await session.SubmitAsync([1], [2]);
-        await TestSilo.Eventually(() => Task.FromResult(Phases.All(phase => spans.Count(span => span.OperationName == phase) == 4)));
+        await TestSilo.Eventually(() =>
+            Task.FromResult(Phases.All(phase => spans.Count(span => span.OperationName == phase) == 4))
+        );
 
         var order = Assert.Single(spans, static span => span.OperationName == "order");
         Assert.Equal(client.SpanId, order.ParentSpanId);
         Assert.Equal(0, order.GetTagItem("pbft.replica"));
         foreach (var phase in Phases)
         {
-            Assert.Equal([0, 1, 2, 3], spans.Where(span => span.OperationName == phase).Select(static span => (int)span.GetTagItem("pbft.replica")!).Order());
+            Assert.Equal(
+                [0, 1, 2, 3],
+                spans
+                    .Where(span => span.OperationName == phase)
+                    .Select(static span => (int)span.GetTagItem("pbft.replica")!)
+                    .Order()
+            );
         }
 
         // A replica that q COMMITs reach first need not be prepared any more.
@@ -55,7 +69,11 @@ public sealed class TelemetryTests
     [Fact]
     public async Task A_request_whose_trace_is_not_sampled_leaves_no_span()
     {
-        var client = new ActivityContext(ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom(), ActivityTraceFlags.None);
+        var client = new ActivityContext(
+            ActivityTraceId.CreateRandom(),
+            ActivitySpanId.CreateRandom(),
+            ActivityTraceFlags.None
+        );
         var spans = new ConcurrentQueue<Activity>();
         using var listener = Listen(client.TraceId, spans);
         await using var silo = await TestSilo.StartAsync();
@@ -75,7 +93,8 @@ public sealed class TelemetryTests
         using var listener = new ActivityListener
         {
             ShouldListenTo = static source => source.Name.StartsWith(PbftTelemetry.Name, StringComparison.Ordinal),
-            Sample = static (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllDataAndRecorded,
+            Sample = static (ref ActivityCreationOptions<ActivityContext> _) =>
+                ActivitySamplingResult.AllDataAndRecorded,
             ActivityStopped = spans.Enqueue,
         };
         await using var silo = await TestSilo.StartAsync();
@@ -85,7 +104,9 @@ public sealed class TelemetryTests
         ActivitySource.AddActivityListener(listener);
 
         var accepted = await session.SubmitAsync([1]);
-        await TestSilo.Eventually(() => Task.FromResult(spans.Count(static span => span.OperationName == "reply") == 4));
+        await TestSilo.Eventually(() =>
+            Task.FromResult(spans.Count(static span => span.OperationName == "reply") == 4)
+        );
 
         var order = Assert.Single(spans, static span => span.OperationName == "order");
         Assert.Equal(default, order.ParentSpanId);
@@ -103,7 +124,8 @@ public sealed class TelemetryTests
         var own = silo.Metrics.Meter;
         listener.InstrumentPublished = (instrument, self) =>
         {
-            if (ReferenceEquals(instrument.Meter, own)) self.EnableMeasurementEvents(instrument);
+            if (ReferenceEquals(instrument.Meter, own))
+                self.EnableMeasurementEvents(instrument);
         };
         listener.SetMeasurementEventCallback<long>((instrument, value, tags, _) => Note(instrument, value, tags));
         listener.SetMeasurementEventCallback<double>((instrument, _, tags, _) => Note(instrument, 1, tags));
@@ -139,7 +161,8 @@ public sealed class TelemetryTests
                     : ActivitySamplingResult.None,
             ActivityStopped = span =>
             {
-                if (span.TraceId == trace) spans.Enqueue(span);
+                if (span.TraceId == trace)
+                    spans.Enqueue(span);
             },
         };
         ActivitySource.AddActivityListener(listener);

@@ -9,7 +9,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>The trace context of a client's request. It is not signed, its size is limited, it is never trusted, and an older silo never receives it.</summary>
+/// <summary>
+/// The trace context of a client's request. It is not signed, its size is limited, it is never trusted, and an older
+/// silo never receives it.
+/// </summary>
 public sealed class ClientTraceTests
 {
     private const string Trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
@@ -21,9 +24,15 @@ public sealed class ClientTraceTests
         await using var transport = new WebSocketClusterTransport(port.Endpoint, port.Replicas.Cluster);
         await ConnectAsync(transport);
 
-        Assert.True(transport.Send(ReplicaSet.Empty.With(new(0)).With(new(2)), port.Sealer.SealSmall(1).Envelope, Trace));
-        Assert.True(transport.Send(ReplicaSet.Empty.With(new(1)), port.Sealer.SealSmall(2).Envelope, traceParent: null));
-        Assert.True(transport.Send(ReplicaSet.Empty.With(new(1)), port.Sealer.SealSmall(3).Envelope, "not a trace context"));
+        Assert.True(
+            transport.Send(ReplicaSet.Empty.With(new(0)).With(new(2)), port.Sealer.SealSmall(1).Envelope, Trace)
+        );
+        Assert.True(
+            transport.Send(ReplicaSet.Empty.With(new(1)), port.Sealer.SealSmall(2).Envelope, traceParent: null)
+        );
+        Assert.True(
+            transport.Send(ReplicaSet.Empty.With(new(1)), port.Sealer.SealSmall(3).Envelope, "not a trace context")
+        );
 
         await port.Counted.Reach("requests", 4);
         Assert.Equal([Trace, Trace, null, null], port.Node.Traces);

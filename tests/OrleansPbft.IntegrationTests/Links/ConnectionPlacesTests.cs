@@ -12,7 +12,7 @@ public sealed class ConnectionPlacesTests
     private readonly Dictionary<string, int> _named = [];
     private readonly ConnectionPlaces _places;
 
-    public ConnectionPlacesTests() => _places = new(Max, bytesMax: 8000, _time);
+    public ConnectionPlacesTests() => _places = new(Max, maxBytes: 8000, _time);
 
     [Fact]
     public void The_owner_with_the_most_places_loses_one()
@@ -37,7 +37,10 @@ public sealed class ConnectionPlacesTests
         Assert.Equal(["one1"], _gone);
     }
 
-    /// <summary>A working client never loses its place to a stranger. A new client does not displace another client that needs its place as much.</summary>
+    /// <summary>
+    /// A working client never loses its place to a stranger. A new client does not displace another client that needs
+    /// its place as much.
+    /// </summary>
     [Fact]
     public void A_stranger_cannot_displace_a_busy_client_with_a_proven_key()
     {
@@ -58,7 +61,8 @@ public sealed class ConnectionPlacesTests
     public void Strangers_displace_one_another_before_anybody_else()
     {
         Take("client", 1, isProven: true);
-        for (var i = 1; i < Max; i++) Take($"stranger {i} ", 1);
+        for (var i = 1; i < Max; i++)
+            Take($"stranger {i} ", 1);
         _time.Advance(ConnectionPlaces.BusyTime);
 
         Take("stranger 8 ", 1);
@@ -66,7 +70,9 @@ public sealed class ConnectionPlacesTests
         Assert.Equal(["stranger 1 0"], _gone);
     }
 
-    /// <summary>The memory is bounded for any number of connections. The owner that holds most of it loses a connection.</summary>
+    /// <summary>
+    /// The memory is bounded for any number of connections. The owner that holds most of it loses a connection.
+    /// </summary>
     [Theory]
     [InlineData(false, 1)]
     [InlineData(true, 8)]
@@ -75,7 +81,8 @@ public sealed class ConnectionPlacesTests
         var modest = Take("modest", 1, isProven)[0];
         var greedy = Take("greedy", 4, isProven);
         modest.Hold(300 * times);
-        foreach (var place in greedy) place.Hold(170 * times);
+        foreach (var place in greedy)
+            place.Hold(170 * times);
         Assert.Empty(_gone);
 
         greedy[2].Hold(200 * times);
@@ -110,7 +117,8 @@ public sealed class ConnectionPlacesTests
             place.Hold(1000); // no longer counts
         }
 
-        foreach (var place in Take("other", Max, isProven: true)) place.Hold(1000);
+        foreach (var place in Take("other", Max, isProven: true))
+            place.Hold(1000);
 
         Assert.Empty(_gone);
     }

@@ -5,7 +5,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>A client of a federation talks to each replica at its own silo, over TLS that only its key opens. It trusts no single replica.</summary>
+/// <summary>
+/// A client of a federation talks to each replica at its own silo, over TLS that only its key opens. It trusts no
+/// single replica.
+/// </summary>
 public sealed class FederationClientTests : IAsyncDisposable
 {
     private readonly LinkedCluster _cluster = new();
@@ -14,11 +17,15 @@ public sealed class FederationClientTests : IAsyncDisposable
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    /// <summary>A request goes only to the primary. The other replicas answer over connections that the client opened for their replies.</summary>
+    /// <summary>
+    /// A request goes only to the primary. The other replicas answer over connections that the client opened for their
+    /// replies.
+    /// </summary>
     [Fact]
     public async Task Every_replica_answers_over_its_own_connection()
     {
-        for (var i = 0; i < 4; i++) await StartAsync(i);
+        for (var i = 0; i < 4; i++)
+            await StartAsync(i);
         await using var connection = Connect();
         await using var client = connection.CreateClient(_keys);
 
@@ -34,7 +41,10 @@ public sealed class FederationClientTests : IAsyncDisposable
         }
     }
 
-    /// <summary>It does not matter if f silos are down or have a wrong key. With fewer than f + 1 good silos, the client says which are missing, and why.</summary>
+    /// <summary>
+    /// It does not matter if f silos are down or have a wrong key. With fewer than f + 1 good silos, the client says
+    /// which are missing, and why.
+    /// </summary>
     [Fact]
     public async Task A_client_does_not_use_a_silo_with_the_wrong_key()
     {
@@ -48,32 +58,49 @@ public sealed class FederationClientTests : IAsyncDisposable
         var outcome = await client.SubmitAsync("op"u8.ToArray(), Cancelled).InTime();
         await _ports[0].DisposeAsync();
         await using var patient = connection.CreateClient(_keys, new() { RequestTimeout = TimeSpan.FromSeconds(1) });
-        var failure = await Assert.ThrowsAsync<PbftConnectionException>(() => patient.SubmitAsync("op"u8.ToArray(), Cancelled).InTime());
+        var failure = await Assert.ThrowsAsync<PbftConnectionException>(() =>
+            patient.SubmitAsync("op"u8.ToArray(), Cancelled).InTime()
+        );
 
         Assert.Equal("{0,1}", outcome.Replicas.ToString());
         Assert.Contains("1 of 4 replicas can be reached, and 2 are needed", failure.Message, StringComparison.Ordinal);
-        Assert.Contains($"The certificate of replica 2 at {_cluster.Addresses[2]} has the key {other.PublicKey.Fingerprint}", failure.Message, StringComparison.Ordinal);
-        Assert.Contains($"replica 3 at {_cluster.Addresses[3]} cannot be reached", failure.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            $"The certificate of replica 2 at {_cluster.Addresses[2]} has the key {other.PublicKey.Fingerprint}",
+            failure.Message,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            $"replica 3 at {_cluster.Addresses[3]} cannot be reached",
+            failure.Message,
+            StringComparison.Ordinal
+        );
         Assert.Equal(0, _ports[2].Counted["connections"]);
     }
 
-    /// <summary>One replica may lie when it says that a client is not listed, and others may have yet to execute that it is. If q say so, it is true.</summary>
+    /// <summary>
+    /// One replica may lie when it says that a client is not listed, and others may have yet to execute that it is. If
+    /// q say so, it is true.
+    /// </summary>
     [Theory]
     [InlineData(2, true)]
     [InlineData(3, false)]
     public async Task A_client_believes_that_it_is_not_listed_when_a_quorum_says_so(int refusing, bool isServed)
     {
-        for (var i = 0; i < 4; i++) await StartAsync(i, access: i >= 4 - refusing ? ClientAccess.Listed([]) : null);
+        for (var i = 0; i < 4; i++)
+            await StartAsync(i, access: i >= 4 - refusing ? ClientAccess.Listed([]) : null);
         await using var connection = Connect();
         await using var client = connection.CreateClient(_keys);
-        foreach (var port in _ports) port.Node.Answers = false;
+        foreach (var port in _ports)
+            port.Node.Answers = false;
 
         var task = client.SubmitAsync("op"u8.ToArray(), Cancelled);
-        foreach (var port in _ports.TakeLast(refusing)) await port.Counted.Reach("envelopes.rejected/ClientNotAllowed", 1);
+        foreach (var port in _ports.TakeLast(refusing))
+            await port.Counted.Reach("envelopes.rejected/ClientNotAllowed", 1);
 
         if (isServed)
         {
-            foreach (var port in _ports) port.Node.Answers = true;
+            foreach (var port in _ports)
+                port.Node.Answers = true;
             Assert.Equal("done", System.Text.Encoding.UTF8.GetString((await task.InTime()).Result.Data.Span));
         }
         else
@@ -82,11 +109,15 @@ public sealed class FederationClientTests : IAsyncDisposable
         }
     }
 
-    /// <summary>A replica refused a client as not listed, but serves it now. Its old refusal must not be added to a later lie of another.</summary>
+    /// <summary>
+    /// A replica refused a client as not listed, but serves it now. Its old refusal must not be added to a later lie of
+    /// another.
+    /// </summary>
     [Fact]
     public async Task A_refusal_no_longer_counts_once_its_replica_has_served_the_client()
     {
-        for (var i = 0; i < 3; i++) await StartAsync(i, access: i == 2 ? ClientAccess.Listed([]) : null);
+        for (var i = 0; i < 3; i++)
+            await StartAsync(i, access: i == 2 ? ClientAccess.Listed([]) : null);
         await using var connection = Connect();
         await using var client = connection.CreateClient(_keys);
         await client.QueryAsync("get"u8.ToArray(), Cancelled).InTime();
@@ -99,10 +130,12 @@ public sealed class FederationClientTests : IAsyncDisposable
         }
 
         await StartAsync(3, access: ClientAccess.Listed([]));
-        foreach (var port in _ports) port.Node.Answers = false;
+        foreach (var port in _ports)
+            port.Node.Answers = false;
         var task = client.SubmitAsync("op"u8.ToArray(), Cancelled);
         await _ports[^1].Counted.Reach("envelopes.rejected/ClientNotAllowed", 1);
-        foreach (var port in _ports) port.Node.Answers = true;
+        foreach (var port in _ports)
+            port.Node.Answers = true;
 
         await task.InTime();
     }
@@ -113,11 +146,17 @@ public sealed class FederationClientTests : IAsyncDisposable
         await using var connection = Connect();
         using var other = KeyPair.Create();
 
-        Assert.Contains("a connection for each key", Assert.Throws<ArgumentException>(() => connection.CreateClient(other)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "a connection for each key",
+            Assert.Throws<ArgumentException>(() => connection.CreateClient(other)).Message,
+            StringComparison.Ordinal
+        );
     }
 
-    /// <summary>A faulty replica has every client's signed messages. If it repeats them over its own connection, it does not get the replies. Nor does a replica take
-    /// them for the client's own: it accepts less of what a peer forwards.</summary>
+    /// <summary>
+    /// A faulty replica has every client's signed messages. If it repeats them over its own connection, it does not get
+    /// the replies. Nor does a replica take them for the client's own: it accepts less of what a peer forwards.
+    /// </summary>
     [Theory]
     [InlineData(true, true)]
     [InlineData(true, false)]
@@ -128,8 +167,18 @@ public sealed class FederationClientTests : IAsyncDisposable
         var sealer = new ClientSealer(_cluster.Membership.Id, _keys, new(_cluster.Replicas.Options));
 
         using var thief = await LinkedSilo.DialAsync(
-            _cluster.IdentityOf(0), hasCertificate ? _cluster.IdentityOf(3).Certificate : null, query: "", subprotocol: LinkFrame.Subprotocol, path: LinkFrame.ClientPath);
-        await PortUnderTest.SendAsync(thief, PortUnderTest.Frame(isRequest ? sealer.SealSmall(7).Envelope : sealer.SealRead(7, ["get"u8.ToArray()]).Envelope));
+            _cluster.IdentityOf(0),
+            hasCertificate ? _cluster.IdentityOf(3).Certificate : null,
+            query: "",
+            subprotocol: LinkFrame.Subprotocol,
+            path: LinkFrame.ClientPath
+        );
+        await PortUnderTest.SendAsync(
+            thief,
+            PortUnderTest.Frame(
+                isRequest ? sealer.SealSmall(7).Envelope : sealer.SealRead(7, ["get"u8.ToArray()]).Envelope
+            )
+        );
         await _ports[0].Counted.Reach("envelopes.rejected/WrongSender", 1);
 
         Assert.Equal(0, _ports[0].Counted["requests"]);
@@ -138,7 +187,8 @@ public sealed class FederationClientTests : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var port in _ports) await port.DisposeAsync();
+        foreach (var port in _ports)
+            await port.DisposeAsync();
         _keys.Dispose();
         _cluster.Dispose();
     }
@@ -146,6 +196,14 @@ public sealed class FederationClientTests : IAsyncDisposable
     private async Task StartAsync(int replica, ClientAccess? access = null, KeyPair? keys = null) =>
         _ports.Add(await FederatedPort.StartAsync(_cluster, replica, access, keys));
 
-    private ClusterConnection Connect() => new(
-        new ClusterFile(_cluster.Membership.Replicas, _cluster.Addresses, SealedReplicas.Service, _cluster.Replicas.Options), _keys);
+    private ClusterConnection Connect() =>
+        new(
+            new ClusterFile(
+                _cluster.Membership.Replicas,
+                _cluster.Addresses,
+                SealedReplicas.Service,
+                _cluster.Replicas.Options
+            ),
+            _keys
+        );
 }

@@ -11,29 +11,36 @@ public sealed class FloodTests
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
-    /// <summary>All connections share one budget for rejected envelopes: one second's worth at once, then the permitted rate.</summary>
+    /// <summary>
+    /// All connections share one budget for rejected envelopes: one second's worth at once, then the permitted rate.
+    /// </summary>
     [Fact]
     public void Rejected_envelopes_beyond_the_permitted_rate_cause_a_wait()
     {
         var time = new ManualTime();
         var budget = new RejectBudget(perSecond: 100, time);
 
-        for (var i = 0; i < 100; i++) Assert.Equal(TimeSpan.Zero, budget.Charge());
+        for (var i = 0; i < 100; i++)
+            Assert.Equal(TimeSpan.Zero, budget.Charge());
         Assert.Equal(Second / 100, budget.Charge());
         Assert.Equal(2 * Second / 100, budget.Charge());
         time.Advance(Second / 2);
         Assert.Equal(TimeSpan.Zero, budget.Charge());
         time.Advance(TimeSpan.FromHours(1));
-        for (var i = 0; i < 100; i++) Assert.Equal(TimeSpan.Zero, budget.Charge());
+        for (var i = 0; i < 100; i++)
+            Assert.Equal(TimeSpan.Zero, budget.Charge());
         Assert.NotEqual(TimeSpan.Zero, budget.Charge());
     }
 
-    /// <summary>After too many refusals, the requests of a client are ignored until it has waited. Other clients are not affected.</summary>
+    /// <summary>
+    /// After too many refusals, the requests of a client are ignored until it has waited. Other clients are not
+    /// affected.
+    /// </summary>
     [Fact]
     public void A_client_that_is_refused_too_often_is_held_back()
     {
         var time = new ManualTime();
-        var pace = new ClientPace(refusalsPerSecond: 10, clientsMax: 4, time);
+        var pace = new ClientPace(refusalsPerSecond: 10, maxClients: 4, time);
         ClientId greedy = new(1);
 
         for (var i = 0; i < 10; i++)
@@ -54,16 +61,19 @@ public sealed class FloodTests
     public void The_memory_for_clients_is_bounded()
     {
         var time = new ManualTime();
-        var pace = new ClientPace(refusalsPerSecond: 1, clientsMax: 4, time);
-        for (var i = 0; i < 3; i++) pace.Charge(new(1));
-        for (var client = 2; client <= 4; client++) pace.Charge(new((UInt128)client));
+        var pace = new ClientPace(refusalsPerSecond: 1, maxClients: 4, time);
+        for (var i = 0; i < 3; i++)
+            pace.Charge(new(1));
+        for (var client = 2; client <= 4; client++)
+            pace.Charge(new((UInt128)client));
 
         pace.Charge(new(5));
         Assert.True(pace.IsHeldBack(new(1)));
 
         for (var client = 100; client < 1000; client++)
         {
-            for (var i = 0; i < 3; i++) pace.Charge(new((UInt128)client));
+            for (var i = 0; i < 3; i++)
+                pace.Charge(new((UInt128)client));
         }
 
         Assert.False(pace.IsHeldBack(new(1))); // forgotten too: there is no room for a thousand that must wait
@@ -74,7 +84,8 @@ public sealed class FloodTests
     public void A_repeated_signature_is_recognised()
     {
         var pace = new ClientPace(1, 1, new ManualTime());
-        byte[] one = [.. Enumerable.Range(1, 64).Select(static i => (byte)i)], other = [.. Enumerable.Range(9, 64).Select(static i => (byte)i)];
+        byte[] one = [.. Enumerable.Range(1, 64).Select(static i => (byte)i)],
+            other = [.. Enumerable.Range(9, 64).Select(static i => (byte)i)];
 
         Assert.False(pace.IsRepeated(one));
         Assert.False(pace.IsRepeated(other));
@@ -83,13 +94,17 @@ public sealed class FloodTests
         Assert.False(pace.IsRepeated([]));
     }
 
-    /// <summary>If too many connections from an address had to be ended, its next one waits. Others do not. The memory for addresses is bounded.</summary>
+    /// <summary>
+    /// If too many connections from an address had to be ended, its next one waits. Others do not. The memory for
+    /// addresses is bounded.
+    /// </summary>
     [Fact]
     public void An_address_that_was_disconnected_too_often_has_to_wait()
     {
         var time = new ManualTime();
         var pace = new AddressPace(perSecond: 10, time);
-        IPAddress bad = new([10, 0, 0, 1]), good = new([10, 0, 0, 2]);
+        IPAddress bad = new([10, 0, 0, 1]),
+            good = new([10, 0, 0, 2]);
 
         for (var i = 0; i < 10; i++)
         {
@@ -103,11 +118,14 @@ public sealed class FloodTests
         time.Advance(Second / 10);
         Assert.Equal(TimeSpan.Zero, pace.WaitOf(bad));
 
-        for (var i = 0; i < 1000; i++) pace.Charge(bad);
-        Assert.Equal(KeyedRateLimit<object>.DebtMax, pace.WaitOf(bad));
-        for (var i = 0; i < AddressPace.AddressesMax; i++) pace.Charge(0x0B00_0000 + i);
-        Assert.Equal(KeyedRateLimit<object>.DebtMax, pace.WaitOf(bad)); // those that need not wait are forgotten first
-        for (var i = 0; i < 20 * AddressPace.AddressesMax; i++) pace.Charge(0x0C00_0000 + (i / 20));
+        for (var i = 0; i < 1000; i++)
+            pace.Charge(bad);
+        Assert.Equal(KeyedRateLimit<object>.MaxDebt, pace.WaitOf(bad));
+        for (var i = 0; i < AddressPace.MaxAddresses; i++)
+            pace.Charge(0x0B00_0000 + i);
+        Assert.Equal(KeyedRateLimit<object>.MaxDebt, pace.WaitOf(bad)); // those that need not wait are forgotten first
+        for (var i = 0; i < 20 * AddressPace.MaxAddresses; i++)
+            pace.Charge(0x0C00_0000 + (i / 20));
         Assert.Equal(TimeSpan.Zero, pace.WaitOf(bad)); // if too many have to wait, these are forgotten too
     }
 
@@ -115,7 +133,7 @@ public sealed class FloodTests
     [Fact]
     public async Task Garbage_on_several_connections_delays_the_next_one()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.OffencesPerSecondMax = 1);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxOffencesPerSecond = 1);
         for (var i = 0; i < 2; i++)
         {
             using var socket = await port.ConnectAsync();
@@ -133,32 +151,44 @@ public sealed class FloodTests
         Assert.Equal(WebSocketState.Open, served.State);
     }
 
-    /// <summary>Several connections send envelopes that do not verify. Once the budget is used up, none of them is read until there is room again.</summary>
+    /// <summary>
+    /// Several connections send envelopes that do not verify. Once the budget is used up, none of them is read until
+    /// there is room again.
+    /// </summary>
     [Fact]
     public async Task Bad_signatures_are_verified_only_as_fast_as_the_budget_allows()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => (options.RejectsPerSecondMax, options.RejectsMax) = (10, 1000));
+        await using var port = await PortUnderTest.StartAsync(static options =>
+            (options.MaxRejectsPerSecond, options.MaxRejects) = (10, 1000)
+        );
         var sockets = new List<ClientWebSocket>();
-        for (var i = 0; i < 3; i++) sockets.Add(await port.ConnectAsync());
-        foreach (var socket in sockets) await PortUnderTest.SendAsync(socket, Forged(port, count: 8));
+        for (var i = 0; i < 3; i++)
+            sockets.Add(await port.ConnectAsync());
+        foreach (var socket in sockets)
+            await PortUnderTest.SendAsync(socket, Forged(port, count: 8));
 
-        // Ten, and one more for each connection that finds the budget used up. The last of these waits for its turn like the others.
+        // Ten, and one more for each connection that finds the budget used up. The last of these waits for its turn
+        // like the others.
         await port.Counted.Reach("envelopes.rejected/BadSignature", 11);
         await port.AssertServesAsync();
         Assert.InRange(port.Counted["envelopes.rejected/BadSignature"], 11, 13);
         port.Time.Advance(Second / 2);
 
         await port.Counted.Reach("envelopes.rejected/BadSignature", 14);
-        foreach (var socket in sockets) socket.Dispose();
+        foreach (var socket in sockets)
+            socket.Dispose();
     }
 
     /// <summary>A connection is closed if it would have to wait too long for room in the budget.</summary>
     [Fact]
     public async Task A_connection_that_would_have_to_wait_too_long_is_closed()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => (options.RejectsPerSecondMax, options.RejectsMax) = (1, 1000));
+        await using var port = await PortUnderTest.StartAsync(static options =>
+            (options.MaxRejectsPerSecond, options.MaxRejects) = (1, 1000)
+        );
         var sockets = new List<ClientWebSocket>();
-        for (var i = 0; i < 4; i++) sockets.Add(await port.ConnectAsync());
+        for (var i = 0; i < 4; i++)
+            sockets.Add(await port.ConnectAsync());
         for (var i = 0; i < 4; i++)
         {
             await PortUnderTest.SendAsync(sockets[i], Forged(port, count: 2));
@@ -167,20 +197,25 @@ public sealed class FloodTests
 
         Assert.Equal(WebSocketCloseStatus.PolicyViolation, await PortUnderTest.ReadToCloseAsync(sockets[3]));
         await port.Counted.Reach("connections.closed/TooManyRejects", 1);
-        foreach (var socket in sockets) socket.Dispose();
+        foreach (var socket in sockets)
+            socket.Dispose();
     }
 
-    /// <summary>A disconnected client that goes on sending instead of answering the good-bye is cut off before its time for the answer is over.</summary>
+    /// <summary>
+    /// A disconnected client that goes on sending instead of answering the good-bye is cut off before its time for the
+    /// answer is over.
+    /// </summary>
     [Fact]
     public async Task A_disconnected_client_that_keeps_sending_is_cut_off()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.MessageBytesMax = 512 << 10);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxMessageBytes = 512 << 10);
         using var socket = await port.ConnectAsync();
         await PortUnderTest.SendAsync(socket, new byte[] { 9, 9, 9 });
 
         try
         {
-            for (var i = 0; i < 64; i++) await PortUnderTest.SendAsync(socket, new byte[64 << 10]);
+            for (var i = 0; i < 64; i++)
+                await PortUnderTest.SendAsync(socket, new byte[64 << 10]);
         }
         catch (WebSocketException)
         {
@@ -190,11 +225,14 @@ public sealed class FloodTests
         await port.Counted.Reach("connections.closed/BadFrame", 1); // although the test's clock stands still
     }
 
-    /// <summary>A client that keeps sending requests that are refused is ignored for a while. After it has waited, it is served again.</summary>
+    /// <summary>
+    /// A client that keeps sending requests that are refused is ignored for a while. After it has waited, it is served
+    /// again.
+    /// </summary>
     [Fact]
     public async Task A_client_whose_requests_are_refused_too_often_is_ignored_for_a_while()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
         port.Node.IsBusy = true;
         using var socket = await port.ConnectAsync();
         for (var i = 1; i <= 6; i++)
@@ -212,16 +250,24 @@ public sealed class FloodTests
         await port.Counted.Reach("requests", 7);
     }
 
-    /// <summary>Refusals reach all connections of a client, and a faulty replica can send any number. A connection pays only for those of its own requests.</summary>
+    /// <summary>
+    /// Refusals reach all connections of a client, and a faulty replica can send any number. A connection pays only for
+    /// those of its own requests.
+    /// </summary>
     [Fact]
     public async Task Refusals_of_requests_that_a_connection_did_not_send_do_not_hold_it_back()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
         using var socket = await port.ConnectAsync();
         await PortUnderTest.SendAsync(socket, port.RequestFrame(1));
         await port.Counted.Reach("requests", 1);
 
-        for (var i = 2; i < 50; i++) port.Node.Send(port.Sealer.Client, from: 3, port.Replicas.Seal(3, new(port.Sealer.Client, SmallRequests.Session, i), ReplyStatus.Busy));
+        for (var i = 2; i < 50; i++)
+            port.Node.Send(
+                port.Sealer.Client,
+                from: 3,
+                port.Replicas.Seal(3, new(port.Sealer.Client, SmallRequests.Session, i), ReplyStatus.Busy)
+            );
 
         await PortUnderTest.SendAsync(socket, port.RequestFrame(50));
         await port.Counted.Reach("requests", 2);
@@ -232,8 +278,10 @@ public sealed class FloodTests
     public void A_read_counts_as_refused_once_f_plus_1_replicas_refuse_it()
     {
         var asked = new AskedRequests(new(4));
-        RequestId read = new(new(1), SessionId.None, 5), request = new(new(1), new(1), 1);
-        for (var replica = 0; replica < 4; replica++) asked.Add(read, new(replica));
+        RequestId read = new(new(1), SessionId.None, 5),
+            request = new(new(1), new(1), 1);
+        for (var replica = 0; replica < 4; replica++)
+            asked.Add(read, new(replica));
         asked.Add(request, new(0));
 
         Assert.False(asked.Refuse(read, new(3)));
@@ -251,7 +299,8 @@ public sealed class FloodTests
     public void Only_the_latest_requests_are_remembered()
     {
         var asked = new AskedRequests(new(4));
-        for (var number = 0; number <= AskedRequests.RequestsMax; number++) asked.Add(new(new(1), new(1), number), new(0));
+        for (var number = 0; number <= AskedRequests.MaxRequests; number++)
+            asked.Add(new(new(1), new(1), number), new(0));
 
         Assert.False(asked.Refuse(new(new(1), new(1), 0), new(0)));
         Assert.True(asked.Refuse(new(new(1), new(1), 1), new(0)));
@@ -261,23 +310,28 @@ public sealed class FloodTests
     [Fact]
     public async Task A_request_that_is_repeated_too_often_is_ignored()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
         using var socket = await port.ConnectAsync();
         var frame = port.RequestFrame(1);
-        for (var i = 1; i <= 20; i++) await PortUnderTest.SendAsync(socket, frame);
+        for (var i = 1; i <= 20; i++)
+            await PortUnderTest.SendAsync(socket, frame);
 
-        await port.Counted.Reach("requests.held_back", 13); // the first is no repetition, and six repetitions are handled
+        // The first is no repetition, and six repetitions are handled.
+        await port.Counted.Reach("requests.held_back", 13);
         Assert.Equal(7, port.Counted["requests"]);
         await port.AssertServesAsync();
     }
 
-    /// <summary>It makes no difference whether the repetitions come in one message or over many connections. Each replica may have a request once.</summary>
+    /// <summary>
+    /// It makes no difference whether the repetitions come in one message or over many connections. Each replica may
+    /// have a request once.
+    /// </summary>
     [Theory]
     [InlineData(1, 20)]
     [InlineData(20, 1)]
     public async Task A_request_that_is_repeated_too_often_in_other_ways_is_ignored_too(int connections, int copies)
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
         var message = Enumerable.Repeat(port.RequestFrame(1), copies).SelectMany(static one => one).ToArray();
         for (var i = 0; i < connections; i++)
         {
@@ -293,13 +347,18 @@ public sealed class FloodTests
     [Fact]
     public async Task Forged_requests_do_not_hold_back_the_client_that_they_name()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
         using var key = KeyPair.Create();
-        var forged = new ClientSealer(port.Node.Cluster, key, new WireLimits(port.Replicas.Options)).SealSmall(7).Envelope.ToArray();
+        var forged = new ClientSealer(port.Node.Cluster, key, new WireLimits(port.Replicas.Options))
+            .SealSmall(7)
+            .Envelope.ToArray();
         const int keyAt = 3 + ClusterId.Bytes;
         port.Sealer.SealSmall(2).Envelope.Span.Slice(keyAt, EnvelopeEncoding.KeyBytes).CopyTo(forged.AsSpan(keyAt));
         using var forger = await port.ConnectAsync();
-        await PortUnderTest.SendAsync(forger, Enumerable.Repeat(PortUnderTest.Frame(forged), 20).SelectMany(static one => one).ToArray());
+        await PortUnderTest.SendAsync(
+            forger,
+            Enumerable.Repeat(PortUnderTest.Frame(forged), 20).SelectMany(static one => one).ToArray()
+        );
         await port.Counted.Reach("envelopes.rejected/BadSignature", 20);
 
         using var client = await port.ConnectAsync();
@@ -307,14 +366,17 @@ public sealed class FloodTests
         await port.Counted.Reach("requests", 1);
     }
 
-    /// <summary>If such a client does not stop, its connection is not read for a while, because reading costs time too.</summary>
+    /// <summary>
+    /// If such a client does not stop, its connection is not read for a while, because reading costs time too.
+    /// </summary>
     [Fact]
     public async Task A_client_that_ignores_pauses_is_not_read_for_a_while()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
         using var socket = await port.ConnectAsync();
         var frame = port.RequestFrame(1);
-        for (var i = 1; i <= 7 + 32 + 8; i++) await PortUnderTest.SendAsync(socket, frame);
+        for (var i = 1; i <= 7 + 32 + 8; i++)
+            await PortUnderTest.SendAsync(socket, frame);
 
         await port.Counted.Reach("requests.held_back", 32);
         await port.AssertServesAsync();
@@ -324,31 +386,41 @@ public sealed class FloodTests
         await port.Counted.Reach("requests.held_back", 40);
     }
 
-    /// <summary>A connection is still read if other requests on it are handled. When everything is overloaded, a wait would only make those clients ask again.</summary>
+    /// <summary>
+    /// A connection is still read if other requests on it are handled. When everything is overloaded, a wait would only
+    /// make those clients ask again.
+    /// </summary>
     [Fact]
     public async Task A_connection_is_still_read_if_other_requests_on_it_are_handled()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.RefusalsPerSecondMax = 5);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
         using var socket = await port.ConnectAsync();
         using var key = SealedReplicas.KeyOf(102);
         var other = new ClientSealer(port.Replicas.Cluster.Id, key, new WireLimits(port.Replicas.Options));
         var frame = port.RequestFrame(1);
-        for (var i = 1; i <= 7; i++) await PortUnderTest.SendAsync(socket, frame);
+        for (var i = 1; i <= 7; i++)
+            await PortUnderTest.SendAsync(socket, frame);
 
         for (var i = 1; i <= 80; i++)
         {
             await PortUnderTest.SendAsync(socket, frame);
-            if (i % 8 == 0) await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(other.SealSmall(i).Envelope));
+            if (i % 8 == 0)
+                await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(other.SealSmall(i).Envelope));
         }
 
         await port.Counted.Reach("requests.held_back", 80);
         await port.Counted.Reach("requests", 17);
     }
 
-    private static byte[] Forged(PortUnderTest port, int count) => [.. Enumerable.Range(1, count).SelectMany(i =>
-    {
-        var envelope = port.Sealer.SealSmall(i).Envelope.ToArray();
-        envelope[^1] ^= 1;
-        return PortUnderTest.Frame(envelope);
-    })];
+    private static byte[] Forged(PortUnderTest port, int count) =>
+        [
+            .. Enumerable
+                .Range(1, count)
+                .SelectMany(i =>
+                {
+                    var envelope = port.Sealer.SealSmall(i).Envelope.ToArray();
+                    envelope[^1] ^= 1;
+                    return PortUnderTest.Frame(envelope);
+                }),
+        ];
 }

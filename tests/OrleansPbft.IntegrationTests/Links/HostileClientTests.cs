@@ -31,7 +31,7 @@ public sealed class HostileClientTests
     [Fact]
     public async Task A_message_that_is_too_long_ends_the_connection()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.MessageBytesMax = 8192);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxMessageBytes = 8192);
         using var socket = await port.ConnectAsync();
 
         await PortUnderTest.SendAsync(socket, new byte[9000], end: false);
@@ -53,7 +53,9 @@ public sealed class HostileClientTests
         await AssertOnlyOthersAreServedAsync(port);
     }
 
-    /// <summary>Only a client's REQUEST passes. Everything else is counted by its reason, and never reaches a replica.</summary>
+    /// <summary>
+    /// Only a client's REQUEST passes. Everything else is counted by its reason, and never reaches a replica.
+    /// </summary>
     [Fact]
     public async Task Only_authentic_requests_pass()
     {
@@ -71,7 +73,8 @@ public sealed class HostileClientTests
         unknownKind[1] = 99;
         byte[][] envelopes =
         [
-            port.Replicas.Seal(0, new(new(1), new(1), 1), ReplyStatus.Executed, SealedReplicas.Results("lie")), // a REPLY of a real replica
+            // A REPLY of a real replica.
+            port.Replicas.Seal(0, new(new(1), new(1), 1), ReplyStatus.Executed, SealedReplicas.Results("lie")),
             new ClientSealer(others.Cluster.Id, key, limits).SealSmall(5).Envelope.ToArray(), // for another cluster
             unsigned,
             altered,
@@ -81,21 +84,35 @@ public sealed class HostileClientTests
             [],
         ];
 
-        await PortUnderTest.SendAsync(socket, envelopes.SelectMany(static envelope => PortUnderTest.Frame(envelope)).ToArray());
+        await PortUnderTest.SendAsync(
+            socket,
+            envelopes.SelectMany(static envelope => PortUnderTest.Frame(envelope)).ToArray()
+        );
         await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(honest, to: 2));
 
         await port.Counted.Reach("requests", 1);
         Assert.Equal(
             [1, 1, 1, 1, 1, 1, 2],
-            new[] { "WrongSender", "WrongCluster", "NoSignature", "BadSignature", "UnknownKind", "TrailingBytes", "Truncated" }
-                .Select(reason => port.Counted[$"envelopes.rejected/{reason}"]));
+            new[]
+            {
+                "WrongSender",
+                "WrongCluster",
+                "NoSignature",
+                "BadSignature",
+                "UnknownKind",
+                "TrailingBytes",
+                "Truncated",
+            }.Select(reason => port.Counted[$"envelopes.rejected/{reason}"])
+        );
         var (to, request) = await port.Node.Delivered.Reader.ReadAsync(TestContext.Current.CancellationToken).InTime();
         Assert.Equal((2, 5L), (to.Index, request.Id.Number));
         Assert.False(port.Node.Delivered.Reader.TryRead(out _));
         await port.AssertServesAsync();
     }
 
-    /// <summary>A silo of a federation has one replica. Requests for other replicas must go to their own silos.</summary>
+    /// <summary>
+    /// A silo of a federation has one replica. Requests for other replicas must go to their own silos.
+    /// </summary>
     [Fact]
     public async Task Requests_for_replicas_of_other_silos_do_not_pass()
     {
@@ -103,15 +120,21 @@ public sealed class HostileClientTests
         using var socket = await port.ConnectAsync();
         var request = port.Sealer.SealSmall(5).Envelope;
 
-        await PortUnderTest.SendAsync(socket, Enumerable.Range(0, 4).SelectMany(i => PortUnderTest.Frame(request, to: i)).ToArray());
+        await PortUnderTest.SendAsync(
+            socket,
+            Enumerable.Range(0, 4).SelectMany(i => PortUnderTest.Frame(request, to: i)).ToArray()
+        );
 
-        await port.Counted.Reach("envelopes.rejected/SenderNotInCluster", 3); // the third is replica 3's, so all are handled
+        // The third is replica 3's, so all are handled.
+        await port.Counted.Reach("envelopes.rejected/SenderNotInCluster", 3);
         Assert.Equal(1, port.Counted["requests"]);
         var (to, _) = await port.Node.Delivered.Reader.ReadAsync(TestContext.Current.CancellationToken).InTime();
         Assert.Equal(2, to.Index);
     }
 
-    /// <summary>READs follow the same rules as REQUESTs. A replica's answer to a READ is not a client's message.</summary>
+    /// <summary>
+    /// READs follow the same rules as REQUESTs. A replica's answer to a READ is not a client's message.
+    /// </summary>
     [Fact]
     public async Task Only_authentic_reads_pass()
     {
@@ -129,35 +152,51 @@ public sealed class HostileClientTests
         byte[][] envelopes =
         [
             port.Replicas.SealRead(0, port.Sealer.Client, 5, SealedReplicas.Results("lie")),
-            new ClientSealer(others.Cluster.Id, key, new WireLimits(port.Replicas.Options)).SealRead(5, ["get"u8.ToArray()]).Envelope.ToArray(),
+            new ClientSealer(others.Cluster.Id, key, new WireLimits(port.Replicas.Options))
+                .SealRead(5, ["get"u8.ToArray()])
+                .Envelope.ToArray(),
             altered,
             relabelled,
             tooLong,
             honest[..^1],
         ];
 
-        await PortUnderTest.SendAsync(socket, envelopes.SelectMany(static envelope => PortUnderTest.Frame(envelope)).ToArray());
-        await PortUnderTest.SendAsync(socket, Enumerable.Range(0, 4).SelectMany(i => PortUnderTest.Frame(honest, to: i)).ToArray());
+        await PortUnderTest.SendAsync(
+            socket,
+            envelopes.SelectMany(static envelope => PortUnderTest.Frame(envelope)).ToArray()
+        );
+        await PortUnderTest.SendAsync(
+            socket,
+            Enumerable.Range(0, 4).SelectMany(i => PortUnderTest.Frame(honest, to: i)).ToArray()
+        );
 
         await port.Counted.Reach("requests", 4);
         Assert.Equal(
             [1, 1, 2, 1, 1],
-            new[] { "WrongSender", "WrongCluster", "BadSignature", "TooLarge", "Truncated" }.Select(reason => port.Counted[$"envelopes.rejected/{reason}"]));
+            new[] { "WrongSender", "WrongCluster", "BadSignature", "TooLarge", "Truncated" }.Select(reason =>
+                port.Counted[$"envelopes.rejected/{reason}"]
+            )
+        );
         Assert.Equal(4, port.Node.Reads);
         Assert.Contains(port.Sealer.Client, port.Node.Clients);
         await port.AssertServesReadsAsync();
     }
 
-    /// <summary>Verifying a bad signature costs as much as verifying a good one, so no client may cause that without limit.</summary>
+    /// <summary>
+    /// Verifying a bad signature costs as much as verifying a good one, so no client may cause that without limit.
+    /// </summary>
     [Fact]
     public async Task Too_many_rejects_end_the_connection()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.RejectsMax = 10);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRejects = 10);
         using var socket = await port.ConnectAsync();
         var forged = port.Sealer.SealSmall(5).Envelope.ToArray();
         forged[^1] ^= 1;
 
-        await PortUnderTest.SendAsync(socket, Enumerable.Repeat(PortUnderTest.Frame(forged), 20).SelectMany(static frame => frame).ToArray());
+        await PortUnderTest.SendAsync(
+            socket,
+            Enumerable.Repeat(PortUnderTest.Frame(forged), 20).SelectMany(static frame => frame).ToArray()
+        );
 
         Assert.Equal(WebSocketCloseStatus.PolicyViolation, await PortUnderTest.ReadToCloseAsync(socket));
         Assert.Equal(11, port.Counted["envelopes.rejected/BadSignature"]);
@@ -169,7 +208,9 @@ public sealed class HostileClientTests
     [Fact]
     public async Task Random_bytes_reach_no_replica()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.OffencesPerSecondMax = 1_000_000);
+        await using var port = await PortUnderTest.StartAsync(static options =>
+            options.MaxOffencesPerSecond = 1_000_000
+        );
         var random = new Random(20260101);
         var honest = port.Sealer.SealSmall(5).Envelope.ToArray();
         for (var i = 0; i < 30; i++)
@@ -189,7 +230,10 @@ public sealed class HostileClientTests
         await AssertOnlyOthersAreServedAsync(port);
     }
 
-    /// <summary>A request that is replayed a thousand times is one request. It is delivered and answered again, but not too often, and executed once.</summary>
+    /// <summary>
+    /// A request that is replayed a thousand times is one request. It is delivered and answered again, but not too
+    /// often, and executed once.
+    /// </summary>
     [Fact]
     public async Task A_replayed_request_is_executed_once()
     {
@@ -199,7 +243,10 @@ public sealed class HostileClientTests
 
         for (var i = 0; i < 10; i++)
         {
-            await PortUnderTest.SendAsync(socket, Enumerable.Repeat(frame, 100).SelectMany(static bytes => bytes).ToArray());
+            await PortUnderTest.SendAsync(
+                socket,
+                Enumerable.Repeat(frame, 100).SelectMany(static bytes => bytes).ToArray()
+            );
         }
 
         await port.Counted.Reach("requests.held_back", 32);
@@ -207,17 +254,21 @@ public sealed class HostileClientTests
         await port.AssertServesAsync();
     }
 
-    /// <summary>For a client that never reads, a limited amount of replies waits. Then it loses the oldest replies, and later its connection.</summary>
+    /// <summary>
+    /// For a client that never reads, a limited amount of replies waits. Then it loses the oldest replies, and later
+    /// its connection.
+    /// </summary>
     [Fact]
     public async Task A_client_that_never_reads_loses_replies_and_then_its_connection()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.ReplyBytesMax = 64 << 10);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxReplyBytes = 64 << 10);
         using var socket = await port.ConnectAsync();
         await PortUnderTest.SendAsync(socket, port.RequestFrame(9));
         await port.Counted.Reach("requests", 1);
         var client = port.Sealer.Client;
 
-        // First the buffers of the operating system must fill up, and their size is unknown. Then a message stays unread while the clock runs.
+        // First the buffers of the operating system must fill up, and their size is unknown. Then a message stays
+        // unread while the clock runs.
         var reply = new byte[60_000];
         for (var i = 0; i < 1_000_000 && port.Counted["connections.closed/NotReading"] == 0; i++)
         {
@@ -257,7 +308,11 @@ public sealed class HostileClientTests
         await using var port = await PortUnderTest.StartAsync(static options =>
         {
             options.MessageTimeout = TimeSpan.FromMilliseconds(10);
-            options.IdleTimeout = options.FirstRequestTimeout = options.CloseTimeout = options.SilenceMax = TimeSpan.FromDays(1);
+            options.IdleTimeout =
+                options.FirstRequestTimeout =
+                options.CloseTimeout =
+                options.MaxSilence =
+                    TimeSpan.FromDays(1);
         });
         using var socket = await port.ConnectAsync();
         await PortUnderTest.SendAsync(socket, port.RequestFrame(9));
@@ -276,31 +331,40 @@ public sealed class HostileClientTests
         await port.Counted.Reach("connections.closed/MessageTimeout", 1);
     }
 
-    /// <summary>Many idle connections from one address displace each other, but no connection of a working client.</summary>
+    /// <summary>
+    /// Many idle connections from one address displace each other, but no connection of a working client.
+    /// </summary>
     [Fact]
     public async Task A_flood_of_connections_does_not_displace_a_working_client()
     {
-        await using var port = await PortUnderTest.StartAsync(connectionsMax: 8);
+        await using var port = await PortUnderTest.StartAsync(maxConnections: 8);
         using var busy = await port.ConnectAsync();
         await PortUnderTest.SendAsync(busy, port.RequestFrame(1));
         await port.Counted.Reach("requests", 1);
 
         var flood = new List<ClientWebSocket>();
-        for (var i = 0; i < 40; i++) flood.Add(await port.ConnectAsync(from: 2));
+        for (var i = 0; i < 40; i++)
+            flood.Add(await port.ConnectAsync(from: 2));
         await port.Counted.Reach("connections.closed/Lost", 33);
         await port.AssertServesAsync();
         await PortUnderTest.SendAsync(busy, port.RequestFrame(2));
 
         await port.Counted.Reach("requests", 3); // two from the client above, one from the check
         Assert.Equal(WebSocketState.Open, busy.State);
-        foreach (var socket in flood) socket.Dispose();
+        foreach (var socket in flood)
+            socket.Dispose();
     }
 
-    /// <summary>Unfinished messages take a limited amount of memory, and large messages of other clients still find room.</summary>
+    /// <summary>
+    /// Unfinished messages take a limited amount of memory, and large messages of other clients still find room.
+    /// </summary>
     [Fact]
     public async Task Unfinished_messages_leave_room_for_the_messages_of_others()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.OffencesPerSecondMax = 100, bytesMax: 32 << 20);
+        await using var port = await PortUnderTest.StartAsync(
+            static options => options.MaxOffencesPerSecond = 100,
+            maxBytes: 32 << 20
+        );
         var flood = new List<ClientWebSocket>();
         for (var i = 0; i < 16; i++)
         {
@@ -314,7 +378,8 @@ public sealed class HostileClientTests
         await PortUnderTest.SendAsync(client, Enumerable.Repeat(frame, 100).SelectMany(static one => one).ToArray());
 
         await port.Counted.Reach("requests", 100);
-        foreach (var socket in flood) socket.Dispose();
+        foreach (var socket in flood)
+            socket.Dispose();
     }
 
     /// <summary>A client that vanishes in the middle of its work leaves nothing behind.</summary>
@@ -336,25 +401,29 @@ public sealed class HostileClientTests
         await port.AssertServesAsync();
     }
 
-    /// <summary>One connection registers a limited number of clients. The oldest make room until their next request.</summary>
+    /// <summary>
+    /// One connection registers a limited number of clients. The oldest make room until their next request.
+    /// </summary>
     [Fact]
     public async Task A_connection_registers_a_limited_number_of_clients()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.ClientsPerConnectionMax = 4);
+        await using var port = await PortUnderTest.StartAsync(static options => options.MaxClientsPerConnection = 4);
         using var socket = await port.ConnectAsync();
         var limits = new WireLimits(port.Replicas.Options);
         var keys = Enumerable.Range(0, 6).Select(static _ => KeyPair.Create()).ToArray();
         foreach (var key in keys)
         {
-            await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(new ClientSealer(port.Node.Cluster, key, limits).SealSmall(1).Envelope));
+            await PortUnderTest.SendAsync(
+                socket,
+                PortUnderTest.Frame(new ClientSealer(port.Node.Cluster, key, limits).SealSmall(1).Envelope)
+            );
         }
 
         await port.Counted.Reach("requests", 6);
 
-        Assert.Equal(
-            keys[2..].Select(static key => key.PublicKey.ClientId).Order(),
-            port.Node.Clients.Order());
-        foreach (var key in keys) key.Dispose();
+        Assert.Equal(keys[2..].Select(static key => key.PublicKey.ClientId).Order(), port.Node.Clients.Order());
+        foreach (var key in keys)
+            key.Dispose();
     }
 
     private static async Task AssertOnlyOthersAreServedAsync(PortUnderTest port)

@@ -3,7 +3,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>A peer has its correct key, but sends garbage or too much. It loses its link, and may not come back at once.</summary>
+/// <summary>
+/// A peer has its correct key, but sends garbage or too much. It loses its link, and may not come back at once.
+/// </summary>
 public sealed class HostilePeerTests : IDisposable
 {
     private readonly LinkedCluster _cluster = new();
@@ -19,7 +21,11 @@ public sealed class HostilePeerTests : IDisposable
     [InlineData("cut short", WebSocketCloseStatus.InvalidPayloadData, "BadFrame")]
     [InlineData("too large an envelope", WebSocketCloseStatus.InvalidPayloadData, "BadFrame")]
     [InlineData("too large a message", WebSocketCloseStatus.MessageTooBig, "MessageTooLarge")]
-    public async Task An_invalid_frame_ends_the_link_and_the_peer_is_refused_for_a_while(string what, WebSocketCloseStatus status, string reason)
+    public async Task An_invalid_frame_ends_the_link_and_the_peer_is_refused_for_a_while(
+        string what,
+        WebSocketCloseStatus status,
+        string reason
+    )
     {
         await using var zero = await LinkedSilo.StartAsync(_self);
         using var socket = await DialAsync();
@@ -30,18 +36,27 @@ public sealed class HostilePeerTests : IDisposable
             "empty" => [],
             "for another" => PortUnderTest.Frame(new byte[] { 1 }, to: 2),
             "cut short" => PortUnderTest.Frame(new byte[] { 1, 2, 3 })[..^1],
-            "too large an envelope" => PortUnderTest.Frame(new byte[_self.Limits.EnvelopeBytesMax + 1]),
+            "too large an envelope" => PortUnderTest.Frame(new byte[_self.Limits.MaxEnvelopeBytes + 1]),
             _ => new byte[(1 << 20) + 1],
         };
 
-        await PortUnderTest.SendAsync(socket, message, what == "text" ? WebSocketMessageType.Text : WebSocketMessageType.Binary, end: what != "too large a message");
+        await PortUnderTest.SendAsync(
+            socket,
+            message,
+            what == "text" ? WebSocketMessageType.Text : WebSocketMessageType.Binary,
+            end: what != "too large a message"
+        );
 
         Assert.Equal(status, await PortUnderTest.ReadToCloseAsync(socket));
         await zero.Log.LineAsync($"The link from replica 1 was closed for misconduct: {reason}");
         Assert.Equal(1, zero.Counted[$"pbft.link.connections.closed/{reason}"]);
         await Assert.ThrowsAsync<WebSocketException>(DialAsync);
         Assert.Equal(1, zero.Counted["pbft.link.connections.refused/Penalty"]);
-        Assert.Contains("it is refused for", zero.Links.GetStatus().Single(static link => link.Peer == 1).Refusal, StringComparison.Ordinal);
+        Assert.Contains(
+            "it is refused for",
+            zero.Links.GetStatus().Single(static link => link.Peer == 1).Refusal,
+            StringComparison.Ordinal
+        );
         Assert.False(zero.TryNext(out _));
     }
 
@@ -52,7 +67,10 @@ public sealed class HostilePeerTests : IDisposable
         await using var zero = await LinkedSilo.StartAsync(_self);
         using var socket = await DialAsync();
 
-        await PortUnderTest.SendAsync(socket, (byte[])[.. PortUnderTest.Frame(new byte[] { 1 }), .. PortUnderTest.Frame(new byte[] { 2 }), 9, 9]);
+        await PortUnderTest.SendAsync(
+            socket,
+            (byte[])[.. PortUnderTest.Frame(new byte[] { 1 }), .. PortUnderTest.Frame(new byte[] { 2 }), 9, 9]
+        );
 
         Assert.Equal(WebSocketCloseStatus.InvalidPayloadData, await PortUnderTest.ReadToCloseAsync(socket));
         Assert.Equal([1], (await zero.NextAsync()).Envelope);
@@ -60,16 +78,21 @@ public sealed class HostilePeerTests : IDisposable
         Assert.False(zero.TryNext(out _));
     }
 
-    /// <summary>The link does not check envelopes. Those that the replica rejects count against the peer, unless a correct peer could have sent them too.</summary>
+    /// <summary>
+    /// The link does not check envelopes. Those that the replica rejects count against the peer, unless a correct peer
+    /// could have sent them too.
+    /// </summary>
     [Fact]
     public async Task Too_many_rejected_envelopes_end_the_link()
     {
-        await using var zero = await LinkedSilo.StartAsync(_self, static options => options.RejectsMax = 3);
+        await using var zero = await LinkedSilo.StartAsync(_self, static options => options.MaxRejects = 3);
         using var socket = await DialAsync();
         await zero.Log.LineAsync("The link from replica 1 is open");
 
-        for (var i = 0; i < 100; i++) zero.Links.OnRejected(new(1), i % 2 == 0 ? RejectReason.ClientNotAllowed : RejectReason.OldSessionKey);
-        for (var i = 0; i < 3; i++) zero.Links.OnRejected(new(1), RejectReason.BadSignature);
+        for (var i = 0; i < 100; i++)
+            zero.Links.OnRejected(new(1), i % 2 == 0 ? RejectReason.ClientNotAllowed : RejectReason.OldSessionKey);
+        for (var i = 0; i < 3; i++)
+            zero.Links.OnRejected(new(1), RejectReason.BadSignature);
         zero.Links.OnRejected(new(2), RejectReason.BadSignature);
         await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(new byte[] { 1 }));
         Assert.Equal([1], (await zero.NextAsync()).Envelope);
@@ -85,12 +108,13 @@ public sealed class HostilePeerTests : IDisposable
     [Fact]
     public async Task Frames_from_a_disconnected_peer_are_not_delivered()
     {
-        await using var zero = await LinkedSilo.StartAsync(_self, static options => options.RejectsMax = 0);
+        await using var zero = await LinkedSilo.StartAsync(_self, static options => options.MaxRejects = 0);
         using var socket = await DialAsync();
         await zero.Log.LineAsync("The link from replica 1 is open");
 
         zero.Links.OnRejected(new(1), RejectReason.BadSignature);
-        for (var i = 0; i < 10; i++) await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(new byte[] { 1 }));
+        for (var i = 0; i < 10; i++)
+            await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(new byte[] { 1 }));
         Assert.Equal(WebSocketCloseStatus.PolicyViolation, await PortUnderTest.ReadToCloseAsync(socket));
 
         await zero.Counted.Reach("pbft.link.connections.closed/TooManyRejects", 1);

@@ -8,7 +8,10 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>A peer is refused if it has a wrong key, another cluster, another version or an expired certificate. Both sides log why.</summary>
+/// <summary>
+/// A peer is refused if it has a wrong key, another cluster, another version or an expired certificate. Both sides log
+/// why.
+/// </summary>
 public sealed class LinkIdentityTests : IDisposable
 {
     private readonly LinkedCluster _cluster = new();
@@ -23,7 +26,11 @@ public sealed class LinkIdentityTests : IDisposable
 
         var dialled = await zero.Log.LineAsync("The certificate of replica 1 at");
         Assert.Contains(other.PublicKey.Fingerprint, dialled, StringComparison.Ordinal);
-        Assert.Contains($"the cluster file has {_cluster.Keys[1].PublicKey.Fingerprint}", dialled, StringComparison.Ordinal);
+        Assert.Contains(
+            $"the cluster file has {_cluster.Keys[1].PublicKey.Fingerprint}",
+            dialled,
+            StringComparison.Ordinal
+        );
         await impostor.Log.LineAsync("ended before its first request: the other side does not accept");
 
         Assert.Contains("(Key)", await zero.Log.LineAsync("Refused a link from replica 1"), StringComparison.Ordinal);
@@ -43,22 +50,38 @@ public sealed class LinkIdentityTests : IDisposable
         foreach (var silo in new[] { zero, stranger })
         {
             Assert.Contains("(Cluster)", await silo.Log.LineAsync("Refused a link"), StringComparison.Ordinal);
-            await silo.Log.LineAsync("belongs to another cluster: its keys, service or options differ from this silo's");
+            await silo.Log.LineAsync(
+                "belongs to another cluster: its keys, service or options differ from this silo's"
+            );
         }
 
-        Assert.Contains("another cluster", zero.Links.GetStatus().Single(static link => link.Peer == 1).Problem, StringComparison.Ordinal);
+        Assert.Contains(
+            "another cluster",
+            zero.Links.GetStatus().Single(static link => link.Peer == 1).Problem,
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
     [InlineData(-60, -1, "Expired", "expired at", "says that the certificate of this silo has expired")]
     [InlineData(1, 60, "NotYetValid", "is valid from", "says that the certificate of this silo is not valid yet")]
-    public async Task A_certificate_out_of_date_is_refused_on_both_sides(int from, int to, string reason, string said, string told)
+    public async Task A_certificate_out_of_date_is_refused_on_both_sides(
+        int from,
+        int to,
+        string reason,
+        string said,
+        string told
+    )
     {
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await using var late = await LinkedSilo.StartAsync(_cluster.IdentityOf(1, days: (from, to)));
 
         Assert.Contains(said, await zero.Log.LineAsync("The certificate of replica 1 at"), StringComparison.Ordinal);
-        Assert.Contains($"({reason})", await zero.Log.LineAsync("Refused a link from replica 1"), StringComparison.Ordinal);
+        Assert.Contains(
+            $"({reason})",
+            await zero.Log.LineAsync("Refused a link from replica 1"),
+            StringComparison.Ordinal
+        );
         await late.Log.LineAsync(told);
         await late.Log.LineAsync("ended before its first request: the other side does not accept");
     }
@@ -74,7 +97,10 @@ public sealed class LinkIdentityTests : IDisposable
         await zero.Counted.Reach("pbft.link.connections.refused/Cluster", 10);
 
         Assert.Equal(1, zero.Log.CountOf("Refused a link"));
-        Assert.Equal(1, stranger.Log.CountOf("belongs to another cluster: its keys, service or options differ from this silo's"));
+        Assert.Equal(
+            1,
+            stranger.Log.CountOf("belongs to another cluster: its keys, service or options differ from this silo's")
+        );
     }
 
     [Fact]
@@ -82,14 +108,22 @@ public sealed class LinkIdentityTests : IDisposable
     {
         var self = _cluster.IdentityOf(0);
         await using var zero = await LinkedSilo.StartAsync(self);
-        var old = await Assert.ThrowsAsync<WebSocketException>(() => LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate, subprotocol: "orleans-pbft.replica.v0"));
+        var old = await Assert.ThrowsAsync<WebSocketException>(() =>
+            LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate, subprotocol: "orleans-pbft.replica.v0")
+        );
 
         Assert.NotNull(old);
-        Assert.Contains("(Version)", await zero.Log.LineAsync("Refused a link from replica 1"), StringComparison.Ordinal);
+        Assert.Contains(
+            "(Version)",
+            await zero.Log.LineAsync("Refused a link from replica 1"),
+            StringComparison.Ordinal
+        );
         Assert.Equal(1, zero.Counted["pbft.link.connections.refused/Version"]);
     }
 
-    /// <summary>A silo that does not know this version's path, or says so, is reported as an old one, not as one that is down.</summary>
+    /// <summary>
+    /// A silo that does not know this version's path, or says so, is reported as an old one, not as one that is down.
+    /// </summary>
     [Theory]
     [InlineData(null, "answers 404 to GET /pbft/v1/replica: it is not an OrleansPbft silo, or has another version")]
     [InlineData("Version", "speaks no version of the protocol that this silo supports (orleans-pbft.replica.v2)")]
@@ -99,12 +133,15 @@ public sealed class LinkIdentityTests : IDisposable
         var self = _cluster.IdentityOf(1);
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, self.Addresses[1].Port, listen => listen.UsePbftTls(self.Certificate)));
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.Listen(IPAddress.Loopback, self.Addresses[1].Port, listen => listen.UsePbftTls(self.Certificate))
+        );
         await using var old = builder.Build();
         old.Run(context =>
         {
             context.Response.StatusCode = reason is null ? 404 : 400;
-            if (reason is not null) context.Response.Headers[ReplicaProtocol.RefusedHeader] = Uri.EscapeDataString(reason);
+            if (reason is not null)
+                context.Response.Headers[ReplicaProtocol.RefusedHeader] = Uri.EscapeDataString(reason);
             return Task.CompletedTask;
         });
         await old.StartAsync(TestContext.Current.CancellationToken);
@@ -130,8 +167,13 @@ public sealed class LinkIdentityTests : IDisposable
         await using var zero = await LinkedSilo.StartAsync(self);
         var certificate = showsCertificate ? _cluster.IdentityOf(1).Certificate : null;
 
-        await Assert.ThrowsAsync<WebSocketException>(() => LinkedSilo.DialAsync(
-            self, certificate, query: query.Replace("CLUSTER", _cluster.Membership.Id.ToString(), StringComparison.Ordinal)));
+        await Assert.ThrowsAsync<WebSocketException>(() =>
+            LinkedSilo.DialAsync(
+                self,
+                certificate,
+                query: query.Replace("CLUSTER", _cluster.Membership.Id.ToString(), StringComparison.Ordinal)
+            )
+        );
 
         Assert.Equal(1, zero.Counted[$"pbft.link.connections.refused/{reason}"]);
         Assert.Contains($"({reason})", await zero.Log.LineAsync("Refused a link"), StringComparison.Ordinal);

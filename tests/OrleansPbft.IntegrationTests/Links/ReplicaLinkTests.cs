@@ -19,7 +19,8 @@ public sealed class ReplicaLinkTests : IDisposable
         await zero.Log.LineAsync("The link to replica 1 at");
         await one.Log.LineAsync("The link to replica 0 at");
 
-        for (var i = 0; i < 1000; i++) zero.Links.Send(R1, BitConverter.GetBytes(i), i == 500 ? Trace : null);
+        for (var i = 0; i < 1000; i++)
+            zero.Links.Send(R1, BitConverter.GetBytes(i), i == 500 ? Trace : null);
         one.Links.Send(R0, new byte[] { 7 });
 
         for (var i = 0; i < 1000; i++)
@@ -35,7 +36,10 @@ public sealed class ReplicaLinkTests : IDisposable
         Assert.Throws<ArgumentException>(() => zero.Links.Send(R0, new byte[1]));
     }
 
-    /// <summary>While a peer is down, the newest envelopes for it are kept, and are sent when it is back. The link redials it automatically.</summary>
+    /// <summary>
+    /// While a peer is down, the newest envelopes for it are kept, and are sent when it is back. The link redials it
+    /// automatically.
+    /// </summary>
     [Fact]
     public async Task A_link_reconnects_to_a_peer_that_restarted()
     {
@@ -72,32 +76,46 @@ public sealed class ReplicaLinkTests : IDisposable
         Assert.Equal(R1, await zero.GoneAsync());
     }
 
-    /// <summary>The documented policy: if there is no room, the oldest envelopes are dropped and counted. No envelope is too large for an empty queue.</summary>
+    /// <summary>
+    /// The documented policy: if there is no room, the oldest envelopes are dropped and counted. No envelope is too
+    /// large for an empty queue.
+    /// </summary>
     [Fact]
     public async Task The_oldest_envelopes_are_dropped_when_the_queue_is_full()
     {
         const int Kept = 10;
         const int Bytes = 1000;
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0), static options =>
-            options.OfflineQueueBytesMax = Kept * (Bytes + LinkFrame.HeaderBytes));
+            options.MaxOfflineQueueBytes = Kept * (Bytes + LinkFrame.HeaderBytes)
+        );
 
-        for (byte i = 0; i < 100; i++) zero.Links.Send(R1, Enumerable.Repeat(i, Bytes).ToArray());
+        for (byte i = 0; i < 100; i++)
+            zero.Links.Send(R1, Enumerable.Repeat(i, Bytes).ToArray());
 
         var status = zero.Links.GetStatus().Single(static link => link.Peer == 1);
-        Assert.Equal((90L, Kept * (Bytes + LinkFrame.HeaderBytes), false), (status.Dropped, status.QueuedBytes, status.IsSending));
+        Assert.Equal(
+            (90L, Kept * (Bytes + LinkFrame.HeaderBytes), false),
+            (status.Dropped, status.QueuedBytes, status.IsSending)
+        );
         Assert.Equal(90, zero.Counted["pbft.link.envelopes.dropped/1"]);
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
-        for (byte i = 90; i < 100; i++) Assert.Equal(i, (await one.NextAsync()).Envelope[0]);
+        for (byte i = 90; i < 100; i++)
+            Assert.Equal(i, (await one.NextAsync()).Envelope[0]);
     }
 
-    /// <summary>A cable loses everything in one direction, but no connection breaks. Pings detect that, the other direction still works, and the link is opened again.</summary>
+    /// <summary>
+    /// A cable loses everything in one direction, but no connection breaks. Pings detect that, the other direction
+    /// still works, and the link is opened again.
+    /// </summary>
     [Fact]
     public async Task A_link_that_is_dead_in_one_direction_is_detected_and_reopened()
     {
         await using var cable = new Cable(_cluster.Addresses[1]);
         var one = _cluster.IdentityOf(1);
         var zero = _cluster.IdentityOf(0) with { Addresses = _cluster.Addresses.SetItem(1, cable.Address) };
-        await using var zeroSilo = await LinkedSilo.StartAsync(zero, static options => options.SilenceMax = TimeSpan.FromSeconds(2));
+        await using var zeroSilo = await LinkedSilo.StartAsync(zero, static options =>
+            options.MaxSilence = TimeSpan.FromSeconds(2)
+        );
         await using var oneSilo = await LinkedSilo.StartAsync(one);
         zeroSilo.Links.Send(R1, new byte[] { 1 });
         Assert.Equal([1], (await oneSilo.NextAsync()).Envelope);
@@ -118,12 +136,17 @@ public sealed class ReplicaLinkTests : IDisposable
     public void A_queue_that_cannot_hold_the_largest_envelope_is_refused()
     {
         var limits = new WireLimits(_cluster.Replicas.Options);
-        var options = new ReplicaLinkOptions { QueueBytesMax = LinkFrame.BytesOf(limits.EnvelopeBytesMax) - 1, ReconnectAfter = TimeSpan.FromDays(1), PackedBytes = 5 };
+        var options = new ReplicaLinkOptions
+        {
+            MaxQueueBytes = LinkFrame.BytesOf(limits.MaxEnvelopeBytes) - 1,
+            ReconnectAfter = TimeSpan.FromDays(1),
+            PackedBytes = 5,
+        };
 
         var problems = options.Problems(limits);
 
         Assert.Equal(3, problems.Count);
-        Assert.Contains(problems, static problem => problem.Contains("QueueBytesMax", StringComparison.Ordinal));
+        Assert.Contains(problems, static problem => problem.Contains("MaxQueueBytes", StringComparison.Ordinal));
         Assert.Empty(new ReplicaLinkOptions().Problems(limits));
     }
 
@@ -138,14 +161,18 @@ public sealed class ReplicaLinkTests : IDisposable
         zero.Links.Send(R1, new byte[] { 0 });
         Assert.Equal([0], (await one.NextAsync()).Envelope); // after this envelope, the link sees that there is no room
 
-        for (byte i = 1; i < 200; i++) zero.Links.Send(R1, new[] { i });
+        for (byte i = 1; i < 200; i++)
+            zero.Links.Send(R1, new[] { i });
         Assert.False(one.TryNext(out _));
         one.IsFull = false;
 
-        for (byte i = 1; i < 200; i++) Assert.Equal([i], (await one.NextAsync()).Envelope);
+        for (byte i = 1; i < 200; i++)
+            Assert.Equal([i], (await one.NextAsync()).Envelope);
     }
 
-    /// <summary>One message can hold 200,000 tiny envelopes. A replica without room gets only the first of them.</summary>
+    /// <summary>
+    /// One message can hold 200,000 tiny envelopes. A replica without room gets only the first of them.
+    /// </summary>
     [Fact]
     public async Task A_full_replica_is_given_no_whole_message_of_tiny_envelopes()
     {
@@ -155,12 +182,14 @@ public sealed class ReplicaLinkTests : IDisposable
         zero.IsFull = true;
         using var byzantine = await LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate);
 
-        await PortUnderTest.SendAsync(byzantine, new byte[All * LinkFrame.BytesOf(0)]); // frames for replica 0 with nothing in them
+        // Frames for replica 0 with nothing in them.
+        await PortUnderTest.SendAsync(byzantine, new byte[All * LinkFrame.BytesOf(0)]);
         await zero.NextAsync();
         Assert.False(zero.TryNext(out _));
         zero.IsFull = false;
 
-        for (var i = 1; i < All; i++) await zero.NextAsync();
+        for (var i = 1; i < All; i++)
+            await zero.NextAsync();
     }
 
     /// <summary>A silo that stops tells its peers, and does not wait for those that are down.</summary>

@@ -3,7 +3,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>ADR 0036: hundreds of connections that verify at once fill the thread pool, and the replica seems faulty.</summary>
+/// <summary>
+/// ADR 0036: hundreds of connections that verify at once fill the thread pool, and the replica seems faulty.
+/// </summary>
 public sealed class VerificationTurnsTests
 {
     [Fact]
@@ -14,15 +16,18 @@ public sealed class VerificationTurnsTests
         using var socket = await port.ConnectAsync();
         await PortUnderTest.SendAsync(socket, port.RequestFrame(1));
         await port.Node.Delivered.Reader.ReadAsync(cancelled).AsTask().InTime();
-        for (var i = 0; i < Environment.ProcessorCount; i++) await port.Port.Turns.WaitAsync(cancelled).InTime();
+        for (var i = 0; i < Environment.ProcessorCount; i++)
+            await port.Port.Turns.WaitAsync(cancelled).InTime();
 
-        for (var nonce = 2; nonce <= 3; nonce++) await PortUnderTest.SendAsync(socket, port.RequestFrame(nonce));
+        for (var nonce = 2; nonce <= 3; nonce++)
+            await PortUnderTest.SendAsync(socket, port.RequestFrame(nonce));
         using var later = await port.ConnectAsync(); // the port goes on with what needs no turn
         await PortUnderTest.SendAsync(later, new byte[1], WebSocketMessageType.Text);
         await PortUnderTest.ReadToCloseAsync(later);
         Assert.Single(port.Node.Opened);
 
         port.Port.Turns.Release(); // one is enough, because it is given back
-        for (var i = 0; i < 2; i++) await port.Node.Delivered.Reader.ReadAsync(cancelled).AsTask().InTime();
+        for (var i = 0; i < 2; i++)
+            await port.Node.Delivered.Reader.ReadAsync(cancelled).AsTask().InTime();
     }
 }

@@ -16,7 +16,9 @@ using static OrleansPbft.Silo.Tests.OwnServiceTests;
 
 namespace OrleansPbft.Silo.Tests;
 
-/// <summary>An ASP.NET Core application with endpoints of its own gets ours beside them, in each of the three shapes.</summary>
+/// <summary>
+/// An ASP.NET Core application with endpoints of its own gets ours beside them, in each of the three shapes.
+/// </summary>
 public sealed class OwnHostTests : IAsyncDisposable
 {
     private const string Token = "the-operators-token";
@@ -30,10 +32,22 @@ public sealed class OwnHostTests : IAsyncDisposable
     [Fact]
     public async Task Our_endpoints_are_guarded_and_those_of_the_application_are_not()
     {
-        var app = await StartAsync(static silo => silo.UseOneProcess().AddPbft().AddService<Ledger>().AddPbftEndpoints("http://127.0.0.1:0"));
+        var app = await StartAsync(static silo =>
+            silo.UseOneProcess().AddPbft().AddService<Ledger>().AddPbftEndpoints("http://127.0.0.1:0")
+        );
         var payment = new { command = new Entry("alice", 5) };
 
-        using var own = await _http.PostAsJsonAsync($"{app.Urls.Single()}/echo", new { account = "bob", cents = "7", unknown = 1 }, Cancelled); // ours would refuse this JSON
+        // Ours would refuse this JSON.
+        using var own = await _http.PostAsJsonAsync(
+            $"{app.Urls.Single()}/echo",
+            new
+            {
+                account = "bob",
+                cents = "7",
+                unknown = 1,
+            },
+            Cancelled
+        );
         using var stranger = await _http.PostAsJsonAsync($"{Ours(app)}/v1/operations", payment, Cancelled);
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
         using var paid = await _http.PostAsJsonAsync($"{Ours(app)}/v1/operations", payment, Cancelled);
@@ -42,22 +56,42 @@ public sealed class OwnHostTests : IAsyncDisposable
         Assert.Equal(new("bob", 7), await own.Content.ReadFromJsonAsync<Entry>(Cancelled));
         Assert.False(own.Headers.Contains("Content-Security-Policy"));
         Assert.Equal((HttpStatusCode.Unauthorized, HttpStatusCode.OK), (stranger.StatusCode, paid.StatusCode));
-        Assert.Equal(new(5), (await client.For<Entry, Balance>(nameof(Ledger)).QueryAsync(new("alice", 0), Cancelled)).Value);
-        Assert.Contains("<title>OrleansPbft", await _http.GetStringAsync(Ours(app), Cancelled), StringComparison.Ordinal);
+        Assert.Equal(
+            new(5),
+            (await client.For<Entry, Balance>(nameof(Ledger)).QueryAsync(new("alice", 0), Cancelled)).Value
+        );
+        Assert.Contains(
+            "<title>OrleansPbft",
+            await _http.GetStringAsync(Ours(app), Cancelled),
+            StringComparison.Ordinal
+        );
     }
 
     /// <summary>Fails if an endpoint needs a service that <see cref="SideServer"/> does not share.</summary>
     [Fact]
     public async Task No_path_of_the_api_lacks_a_service()
     {
-        var app = await StartAsync(static silo => silo.UseOneProcess().AddPbft(static options => options.FaultInjection.Enabled = true).AddPbftEndpoints("http://127.0.0.1:0"));
-        var paths = (await _http.GetFromJsonAsync<JsonElement>($"{Ours(app)}/openapi/v1.json", Cancelled)).GetProperty("paths").EnumerateObject().Select(static path => path.Name);
+        var app = await StartAsync(static silo =>
+            silo.UseOneProcess()
+                .AddPbft(static options => options.FaultInjection.Enabled = true)
+                .AddPbftEndpoints("http://127.0.0.1:0")
+        );
+        var paths = (await _http.GetFromJsonAsync<JsonElement>($"{Ours(app)}/openapi/v1.json", Cancelled))
+            .GetProperty("paths")
+            .EnumerateObject()
+            .Select(static path => path.Name);
 
         Assert.Contains("/v1/status", paths);
         foreach (var path in paths.Append("/health/ready"))
         {
-            using var answer = await _http.GetAsync(Ours(app) + path.Replace("{id}", "0", StringComparison.Ordinal), Cancelled);
-            Assert.True(answer.StatusCode is HttpStatusCode.OK or HttpStatusCode.NotFound or HttpStatusCode.MethodNotAllowed, $"{path}: {answer.StatusCode}");
+            using var answer = await _http.GetAsync(
+                Ours(app) + path.Replace("{id}", "0", StringComparison.Ordinal),
+                Cancelled
+            );
+            Assert.True(
+                answer.StatusCode is HttpStatusCode.OK or HttpStatusCode.NotFound or HttpStatusCode.MethodNotAllowed,
+                $"{path}: {answer.StatusCode}"
+            );
         }
     }
 
@@ -65,11 +99,21 @@ public sealed class OwnHostTests : IAsyncDisposable
     [Trait("Category", "Long")]
     public async Task In_an_orleans_cluster_the_silo_of_a_client_names_the_operation_that_is_not_deterministic()
     {
-        var apps = await StartFourAsync((silo, folder, port) =>
-            silo.UseMembershipFile(Path.Combine(_folder.FullName, "silos.json"), "dice", port, gatewayPort: 0).AddPbft(folder).AddPbftEndpoints());
-        await using var client = await PbftClient.ConnectAsync(Ours(apps[2]), new() { RequestTimeout = SafetyNet.Limit }, Cancelled);
+        var apps = await StartFourAsync(
+            (silo, folder, port) =>
+                silo.UseMembershipFile(Path.Combine(_folder.FullName, "silos.json"), "dice", port, gatewayPort: 0)
+                    .AddPbft(folder)
+                    .AddPbftEndpoints()
+        );
+        await using var client = await PbftClient.ConnectAsync(
+            Ours(apps[2]),
+            new() { RequestTimeout = SafetyNet.Limit },
+            Cancelled
+        );
 
-        await Assert.ThrowsAsync<PbftFaultyClusterException>(() => client.For(nameof(Dice)).SubmitAsync([Dice.Encode("one"), Dice.Encode("roll")], Cancelled));
+        await Assert.ThrowsAsync<PbftFaultyClusterException>(() =>
+            client.For(nameof(Dice)).SubmitAsync([Dice.Encode("one"), Dice.Encode("roll")], Cancelled)
+        );
 
         await AssertNamedAsync(apps[2], "answered operation 2 of a request at n ");
     }
@@ -81,8 +125,16 @@ public sealed class OwnHostTests : IAsyncDisposable
         var apps = await StartFourAsync(static (silo, folder, _) => silo.UseOneProcess().AddPbftFederation(folder));
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
 
-        using var same = await _http.PostAsJsonAsync($"{Ours(apps[2])}/v1/operations", new { command = "one" }, Cancelled);
-        using var rolled = await _http.PostAsJsonAsync($"{Ours(apps[2])}/v1/operations", new { command = "roll" }, Cancelled);
+        using var same = await _http.PostAsJsonAsync(
+            $"{Ours(apps[2])}/v1/operations",
+            new { command = "one" },
+            Cancelled
+        );
+        using var rolled = await _http.PostAsJsonAsync(
+            $"{Ours(apps[2])}/v1/operations",
+            new { command = "roll" },
+            Cancelled
+        );
 
         Assert.Equal((HttpStatusCode.OK, HttpStatusCode.ServiceUnavailable), (same.StatusCode, rolled.StatusCode));
         await AssertNamedAsync(apps[2], "answered operation 1 of a request at n ");
@@ -92,23 +144,34 @@ public sealed class OwnHostTests : IAsyncDisposable
     {
         _http.Dispose();
         await Task.WhenAll(_apps.Select(static app => app.StopAsync()));
-        foreach (var app in _apps) await app.DisposeAsync();
+        foreach (var app in _apps)
+            await app.DisposeAsync();
         _folder.Delete(recursive: true);
     }
 
-    private static string Ours(WebApplication app) => app.Services.GetServices<IHostedService>().OfType<SideServer>().Single().Urls.First();
+    private static string Ours(WebApplication app) =>
+        app.Services.GetServices<IHostedService>().OfType<SideServer>().Single().Urls.First();
 
     private static async Task AssertNamedAsync(WebApplication app, string text)
     {
         var events = await EventListDocument.FetchAsync(new(Ours(app)), EventListDocument.LimitDefault, Cancelled);
-        Assert.Contains(events.Items, what => what.Kind == "AnsweredDifferently" && what.Text.Contains(text, StringComparison.Ordinal));
+        Assert.Contains(events.Items, what =>
+            what.Kind == "AnsweredDifferently" && what.Text.Contains(text, StringComparison.Ordinal)
+        );
     }
 
     private async Task<WebApplication> StartAsync(Action<ISiloBuilder> configure)
     {
-        var builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = _folder.FullName }); // without the console's appsettings.json
-        builder.Configuration.AddInMemoryCollection([new("Pbft:Http:Token", Token), new("Pbft:ClientTimeout", $"{SafetyNet.Limit}")]);
-        builder.Configuration.Sources.Insert(0, new MemoryConfigurationSource { InitialData = [new("Urls", "http://127.0.0.1:0")] });
+        // Without the console's appsettings.json.
+        var builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = _folder.FullName });
+        builder.Configuration.AddInMemoryCollection([
+            new("Pbft:Http:Token", Token),
+            new("Pbft:ClientTimeout", $"{SafetyNet.Limit}"),
+        ]);
+        builder.Configuration.Sources.Insert(
+            0,
+            new MemoryConfigurationSource { InitialData = [new("Urls", "http://127.0.0.1:0")] }
+        );
         builder.Logging.ClearProviders();
         builder.UseOrleans(configure);
         var app = builder.Build();
@@ -118,25 +181,47 @@ public sealed class OwnHostTests : IAsyncDisposable
         return app;
     }
 
-    /// <summary>Writes the folders of four replicas of <see cref="Dice"/>, and starts an application with each folder and its port.</summary>
+    /// <summary>
+    /// Writes the folders of four replicas of <see cref="Dice"/>, and starts an application with each folder and its
+    /// port.
+    /// </summary>
     private async Task<WebApplication[]> StartFourAsync(Func<ISiloBuilder, string, int, ISiloBuilder> configure)
     {
         var keys = Enumerable.Range(0, 4).Select(static _ => KeyPair.Create()).ToArray();
-        var file = new ClusterFile([.. keys.Select(static key => key.PublicKey)], [.. keys.Select(static _ => FreeAddress())], nameof(Dice), new() { Cluster = new(4) });
-        return await Task.WhenAll(keys.Select((key, i) =>
-        {
-            var folder = _folder.CreateSubdirectory($"replica-{i}").FullName;
-            using var client = KeyPair.Create();
-            using var certificate = ReplicaCertificate.Create(key, new(i), file.Membership.Id, DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
-            ReplicaCertificate.Save(Path.Combine(folder, ConfigFolder.Certificate), certificate);
-            KeyFile.Save(Path.Combine(folder, ConfigFolder.ReplicaKey), key);
-            KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), client);
-            File.WriteAllText(Path.Combine(folder, ConfigFolder.Cluster), file.ToJson());
-            File.WriteAllText(Path.Combine(folder, ConfigFolder.Settings), $$"""{ "Urls": "http://{{FreeAddress()}}" }"""); // for our endpoints, not for the application's
-            new FoundingMark(ConfigFolder.JournalOf(Path.Combine(folder, ConfigFolder.Journals), i)).Create();
-            key.Dispose();
-            return StartAsync(silo => configure(silo, folder, file.Addresses[i].Port).AddService<Dice>());
-        }));
+        var file = new ClusterFile(
+            [.. keys.Select(static key => key.PublicKey)],
+            [.. keys.Select(static _ => FreeAddress())],
+            nameof(Dice),
+            new() { Cluster = new(4) }
+        );
+        return await Task.WhenAll(
+            keys.Select(
+                (key, i) =>
+                {
+                    var folder = _folder.CreateSubdirectory($"replica-{i}").FullName;
+                    using var client = KeyPair.Create();
+                    using var certificate = ReplicaCertificate.Create(
+                        key,
+                        new(i),
+                        file.Membership.Id,
+                        DateTimeOffset.UtcNow.AddDays(-1),
+                        DateTimeOffset.UtcNow.AddDays(1)
+                    );
+                    ReplicaCertificate.Save(Path.Combine(folder, ConfigFolder.Certificate), certificate);
+                    KeyFile.Save(Path.Combine(folder, ConfigFolder.ReplicaKey), key);
+                    KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), client);
+                    File.WriteAllText(Path.Combine(folder, ConfigFolder.Cluster), file.ToJson());
+                    // For our endpoints, not for the application's.
+                    File.WriteAllText(
+                        Path.Combine(folder, ConfigFolder.Settings),
+                        $$"""{ "Urls": "http://{{FreeAddress()}}" }"""
+                    );
+                    new FoundingMark(ConfigFolder.JournalOf(Path.Combine(folder, ConfigFolder.Journals), i)).Create();
+                    key.Dispose();
+                    return StartAsync(silo => configure(silo, folder, file.Addresses[i].Port).AddService<Dice>());
+                }
+            )
+        );
     }
 
     private static ReplicaAddress FreeAddress()

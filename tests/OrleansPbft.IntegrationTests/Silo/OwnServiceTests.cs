@@ -19,7 +19,12 @@ public sealed class OwnServiceTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _run = SiloHost.RunAsync(["--Urls=http://127.0.0.1:0", "--Logging:LogLevel:Default=Warning"], Configure, _output, _output);
+        _run = SiloHost.RunAsync(
+            ["--Urls=http://127.0.0.1:0", "--Logging:LogLevel:Default=Warning"],
+            Configure,
+            _output,
+            _output
+        );
         var announcement = await _output.Text.InTime();
         _address = announcement.Split("dashboard")[1].Split("/\n")[0].Trim();
     }
@@ -27,14 +32,23 @@ public sealed class OwnServiceTests : IAsyncLifetime
     [Fact]
     public async Task Programs_call_it_in_its_own_types_beside_other_services()
     {
-        await using var client = await PbftClient.ConnectAsync(_address, cancellationToken: TestContext.Current.CancellationToken);
+        await using var client = await PbftClient.ConnectAsync(
+            _address,
+            cancellationToken: TestContext.Current.CancellationToken
+        );
         var ledger = client.For<Entry, Balance>(nameof(Ledger));
 
         await ledger.SubmitAsync(new("alice", 100), TestContext.Current.CancellationToken);
         var answer = await ledger.SubmitAsync(new("alice", -30), TestContext.Current.CancellationToken);
         var read = await ledger.QueryAsync(new("alice", 0), TestContext.Current.CancellationToken);
-        var refused = await Assert.ThrowsAsync<PbftOperationException>(() => ledger.SubmitAsync(new("alice", -71), TestContext.Current.CancellationToken));
-        var written = await new KeyValueClient(client).PutAsync("alice", "a key"u8.ToArray(), cancellationToken: TestContext.Current.CancellationToken);
+        var refused = await Assert.ThrowsAsync<PbftOperationException>(() =>
+            ledger.SubmitAsync(new("alice", -71), TestContext.Current.CancellationToken)
+        );
+        var written = await new KeyValueClient(client).PutAsync(
+            "alice",
+            "a key"u8.ToArray(),
+            cancellationToken: TestContext.Current.CancellationToken
+        );
 
         Assert.Equal(new Balance(70), answer.Value);
         Assert.Equal("Balance { Cents = 70 }", $"{read}");
@@ -45,7 +59,11 @@ public sealed class OwnServiceTests : IAsyncLifetime
 
     [Fact]
     public async Task On_another_port_than_5080_the_suggested_command_names_the_endpoint() =>
-        Assert.EndsWith($"put greeting hello --endpoint {_address}", (await _output.Text).TrimEnd(), StringComparison.Ordinal);
+        Assert.EndsWith(
+            $"put greeting hello --endpoint {_address}",
+            (await _output.Text).TrimEnd(),
+            StringComparison.Ordinal
+        );
 
     [Fact]
     public async Task It_has_the_dashboard_and_the_http_api()
@@ -61,12 +79,18 @@ public sealed class OwnServiceTests : IAsyncLifetime
         Assert.Contains("<title>OrleansPbft", page, StringComparison.Ordinal);
         Assert.Equal(5, answered.GetProperty("answer").GetProperty("cents").GetInt64());
         Assert.Equal(5, read.GetProperty("answer").GetProperty("cents").GetInt64());
-        Assert.Equal("There is no service 'Ledgerr' here, but Ledger and KeyValueStore and Dice.", unknown.GetProperty("detail").GetString());
+        Assert.Equal(
+            "There is no service 'Ledgerr' here, but Ledger and KeyValueStore and Dice.",
+            unknown.GetProperty("detail").GetString()
+        );
         Assert.Equal("Ledger,KeyValueStore,Dice", cluster.GetProperty("service").GetString());
 
         async Task<JsonElement> PostAsync(string body)
         {
-            using var content = new StringContent(body, new System.Net.Http.Headers.MediaTypeHeaderValue("application/json"));
+            using var content = new StringContent(
+                body,
+                new System.Net.Http.Headers.MediaTypeHeaderValue("application/json")
+            );
             using var response = await http.PostAsync("/v1/operations", content, TestContext.Current.CancellationToken);
             return await response.Content.ReadFromJsonAsync<JsonElement>(TestContext.Current.CancellationToken);
         }
@@ -75,15 +99,29 @@ public sealed class OwnServiceTests : IAsyncLifetime
     [Fact]
     public async Task A_service_that_is_not_deterministic_is_named_to_its_callers_and_in_the_events()
     {
-        await using var client = await PbftClient.ConnectAsync(_address, cancellationToken: TestContext.Current.CancellationToken);
+        await using var client = await PbftClient.ConnectAsync(
+            _address,
+            cancellationToken: TestContext.Current.CancellationToken
+        );
         ReadOnlyMemory<byte>[] operations = [Dice.Encode("one"), Dice.Encode("roll")];
 
-        var failure = await Assert.ThrowsAsync<PbftFaultyClusterException>(() => client.For(nameof(Dice)).SubmitAsync(operations, TestContext.Current.CancellationToken));
-        var events = await EventListDocument.FetchAsync(new(_address), EventListDocument.LimitDefault, TestContext.Current.CancellationToken);
+        var failure = await Assert.ThrowsAsync<PbftFaultyClusterException>(() =>
+            client.For(nameof(Dice)).SubmitAsync(operations, TestContext.Current.CancellationToken)
+        );
+        var events = await EventListDocument.FetchAsync(
+            new(_address),
+            EventListDocument.LimitDefault,
+            TestContext.Current.CancellationToken
+        );
 
-        Assert.StartsWith("The replicas give different answers to operation 2 of this request", failure.Message, StringComparison.Ordinal);
-        var told = events.Items.First(static what => what.Kind == "AnsweredDifferently"); // on a slow machine, messages were sent again before
-        Assert.Contains("answered operation 2 of a request at n 2", told.Text, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "The replicas give different answers to operation 2 of this request",
+            failure.Message,
+            StringComparison.Ordinal
+        );
+        // On a slow machine, messages were sent again before.
+        var told = events.Items.First(static what => what.Kind == "AnsweredDifferently");
+        Assert.Contains("answered operation 2 of a request at n 1", told.Text, StringComparison.Ordinal);
     }
 
     public async ValueTask DisposeAsync()
@@ -96,11 +134,13 @@ public sealed class OwnServiceTests : IAsyncLifetime
     private void Configure(ISiloBuilder silo)
     {
         silo.AddService<Ledger>().AddService<KeyValueStore>().AddService<Dice>();
-        silo.AddStartupTask((services, _) =>
-        {
-            _lifetime = services.GetRequiredService<IHostApplicationLifetime>();
-            return Task.CompletedTask;
-        });
+        silo.AddStartupTask(
+            (services, _) =>
+            {
+                _lifetime = services.GetRequiredService<IHostApplicationLifetime>();
+                return Task.CompletedTask;
+            }
+        );
     }
 
     internal sealed record Entry(string Account, long Cents);
@@ -112,7 +152,8 @@ public sealed class OwnServiceTests : IAsyncLifetime
         protected override Balance Apply(Entry command, ServiceState state, in OperationContext context)
         {
             var balance = state.Get<long>(command.Account);
-            if (balance + command.Cents < 0) throw new OperationRejectedException($"{command.Account} has only {balance}.");
+            if (balance + command.Cents < 0)
+                throw new OperationRejectedException($"{command.Account} has only {balance}.");
             state.Put(command.Account, balance + command.Cents);
             return new(balance + command.Cents);
         }
@@ -122,7 +163,8 @@ public sealed class OwnServiceTests : IAsyncLifetime
 
     internal sealed class Dice : StateMachine<string, string>
     {
-        protected override string Apply(string command, ServiceState state, in OperationContext context) => command == "roll" ? $"{Guid.NewGuid()}" : "1";
+        protected override string Apply(string command, ServiceState state, in OperationContext context) =>
+            command == "roll" ? $"{Guid.NewGuid()}" : "1";
     }
 
     /// <summary>Completes when the silo says that it serves, or why it does not.</summary>

@@ -15,7 +15,12 @@ public sealed class OtlpSettingsTests
     [InlineData(true, true, true, "OTEL_EXPORTER_OTLP_ENDPOINT", Address, "OTEL_LOGS_EXPORTER", "otlp")]
     [InlineData(false, false, false, "OTEL_EXPORTER_OTLP_ENDPOINT", Address, "OTEL_SDK_DISABLED", "True")]
     [InlineData(false, false, false, "OTEL_EXPORTER_OTLP_ENDPOINT", "")]
-    public void A_signal_is_exported_if_an_endpoint_is_set_for_it(bool traces, bool metrics, bool logs, params string[] variables)
+    public void A_signal_is_exported_if_an_endpoint_is_set_for_it(
+        bool traces,
+        bool metrics,
+        bool logs,
+        params string[] variables
+    )
     {
         var settings = Read(variables);
 

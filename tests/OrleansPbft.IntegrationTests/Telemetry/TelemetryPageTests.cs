@@ -4,9 +4,9 @@ using System.Text.RegularExpressions;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Observation.Metrics;
 using OrleansPbft.Journal;
 using OrleansPbft.Links;
+using OrleansPbft.Observation.Metrics;
 
 namespace OrleansPbft.Telemetry.Tests;
 
@@ -22,7 +22,9 @@ public sealed partial class TelemetryPageTests
     [Fact]
     public void The_page_lists_exactly_the_instruments_that_exist()
     {
-        var told = Rows("metric").Select(static cells => (Name: Code(cells[0]), Kind: cells[1], Unit: cells[2], What: cells[4])).ToArray();
+        var told = Rows("metric")
+            .Select(static cells => (Name: Code(cells[0]), Kind: cells[1], Unit: cells[2], What: cells[4]))
+            .ToArray();
 
         var real = Instruments().Select(static one => (one.Name, KindOf(one), one.Unit!, one.Description!)).ToArray();
 
@@ -44,7 +46,10 @@ public sealed partial class TelemetryPageTests
     public void All_attributes_of_spans_and_metrics_are_explained()
     {
         var page = string.Join('\n', Page);
-        var names = typeof(PbftTelemetry).GetFields().Where(static field => field.IsLiteral).Select(static field => (string)field.GetRawConstantValue()!)
+        var names = typeof(PbftTelemetry)
+            .GetFields()
+            .Where(static field => field.IsLiteral)
+            .Select(static field => (string)field.GetRawConstantValue()!)
             .Where(static name => name.Contains('.', StringComparison.Ordinal));
 
         Assert.All(names, name => Assert.Contains($"`{name}`", page, StringComparison.Ordinal));
@@ -54,22 +59,41 @@ public sealed partial class TelemetryPageTests
     public void The_dashboard_and_the_alerts_query_only_existing_metrics_and_labels()
     {
         var names = Instruments().SelectMany(NamesInPrometheus).ToHashSet(StringComparer.Ordinal);
-        var labels = Rows("metric").SelectMany(static cells => CodeSpan().Matches(cells[3]).Select(static match => match.Groups[1].Value))
-            .Append(PbftTelemetry.Replica).Select(Underscored).Concat(OtherLabels).ToHashSet(StringComparer.Ordinal);
-        var dashboard = JsonDocument.Parse(File.ReadAllText(Path.Combine(Root, "docs", "grafana", "orleanspbft.json"))).RootElement;
-        var queries = dashboard.GetProperty("panels").EnumerateArray()
+        var labels = Rows("metric")
+            .SelectMany(static cells => CodeSpan().Matches(cells[3]).Select(static match => match.Groups[1].Value))
+            .Append(PbftTelemetry.Replica)
+            .Select(Underscored)
+            .Concat(OtherLabels)
+            .ToHashSet(StringComparer.Ordinal);
+        var dashboard = JsonDocument
+            .Parse(File.ReadAllText(Path.Combine(Root, "docs", "grafana", "orleanspbft.json")))
+            .RootElement;
+        var queries = dashboard
+            .GetProperty("panels")
+            .EnumerateArray()
             .Where(static panel => panel.TryGetProperty("targets", out _))
             .SelectMany(static panel => panel.GetProperty("targets").EnumerateArray())
             .Select(static target => target.GetProperty("expr").GetString()!)
-            .Concat(Rows("when").SelectMany(static cells => CodeSpan().Matches(cells[0].Replace("\\|", "|", StringComparison.Ordinal)))
-                .Select(static match => match.Groups[1].Value))
+            .Concat(
+                Rows("when")
+                    .SelectMany(static cells =>
+                        CodeSpan().Matches(cells[0].Replace("\\|", "|", StringComparison.Ordinal))
+                    )
+                    .Select(static match => match.Groups[1].Value)
+            )
             .ToArray();
 
         foreach (var query in queries)
         {
-            var used = LabelLists().Matches(query).SelectMany(static match => LabelName().Matches(match.Value)).Select(static match => match.Groups[1].Value);
+            var used = LabelLists()
+                .Matches(query)
+                .SelectMany(static match => LabelName().Matches(match.Value))
+                .Select(static match => match.Groups[1].Value);
             Assert.All(used, label => Assert.True(labels.Contains(label), $"There is no label {label}: {query}"));
-            var metrics = MetricName().Matches(LabelLists().Replace(query, "")).Select(static match => match.Value).ToArray();
+            var metrics = MetricName()
+                .Matches(LabelLists().Replace(query, ""))
+                .Select(static match => match.Value)
+                .ToArray();
             Assert.NotEmpty(metrics);
             Assert.All(metrics, metric => Assert.True(names.Contains(metric), $"There is no metric {metric}: {query}"));
         }
@@ -87,7 +111,9 @@ public sealed partial class TelemetryPageTests
             "s" => "_seconds",
             "By" => "_bytes",
             ['{', ..] => "",
-            var other => throw new InvalidOperationException($"{instrument.Name} has the unit '{other}', whose suffix is not known here."),
+            var other => throw new InvalidOperationException(
+                $"{instrument.Name} has the unit '{other}', whose suffix is not known here."
+            ),
         };
         var name = Underscored(instrument.Name) + unit;
         return KindOf(instrument) switch
@@ -100,14 +126,15 @@ public sealed partial class TelemetryPageTests
 
     private static string Underscored(string name) => name.Replace('.', '_');
 
-    private static string KindOf(Instrument instrument) => instrument.GetType().Name switch
-    {
-        "Counter`1" => "counter",
-        "UpDownCounter`1" => "up-down counter",
-        "Histogram`1" => "histogram",
-        "ObservableGauge`1" => "gauge",
-        var other => other,
-    };
+    private static string KindOf(Instrument instrument) =>
+        instrument.GetType().Name switch
+        {
+            "Counter`1" => "counter",
+            "UpDownCounter`1" => "up-down counter",
+            "Histogram`1" => "histogram",
+            "ObservableGauge`1" => "gauge",
+            var other => other,
+        };
 
     /// <summary>All instruments, each once, as a silo of a federation makes them.</summary>
     private static List<Instrument> Instruments()
@@ -117,7 +144,8 @@ public sealed partial class TelemetryPageTests
         {
             InstrumentPublished = (instrument, _) =>
             {
-                if (instrument.Meter.Name == PbftTelemetry.Name) found.TryAdd(instrument.Name, instrument);
+                if (instrument.Meter.Name == PbftTelemetry.Name)
+                    found.TryAdd(instrument.Name, instrument);
             },
         };
         using var provider = new ServiceCollection().AddMetrics().BuildServiceProvider();
@@ -139,9 +167,12 @@ public sealed partial class TelemetryPageTests
         var isIn = false;
         foreach (var line in Page)
         {
-            if (!line.StartsWith('|')) isIn = false;
-            else if (line.StartsWith($"| {head} |", StringComparison.Ordinal)) isIn = true;
-            else if (isIn && !line.StartsWith("|---", StringComparison.Ordinal)) yield return [.. Column().Split(line.Trim('|')).Select(static cell => cell.Trim())];
+            if (!line.StartsWith('|'))
+                isIn = false;
+            else if (line.StartsWith($"| {head} |", StringComparison.Ordinal))
+                isIn = true;
+            else if (isIn && !line.StartsWith("|---", StringComparison.Ordinal))
+                yield return [.. Column().Split(line.Trim('|')).Select(static cell => cell.Trim())];
         }
     }
 
@@ -150,7 +181,8 @@ public sealed partial class TelemetryPageTests
     private static string FindRoot()
     {
         var folder = new DirectoryInfo(AppContext.BaseDirectory);
-        while (folder is not null && !File.Exists(Path.Combine(folder.FullName, "OrleansPbft.sln"))) folder = folder.Parent;
+        while (folder is not null && !File.Exists(Path.Combine(folder.FullName, "OrleansPbft.sln")))
+            folder = folder.Parent;
         return folder!.FullName;
     }
 

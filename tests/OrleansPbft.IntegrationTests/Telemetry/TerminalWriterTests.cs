@@ -9,10 +9,12 @@ public sealed class TerminalWriterTests
     [InlineData("\u202eabc\u2066\u200b\u2028\ufeff", "\\u202eabc\\u2066\\u200b\\u2028\\ufeff")]
     [InlineData("plain\ttext\nof two lines ü 中 😀", "plain\ttext\nof two lines ü 中 😀")]
     [InlineData("as on Windows\r\n", "as on Windows\r\n")]
-    public void Only_control_characters_and_invisible_characters_are_escaped(string text, string shown) => Assert.Equal(shown, TerminalWriter.Escape(text));
+    public void Only_control_characters_and_invisible_characters_are_escaped(string text, string shown) =>
+        Assert.Equal(shown, TerminalWriter.Escape(text));
 
     [Fact]
-    public void Line_breaks_in_a_single_line_are_escaped() => Assert.Equal("a\\nb\\nc\\nd\\ne\\u001b", TerminalWriter.EscapeLine("a\nb\r\nc\rd\u2028e\u001b"));
+    public void Line_breaks_in_a_single_line_are_escaped() =>
+        Assert.Equal("a\\nb\\nc\\nd\\ne\\u001b", TerminalWriter.EscapeLine("a\nb\r\nc\rd\u2028e\u001b"));
 
     [Fact]
     public async Task Every_way_to_write_text_escapes_it()
@@ -34,6 +36,9 @@ public sealed class TerminalWriterTests
         await writer.Unescaped.WriteAsync("\e[m");
 
         const string Shown = "\\u001b";
-        Assert.Equal($"{string.Concat(Enumerable.Repeat(Shown, 6))}\n{string.Concat(Enumerable.Repeat(Shown, 4))}\n\n\e[m", terminal.ToString());
+        Assert.Equal(
+            $"{string.Concat(Enumerable.Repeat(Shown, 6))}\n{string.Concat(Enumerable.Repeat(Shown, 4))}\n\n\e[m",
+            terminal.ToString()
+        );
     }
 }

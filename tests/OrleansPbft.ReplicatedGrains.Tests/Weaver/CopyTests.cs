@@ -4,7 +4,9 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Weaver.Tests;
 
-/// <summary>Copies that .NET makes count as memory. Otherwise a loop that keeps them would exhaust all replicas.</summary>
+/// <summary>
+/// Copies that .NET makes count as memory. Otherwise a loop that keeps them would exhaust all replicas.
+/// </summary>
 public sealed class CopyTests
 {
     private const int Many = 1000;
@@ -36,7 +38,9 @@ public sealed class CopyTests
         ["AddRange"] = (Many, static () => new List<string>().AddRange(Empty)),
         ["ImmutableArray"] = (Many + 1, static () => _ = Frozen.Add(1)),
         ["ImmutableList"] = (0, static () => _ = Shared.Add(1)),
-        ["views"] = (0, static () => _ = (Table.Keys, Numbers.AsReadOnly(), Numbers.GetEnumerator(), new KeyValuePair<int, int>(1, 2))),
+        ["views"] = (0, static () =>
+            _ = (Table.Keys, Numbers.AsReadOnly(), Numbers.GetEnumerator(), new KeyValuePair<int, int>(1, 2))
+        ),
     };
 #pragma warning restore IDE0028, IDE0305, IDE0306
 
@@ -48,7 +52,7 @@ public sealed class CopyTests
     {
         var (elements, work) = Cases[name];
 
-        Assert.Equal(elements, GrainMeter.ElementsMax - Count(work).ElementsLeft);
+        Assert.Equal(elements, GrainMeter.MaxElements - Count(work).ElementsLeft);
     }
 
     /// <summary>Its size is not known before, and afterwards the memory may be gone.</summary>
@@ -56,7 +60,8 @@ public sealed class CopyTests
     public void A_query_is_stopped_while_it_is_copied()
     {
         IEnumerable<int> query = Numbers;
-        for (var i = 0; i < 13; i++) query = query.Concat(query);
+        for (var i = 0; i < 13; i++)
+            query = query.Concat(query);
 
         Assert.Throws<OperationRejectedException>(() => Count(() => Copy(query)));
         Assert.Throws<OperationRejectedException>(() => Count(() => new List<int>().AddRange(query)));

@@ -6,7 +6,8 @@ namespace OrleansPbft.Weaver.Tests;
 public sealed class CountedCodeTests
 {
     [Fact]
-    public void The_same_work_counts_the_same_also_the_first_time() => Assert.Equal(StepsOf(static () => Once.Value), StepsOf(static () => Once.Value));
+    public void The_same_work_counts_the_same_also_the_first_time() =>
+        Assert.Equal(StepsOf(static () => Once.Value), StepsOf(static () => Once.Value));
 
     [Fact]
     public void Each_method_and_each_turn_of_a_loop_is_a_step()
@@ -14,7 +15,8 @@ public sealed class CountedCodeTests
         var nothing = StepsOf(static () => 0);
 
         Assert.Equal(10, StepsOf(static () => Sum(10)) - StepsOf(static () => Sum(0)));
-        Assert.Equal(nothing + 2, StepsOf(static () => Sum(0))); // the method, and the question whether its loop begins at all
+        // The method, and the question whether its loop begins at all.
+        Assert.Equal(nothing + 2, StepsOf(static () => Sum(0)));
     }
 
     [Fact]
@@ -23,7 +25,8 @@ public sealed class CountedCodeTests
         var count = new GrainCount();
         Count(count, static () =>
         {
-            for (var i = 0; i < 10 * GrainMeter.DepthMax; i++) Catch(5);
+            for (var i = 0; i < 10 * GrainMeter.MaxDepth; i++)
+                Catch(5);
             return 0;
         });
 
@@ -32,7 +35,17 @@ public sealed class CountedCodeTests
 
     [Fact]
     public void Changed_code_does_what_it_did() =>
-        Assert.Equal("2 2 0 b finally", string.Join(' ', Sum(3) - 1, Find([1, 2, 3], 2) + 1, Count(new(), static () => Catch(3)), Choose(7), Clean()));
+        Assert.Equal(
+            "2 2 0 b finally",
+            string.Join(
+                ' ',
+                Sum(3) - 1,
+                Find([1, 2, 3], 2) + 1,
+                Count(new(), static () => Catch(3)),
+                Choose(7),
+                Clean()
+            )
+        );
 
     private static int StepsOf(Func<int> work)
     {
@@ -57,7 +70,8 @@ public sealed class CountedCodeTests
     private static int Sum(int count)
     {
         var sum = 0;
-        for (var i = 0; i < count; i++) sum += i;
+        for (var i = 0; i < count; i++)
+            sum += i;
         return sum;
     }
 
@@ -80,9 +94,9 @@ public sealed class CountedCodeTests
         var at = 0;
         do
         {
-            if (all[at] == wanted) return at;
-        }
-        while (++at < all.Length);
+            if (all[at] == wanted)
+                return at;
+        } while (++at < all.Length);
         return -1;
     }
 
@@ -90,10 +104,14 @@ public sealed class CountedCodeTests
     {
         switch (one)
         {
-            case 1: return "a";
-            case 7: return "b";
-            case 9: return "c";
-            default: return "";
+            case 1:
+                return "a";
+            case 7:
+                return "b";
+            case 9:
+                return "c";
+            default:
+                return "";
         }
     }
 

@@ -19,7 +19,10 @@ public sealed class AcceptanceTests : IAsyncDisposable
         _test.Reply(sent, ReplyStatus.Executed, replicas: [1, 3], sequence: 9);
 
         var outcome = await task.InTime();
-        Assert.Equal(("r", new SequenceNumber(9), "{1,3}"), (ClientUnderTest.Text(outcome), outcome.Sequence, outcome.Replicas.ToString()));
+        Assert.Equal(
+            ("r", new SequenceNumber(9), "{1,3}"),
+            (ClientUnderTest.Text(outcome), outcome.Sequence, outcome.Replicas.ToString())
+        );
     }
 
     /// <summary>One replica counts once, however many replies it sends.</summary>
@@ -28,7 +31,8 @@ public sealed class AcceptanceTests : IAsyncDisposable
     {
         var (task, sent) = await _test.SubmitNextAsync();
 
-        for (var i = 0; i < 10; i++) _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SealedReplicas.Results("lie"));
+        for (var i = 0; i < 10; i++)
+            _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SealedReplicas.Results("lie"));
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0]);
         Assert.False(task.IsCompleted);
         _test.Reply(sent, ReplyStatus.Executed, replicas: [1]);
@@ -58,14 +62,18 @@ public sealed class AcceptanceTests : IAsyncDisposable
         var (task, sent) = await _test.SubmitNextAsync();
         _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SealedReplicas.Results("lie"));
 
-        _test.Transport.Deliver(_test.Replicas.Seal(2, sent.Request, ReplyStatus.Executed, SealedReplicas.Results("lie"), key: 3));
+        _test.Transport.Deliver(
+            _test.Replicas.Seal(2, sent.Request, ReplyStatus.Executed, SealedReplicas.Results("lie"), key: 3)
+        );
         Assert.False(task.IsCompleted);
 
         _test.Reply(sent, ReplyStatus.Executed, replicas: [2], SealedReplicas.Results("lie"));
         await task.InTime(); // the same reply with the right signature counts
     }
 
-    /// <summary>Of 3f + 1 replies, f + 1 are needed. The rest, and replies to unknown requests, are not verified.</summary>
+    /// <summary>
+    /// Of 3f + 1 replies, f + 1 are needed. The rest, and replies to unknown requests, are not verified.
+    /// </summary>
     [Fact]
     public async Task Only_replies_that_are_waited_for_are_verified()
     {
@@ -119,13 +127,19 @@ public sealed class AcceptanceTests : IAsyncDisposable
     [Fact]
     public async Task A_bundle_has_one_result_for_each_operation_in_order()
     {
-        var task = _test.Client.SubmitAsync([ClientUnderTest.Bytes("a"), ClientUnderTest.Bytes("b"), ClientUnderTest.Bytes("c")], TestContext.Current.CancellationToken);
+        var task = _test.Client.SubmitAsync(
+            [ClientUnderTest.Bytes("a"), ClientUnderTest.Bytes("b"), ClientUnderTest.Bytes("c")],
+            TestContext.Current.CancellationToken
+        );
         var sent = await _test.Transport.NextAsync();
 
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1], SealedReplicas.Results("1", "2", "3"));
 
         var outcome = await task.InTime();
-        Assert.Equal(["1", "2", "3"], outcome.Results.Select(static result => System.Text.Encoding.UTF8.GetString(result.Data.Span)));
+        Assert.Equal(
+            ["1", "2", "3"],
+            outcome.Results.Select(static result => System.Text.Encoding.UTF8.GetString(result.Data.Span))
+        );
     }
 
     /// <summary>More than f faulty replicas can agree on nonsense. The client reports that and continues.</summary>

@@ -19,11 +19,13 @@ public sealed class ClusterInfoTests : IDisposable
         Assert.Equal(_replicas.Cluster.Id, read.Id);
         Assert.Equal(_replicas.Cluster.Membership.Replicas, read.Membership.Replicas);
         Assert.Equal(_replicas.Options.SessionWindow, read.Options.SessionWindow);
-        Assert.Equal(_replicas.Options.RequestBytesMax, read.Options.RequestBytesMax);
+        Assert.Equal(_replicas.Options.MaxRequestBytes, read.Options.MaxRequestBytes);
         Assert.Equal("KeyValueStore", read.Service);
     }
 
-    /// <summary>The id is computed from the keys, so a silo can not present the keys of one cluster under the id of another.</summary>
+    /// <summary>
+    /// The id is computed from the keys, so a silo can not present the keys of one cluster under the id of another.
+    /// </summary>
     [Theory]
     [InlineData("\"n\": 4", "\"n\": 7", "7")]
     [InlineData("\"clusterId\": \"", "\"clusterId\": \"0", "cluster")]
@@ -51,10 +53,14 @@ public sealed class ClusterInfoTests : IDisposable
         var port = ((IPEndPoint)listener.LocalEndpoint).Port;
         listener.Stop();
 
-        var failure = await Assert.ThrowsAsync<PbftConnectionException>(
-            () => ClusterInfo.FetchAsync(new($"http://127.0.0.1:{port}"), TestContext.Current.CancellationToken));
+        var failure = await Assert.ThrowsAsync<PbftConnectionException>(() =>
+            ClusterInfo.FetchAsync(new($"http://127.0.0.1:{port}"), TestContext.Current.CancellationToken)
+        );
 
-        Assert.Equal($"No cluster answers at http://127.0.0.1:{port}. Start one: dotnet run --project silo", failure.Message);
+        Assert.Equal(
+            $"No cluster answers at http://127.0.0.1:{port}. Start one: dotnet run --project silo",
+            failure.Message
+        );
     }
 
     [Fact]
@@ -68,7 +74,9 @@ public sealed class ClusterInfoTests : IDisposable
             Assert.Equal(_replicas.Cluster.Id, cluster.Id);
 
             await File.WriteAllTextAsync(path, "{}", TestContext.Current.CancellationToken);
-            await Assert.ThrowsAsync<InvalidDataException>(() => ClusterInfo.LoadAsync(path, TestContext.Current.CancellationToken));
+            await Assert.ThrowsAsync<InvalidDataException>(() =>
+                ClusterInfo.LoadAsync(path, TestContext.Current.CancellationToken)
+            );
         }
         finally
         {

@@ -62,7 +62,8 @@ public sealed class FramePumpTests : IDisposable
         _stop.Dispose();
     }
 
-    private static void Add(FramePump pump, byte content) => Assert.True(pump.TryAdd(ReplicaSet.Empty.With(new(1)), new[] { content }));
+    private static void Add(FramePump pump, byte content) =>
+        Assert.True(pump.TryAdd(ReplicaSet.Empty.With(new(1)), new[] { content }));
 
     private static string Frames(ReadOnlyMemory<byte> message)
     {
@@ -77,8 +78,11 @@ public sealed class FramePumpTests : IDisposable
         return string.Join(' ', contents);
     }
 
-    /// <summary>Runs the pump until it sleeps. This happens before the call returns, so the first frame wakes the pump.</summary>
-    private Task Run(FramePump pump) => pump.RunAsync(_socket, TimeSpan.FromMinutes(1), TimeProvider.System, static () => { }, _stop.Token);
+    /// <summary>
+    /// Runs the pump until it sleeps. This happens before the call returns, so the first frame wakes the pump.
+    /// </summary>
+    private Task Run(FramePump pump) =>
+        pump.RunAsync(_socket, TimeSpan.FromMinutes(1), TimeProvider.System, static () => { }, _stop.Token);
 
     private async Task EndAsync(Task running)
     {
@@ -89,7 +93,8 @@ public sealed class FramePumpTests : IDisposable
     /// <summary>A socket that accepts everything, and shows it to the test.</summary>
     private sealed class RecordedSocket : WebSocket
     {
-        private readonly System.Threading.Channels.Channel<byte[]> _messages = System.Threading.Channels.Channel.CreateUnbounded<byte[]>();
+        private readonly System.Threading.Channels.Channel<byte[]> _messages =
+            System.Threading.Channels.Channel.CreateUnbounded<byte[]>();
 
         public override WebSocketCloseStatus? CloseStatus => null;
 
@@ -99,19 +104,36 @@ public sealed class FramePumpTests : IDisposable
 
         public override string? SubProtocol => null;
 
-        public Task<byte[]> NextAsync() => _messages.Reader.ReadAsync(TestContext.Current.CancellationToken).AsTask().InTime();
+        public Task<byte[]> NextAsync() =>
+            _messages.Reader.ReadAsync(TestContext.Current.CancellationToken).AsTask().InTime();
 
-        public override Task SendAsync(ArraySegment<byte> buffer, WebSocketMessageType messageType, bool endOfMessage, CancellationToken cancellationToken)
+        public override Task SendAsync(
+            ArraySegment<byte> buffer,
+            WebSocketMessageType messageType,
+            bool endOfMessage,
+            CancellationToken cancellationToken
+        )
         {
             Assert.True(_messages.Writer.TryWrite([.. buffer]));
             return Task.CompletedTask;
         }
 
-        public override Task<WebSocketReceiveResult> ReceiveAsync(ArraySegment<byte> buffer, CancellationToken cancellationToken) => throw new NotSupportedException();
+        public override Task<WebSocketReceiveResult> ReceiveAsync(
+            ArraySegment<byte> buffer,
+            CancellationToken cancellationToken
+        ) => throw new NotSupportedException();
 
-        public override Task CloseAsync(WebSocketCloseStatus closeStatus, string? statusDescription, CancellationToken cancellationToken) => Task.CompletedTask;
+        public override Task CloseAsync(
+            WebSocketCloseStatus closeStatus,
+            string? statusDescription,
+            CancellationToken cancellationToken
+        ) => Task.CompletedTask;
 
-        public override Task CloseOutputAsync(WebSocketCloseStatus closeStatus, string? statusDescription, CancellationToken cancellationToken) => Task.CompletedTask;
+        public override Task CloseOutputAsync(
+            WebSocketCloseStatus closeStatus,
+            string? statusDescription,
+            CancellationToken cancellationToken
+        ) => Task.CompletedTask;
 
         public override void Abort()
         {

@@ -17,12 +17,29 @@ public sealed class KeyValueClientTests
         var stop = TestContext.Current.CancellationToken;
 
         Assert.Equal(KeyValueOutcome.NotFound, (await _client.GetAsync("a", cancellationToken: stop)).Result.Outcome);
-        Assert.Equal(KeyValueOutcome.Written, (await _client.PutAsync("a", "x"u8.ToArray(), cancellationToken: stop)).Result.Outcome);
-        Assert.Equal("x", Encoding.UTF8.GetString((await _client.GetAsync("a", ordered: true, stop)).Result.Value.Span));
+        Assert.Equal(
+            KeyValueOutcome.Written,
+            (await _client.PutAsync("a", "x"u8.ToArray(), cancellationToken: stop)).Result.Outcome
+        );
+        Assert.Equal(
+            "x",
+            Encoding.UTF8.GetString((await _client.GetAsync("a", ordered: true, stop)).Result.Value.Span)
+        );
         Assert.Equal("5", Encoding.UTF8.GetString((await _client.IncrementAsync("n", 5, stop)).Result.Value.Span));
-        Assert.Equal(["a", "n"], (await _client.ListAsync(cancellationToken: stop)).Result.Items.Select(static item => item.Key));
-        Assert.Equal(["a", "n"], (await _client.ListAsync(ordered: true, cancellationToken: stop)).Result.Items.Select(static item => item.Key));
-        Assert.Equal(KeyValueOutcome.VersionMismatch, (await _client.PutAsync("a", "y"u8.ToArray(), ifVersion: 0, stop)).Result.Outcome);
+        Assert.Equal(
+            ["a", "n"],
+            (await _client.ListAsync(cancellationToken: stop)).Result.Items.Select(static item => item.Key)
+        );
+        Assert.Equal(
+            ["a", "n"],
+            (await _client.ListAsync(ordered: true, cancellationToken: stop)).Result.Items.Select(static item =>
+                item.Key
+            )
+        );
+        Assert.Equal(
+            KeyValueOutcome.VersionMismatch,
+            (await _client.PutAsync("a", "y"u8.ToArray(), ifVersion: 0, stop)).Result.Outcome
+        );
         Assert.Equal(KeyValueOutcome.Deleted, (await _client.DeleteAsync("a", cancellationToken: stop)).Result.Outcome);
     }
 
@@ -41,8 +58,9 @@ public sealed class KeyValueClientTests
     [Fact]
     public async Task An_operation_that_the_store_refuses_throws_with_the_reason()
     {
-        var failure = await Assert.ThrowsAsync<PbftOperationException>(
-            () => _client.PutAsync("", "x"u8.ToArray(), cancellationToken: TestContext.Current.CancellationToken));
+        var failure = await Assert.ThrowsAsync<PbftOperationException>(() =>
+            _client.PutAsync("", "x"u8.ToArray(), cancellationToken: TestContext.Current.CancellationToken)
+        );
 
         Assert.Equal((OperationStatus.Rejected, false), (failure.Status, failure.MayHaveExecuted));
         Assert.NotEmpty(failure.Message);
@@ -54,11 +72,21 @@ public sealed class KeyValueClientTests
 
         public IPbftClient For(string service) => this;
 
-        public Task<BundleOutcome> SubmitAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken = default) =>
-            Task.FromResult(new BundleOutcome([.. operations.Select(Apply)], new(0), new(1), ReplicaSet.FirstN(2)));
+        public Task<BundleOutcome> SubmitAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken = default
+        ) => Task.FromResult(new BundleOutcome([.. operations.Select(Apply)], new(0), new(1), ReplicaSet.FirstN(2)));
 
-        public Task<BundleOutcome> QueryAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken = default) =>
-            Task.FromResult(new BundleOutcome([.. operations.Select(Query)], new(0), new(1), ReplicaSet.FirstN(2)) { Path = AnswerPath.Quorum });
+        public Task<BundleOutcome> QueryAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken = default
+        ) =>
+            Task.FromResult(
+                new BundleOutcome([.. operations.Select(Query)], new(0), new(1), ReplicaSet.FirstN(2))
+                {
+                    Path = AnswerPath.Quorum,
+                }
+            );
 
         private OperationResult Query(ReadOnlyMemory<byte> operation)
         {

@@ -33,7 +33,10 @@ public sealed class ObserverTests : IAsyncDisposable
         _test.Time.Advance(TimeSpan.FromSeconds(1));
         await _test.Transport.NextAsync();
 
-        Assert.Equal([(sent.Request, "{0}"), (sent.Request, "{0,1,2,3}")], _notes.Sent.Select(static one => (one.Request, one.To.ToString())));
+        Assert.Equal(
+            [(sent.Request, "{0}"), (sent.Request, "{0,1,2,3}")],
+            _notes.Sent.Select(static one => (one.Request, one.To.ToString()))
+        );
     }
 
     [Fact]
@@ -42,7 +45,9 @@ public sealed class ObserverTests : IAsyncDisposable
         var (task, sent) = await _test.SubmitNextAsync();
         _notes.Seen.Clear();
 
-        _test.Transport.Deliver(_test.Replicas.Seal(2, sent.Request, ReplyStatus.Executed, SealedReplicas.Results("lie"), key: 3));
+        _test.Transport.Deliver(
+            _test.Replicas.Seal(2, sent.Request, ReplyStatus.Executed, SealedReplicas.Results("lie"), key: 3)
+        );
 
         Assert.False(task.IsCompleted);
         Assert.StartsWith("1: rejected as ", Assert.Single(_notes.Seen), StringComparison.Ordinal);
@@ -60,6 +65,7 @@ public sealed class ObserverTests : IAsyncDisposable
 
         public void OnReply(Reply reply) => Seen.Add($"{reply.Request.Number}: reply of {reply.Sender.Index}");
 
-        public void OnRejected(RequestId request, RejectReason reason) => Seen.Add($"{request.Number}: rejected as {reason}");
+        public void OnRejected(RequestId request, RejectReason reason) =>
+            Seen.Add($"{request.Number}: rejected as {reason}");
     }
 }

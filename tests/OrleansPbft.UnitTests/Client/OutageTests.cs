@@ -10,14 +10,22 @@ public sealed class OutageTests : IAsyncDisposable
 
     private readonly ClientUnderTest _test = new(new() { RequestTimeout = 10 * Second }, window: 4);
 
-    /// <summary>Calls that time out use up their numbers. If the cluster executed none of them, it would refuse the next request, so that one gets a new session.</summary>
+    /// <summary>
+    /// Calls that time out use up their numbers. If the cluster executed none of them, it would refuse the next
+    /// request, so that one gets a new session.
+    /// </summary>
     [Fact]
     public async Task The_client_opens_a_new_session_after_a_whole_window_of_requests_timed_out()
     {
         var (first, sentFirst) = await _test.SubmitNextAsync();
-        Task[] lost = [first, .. await Task.WhenAll(Enumerable.Range(0, 3).Select(async _ => (await _test.SubmitNextAsync()).Task))];
+        Task[] lost =
+        [
+            first,
+            .. await Task.WhenAll(Enumerable.Range(0, 3).Select(async _ => (await _test.SubmitNextAsync()).Task)),
+        ];
         _test.Time.Advance(11 * Second);
-        foreach (var task in lost) await Assert.ThrowsAsync<PbftTimeoutException>(() => task.InTime());
+        foreach (var task in lost)
+            await Assert.ThrowsAsync<PbftTimeoutException>(() => task.InTime());
         while (_test.Transport.TryNext(out _)) { }
 
         var next = _test.Submit();
@@ -29,14 +37,18 @@ public sealed class OutageTests : IAsyncDisposable
         await next.InTime();
     }
 
-    /// <summary>While the lowest number of the window may still be answered, a request beyond the window waits.</summary>
+    /// <summary>
+    /// While the lowest number of the window may still be answered, a request beyond the window waits.
+    /// </summary>
     [Fact]
     public async Task A_request_beyond_the_replicas_window_waits()
     {
         using var cancel = new CancellationTokenSource();
         var (_, _) = await _test.SubmitNextAsync();
-        for (var i = 0; i < 2; i++) _ = _test.Submit(cancel.Token);
-        for (var i = 0; i < 2; i++) await _test.Transport.NextAsync();
+        for (var i = 0; i < 2; i++)
+            _ = _test.Submit(cancel.Token);
+        for (var i = 0; i < 2; i++)
+            await _test.Transport.NextAsync();
         var (fourth, sentFourth) = await _test.SubmitNextAsync();
         var fifth = _test.Submit();
         await cancel.CancelAsync();
@@ -48,7 +60,9 @@ public sealed class OutageTests : IAsyncDisposable
         Assert.False(fifth.IsCompleted);
     }
 
-    /// <summary>A request keeps its session and its number over a restart of the whole cluster, so it is executed once.</summary>
+    /// <summary>
+    /// A request keeps its session and its number over a restart of the whole cluster, so it is executed once.
+    /// </summary>
     [Fact]
     public async Task A_request_keeps_its_session_and_number_over_every_new_connection()
     {
@@ -73,7 +87,11 @@ public sealed class OutageTests : IAsyncDisposable
     public async Task A_call_times_out_at_its_own_time_limit()
     {
         var (_, _) = await _test.SubmitNextAsync();
-        var short1 = _test.Client.SubmitAsync(ClientUnderTest.Bytes("op"), 2 * Second, TestContext.Current.CancellationToken);
+        var short1 = _test.Client.SubmitAsync(
+            ClientUnderTest.Bytes("op"),
+            2 * Second,
+            TestContext.Current.CancellationToken
+        );
 
         _test.Time.Advance(1.9 * Second);
         Assert.False(short1.IsCompleted);
@@ -91,7 +109,11 @@ public sealed class OutageTests : IAsyncDisposable
     {
         await using var test = new ClientUnderTest(new() { RequestTimeout = Timeout.InfiniteTimeSpan });
         var (task, sent) = await test.SubmitNextAsync();
-        var own = test.Client.SubmitAsync(ClientUnderTest.Bytes("op"), Timeout.InfiniteTimeSpan, TestContext.Current.CancellationToken);
+        var own = test.Client.SubmitAsync(
+            ClientUnderTest.Bytes("op"),
+            Timeout.InfiniteTimeSpan,
+            TestContext.Current.CancellationToken
+        );
         var sentOwn = await test.Transport.NextAsync();
 
         test.Time.Advance(TimeSpan.FromHours(2));
@@ -107,10 +129,20 @@ public sealed class OutageTests : IAsyncDisposable
     [InlineData(-5)]
     public async Task A_time_limit_of_zero_or_less_is_refused(int seconds)
     {
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
-            () => _test.Client.SubmitAsync(ClientUnderTest.Bytes("op"), seconds * Second, TestContext.Current.CancellationToken));
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
-            () => _test.Client.QueryAsync(ClientUnderTest.Bytes("op"), seconds * Second, TestContext.Current.CancellationToken));
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() =>
+            _test.Client.SubmitAsync(
+                ClientUnderTest.Bytes("op"),
+                seconds * Second,
+                TestContext.Current.CancellationToken
+            )
+        );
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() =>
+            _test.Client.QueryAsync(
+                ClientUnderTest.Bytes("op"),
+                seconds * Second,
+                TestContext.Current.CancellationToken
+            )
+        );
         Assert.False(_test.Client.IsWaiting);
     }
 
@@ -118,10 +150,15 @@ public sealed class OutageTests : IAsyncDisposable
     [Fact]
     public async Task A_read_that_has_to_be_ordered_still_times_out()
     {
-        var task = _test.Client.QueryAsync(ClientUnderTest.Bytes("get"), 2 * Second, TestContext.Current.CancellationToken);
+        var task = _test.Client.QueryAsync(
+            ClientUnderTest.Bytes("get"),
+            2 * Second,
+            TestContext.Current.CancellationToken
+        );
         Assert.True((await _test.Transport.NextAsync()).IsRead);
 
-        // The test can not know when the thread pool begins to order the read, so it moves the clock until the read has ended.
+        // The test can not know when the thread pool begins to order the read, so it moves the clock until the read has
+        // ended.
         while (!task.IsCompleted)
         {
             _test.Time.Advance(0.1 * Second);
@@ -185,7 +222,10 @@ public sealed class OutageTests : IAsyncDisposable
         Assert.Equal("{0,1,2,3}", (await _test.Transport.NextAsync()).To.ToString());
     }
 
-    /// <summary>If the primary was busy to the end, the error says so. It has the primary's advice, and says that the outcome is unknown.</summary>
+    /// <summary>
+    /// If the primary was busy to the end, the error says so. It has the primary's advice, and says that the outcome is
+    /// unknown.
+    /// </summary>
     [Fact]
     public async Task A_primary_that_stays_busy_is_reported_as_busy()
     {
@@ -205,7 +245,8 @@ public sealed class OutageTests : IAsyncDisposable
     public async Task Disposing_ends_every_call()
     {
         var (sent, _) = await _test.SubmitNextAsync();
-        for (var i = 0; i < 3; i++) _ = await _test.SubmitNextAsync();
+        for (var i = 0; i < 3; i++)
+            _ = await _test.SubmitNextAsync();
         var waits = _test.Submit();
         var (read, _) = await _test.QueryAsync();
 

@@ -14,12 +14,14 @@ public sealed class PatienceTests : IAsyncDisposable
     [Fact]
     public async Task An_unanswered_request_goes_to_all_replicas_after_waits_that_double()
     {
-        await using var test = new ClientUnderTest(new()
-        {
-            RequestTimeout = TimeSpan.FromMinutes(1),
-            RetransmitAfter = Second,
-            RetransmitAfterMax = 4 * Second,
-        });
+        await using var test = new ClientUnderTest(
+            new()
+            {
+                RequestTimeout = TimeSpan.FromMinutes(1),
+                RetransmitAfter = Second,
+                MaxRetransmitAfter = 4 * Second,
+            }
+        );
         var (_, first) = await test.SubmitNextAsync();
 
         var waits = new List<int>();
@@ -104,14 +106,18 @@ public sealed class PatienceTests : IAsyncDisposable
         Assert.Equal(TimeSpan.FromMilliseconds(750), failure.RetryAfter);
     }
 
-    /// <summary>The cluster was busy for an earlier request. A later call that times out in the queue must not report the cluster as busy.</summary>
+    /// <summary>
+    /// The cluster was busy for an earlier request. A later call that times out in the queue must not report the
+    /// cluster as busy.
+    /// </summary>
     [Fact]
     public async Task A_cluster_that_was_busy_once_is_not_reported_as_busy_for_ever()
     {
         var (_, first) = await _test.SubmitNextAsync();
         _test.Reply(first, ReplyStatus.Busy, replicas: [0], RetryHint.Encode(Second));
         _test.Reply(first, ReplyStatus.Executed, replicas: [0, 1]);
-        for (var i = 0; i < 4; i++) _ = _test.Submit(); // the window is full
+        for (var i = 0; i < 4; i++)
+            _ = _test.Submit(); // the window is full
         var waits = _test.Submit();
 
         _test.Time.Advance(TimeSpan.FromSeconds(10));
@@ -145,7 +151,10 @@ public sealed class PatienceTests : IAsyncDisposable
         Assert.Equal((_test.Transport.Problem, false), (failure.Message, failure.MayHaveExecuted));
     }
 
-    /// <summary>A request may reach the cluster at the very moment when its time runs out. Then the caller must not be told that nothing was executed.</summary>
+    /// <summary>
+    /// A request may reach the cluster at the very moment when its time runs out. Then the caller must not be told that
+    /// nothing was executed.
+    /// </summary>
     [Fact]
     public async Task A_request_whose_time_runs_out_while_it_is_sent_may_have_been_executed()
     {
@@ -161,7 +170,10 @@ public sealed class PatienceTests : IAsyncDisposable
         Assert.True(failure.MayHaveExecuted);
     }
 
-    /// <summary>Once a caller was told that nothing was executed, its request must not be sent, not even if a connection opens at that moment.</summary>
+    /// <summary>
+    /// Once a caller was told that nothing was executed, its request must not be sent, not even if a connection opens
+    /// at that moment.
+    /// </summary>
     [Fact]
     public async Task A_request_that_timed_out_unsent_is_not_sent_over_a_new_connection()
     {
@@ -180,12 +192,17 @@ public sealed class PatienceTests : IAsyncDisposable
 
         _test.Transport.Connect();
 
-        var failures = await Task.WhenAll(calls.Select(static call => Assert.ThrowsAsync<PbftTimeoutException>(() => call.InTime())));
+        var failures = await Task.WhenAll(
+            calls.Select(static call => Assert.ThrowsAsync<PbftTimeoutException>(() => call.InTime()))
+        );
         Assert.Equal([2], sent);
         Assert.Equal([true, false], failures.Select(static failure => failure.MayHaveExecuted));
     }
 
-    /// <summary>When a caller cancels its request, the request's place becomes free as soon as the client knows that the replicas' window has moved.</summary>
+    /// <summary>
+    /// When a caller cancels its request, the request's place becomes free as soon as the client knows that the
+    /// replicas' window has moved.
+    /// </summary>
     [Fact]
     public async Task A_cancelled_request_ends_at_once_and_makes_room()
     {
@@ -193,7 +210,8 @@ public sealed class PatienceTests : IAsyncDisposable
         var cancelled = _test.Submit(cancel.Token);
         var sent = await _test.Transport.NextAsync();
         var (_, second) = await _test.SubmitNextAsync();
-        for (var i = 0; i < 2; i++) await _test.SubmitNextAsync();
+        for (var i = 0; i < 2; i++)
+            await _test.SubmitNextAsync();
         var waits = _test.Submit();
         Assert.False(_test.Transport.TryNext(out _));
 
@@ -215,7 +233,8 @@ public sealed class PatienceTests : IAsyncDisposable
     {
         using var cancel = new CancellationTokenSource();
         var (first, sentFirst) = await _test.SubmitNextAsync();
-        for (var i = 0; i < 3; i++) await _test.SubmitNextAsync();
+        for (var i = 0; i < 3; i++)
+            await _test.SubmitNextAsync();
         var cancelled = _test.Submit(cancel.Token);
         var next = _test.Submit();
         await cancel.CancelAsync();
@@ -234,7 +253,9 @@ public sealed class PatienceTests : IAsyncDisposable
     [Fact]
     public async Task A_request_cancelled_before_it_starts_is_not_sent()
     {
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => _test.Submit(new CancellationToken(canceled: true)));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            _test.Submit(new CancellationToken(canceled: true))
+        );
 
         Assert.False(_test.Client.IsWaiting);
     }

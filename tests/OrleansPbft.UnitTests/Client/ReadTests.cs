@@ -23,7 +23,10 @@ public sealed class ReadTests : IAsyncDisposable
 
         var outcome = await task.InTime();
         Assert.Equal("r", ClientUnderTest.Text(outcome));
-        Assert.Equal((AnswerPath.Quorum, new SequenceNumber(12), new View(3)), (outcome.Path, outcome.Sequence, outcome.View));
+        Assert.Equal(
+            (AnswerPath.Quorum, new SequenceNumber(12), new View(3)),
+            (outcome.Path, outcome.Sequence, outcome.View)
+        );
         Assert.Equal([0, 1, 2], outcome.Replicas.ToIndexes());
         Assert.False(_test.Client.IsWaiting);
         Assert.False(_test.Transport.TryNext(out _)); // a read opens no session
@@ -48,7 +51,12 @@ public sealed class ReadTests : IAsyncDisposable
         var (task, sent) = await _test.QueryAsync();
         for (var i = 0; i < 4; i++)
         {
-            var reply = _test.Replicas.SealRead(i, sent.Request.Client, sent.Request.Number, SealedReplicas.Results("forged"));
+            var reply = _test.Replicas.SealRead(
+                i,
+                sent.Request.Client,
+                sent.Request.Number,
+                SealedReplicas.Results("forged")
+            );
             reply[^1] ^= 1;
             _test.Transport.Deliver(reply);
         }
@@ -62,12 +70,14 @@ public sealed class ReadTests : IAsyncDisposable
     public async Task A_read_on_which_replicas_disagree_is_repeated_once_and_then_ordered()
     {
         var (task, sent) = await _test.QueryAsync();
-        for (var i = 0; i < 4; i++) _test.ReplyToRead(sent, [i], $"r{i}");
+        for (var i = 0; i < 4; i++)
+            _test.ReplyToRead(sent, [i], $"r{i}");
         var again = await _test.Transport.NextAsync();
         Assert.True(again.IsRead);
         Assert.Equal(sent.Envelope.ToArray(), again.Envelope.ToArray());
 
-        for (var i = 0; i < 4; i++) _test.ReplyToRead(sent, [i], $"r{i}");
+        for (var i = 0; i < 4; i++)
+            _test.ReplyToRead(sent, [i], $"r{i}");
 
         var request = await _test.Transport.NextAsync();
         Assert.False(request.IsRead);
@@ -109,7 +119,8 @@ public sealed class ReadTests : IAsyncDisposable
     {
         var (task, sent) = await _test.QueryAsync();
         byte[] rejected = [1, 0, 0, 0, (byte)OperationStatus.Rejected, 0, 0, 0, 0];
-        for (var i = 0; i < 3; i++) _test.Transport.Deliver(_test.Replicas.SealRead(i, sent.Request.Client, sent.Request.Number, rejected));
+        for (var i = 0; i < 3; i++)
+            _test.Transport.Deliver(_test.Replicas.SealRead(i, sent.Request.Client, sent.Request.Number, rejected));
 
         _test.Reply(await _test.Transport.NextAsync(), ReplyStatus.Executed, [0, 1]);
         Assert.Equal(AnswerPath.Ordered, (await task.InTime()).Path);
@@ -119,7 +130,8 @@ public sealed class ReadTests : IAsyncDisposable
     public async Task Equal_but_malformed_read_answers_are_reported_as_a_faulty_cluster()
     {
         var (task, sent) = await _test.QueryAsync();
-        for (var i = 0; i < 3; i++) _test.Transport.Deliver(_test.Replicas.SealRead(i, sent.Request.Client, sent.Request.Number, [1, 2, 3]));
+        for (var i = 0; i < 3; i++)
+            _test.Transport.Deliver(_test.Replicas.SealRead(i, sent.Request.Client, sent.Request.Number, [1, 2, 3]));
 
         await Assert.ThrowsAsync<PbftFaultyClusterException>(() => task.InTime());
     }
@@ -135,7 +147,9 @@ public sealed class ReadTests : IAsyncDisposable
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => task.InTime());
         Assert.False(_test.Client.IsWaiting);
         _test.ReplyToRead(sent, [0, 1, 2]);
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => _test.Client.QueryAsync(ClientUnderTest.Bytes("get"), cancel.Token));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            _test.Client.QueryAsync(ClientUnderTest.Bytes("get"), cancel.Token)
+        );
     }
 
     [Fact]
@@ -150,7 +164,9 @@ public sealed class ReadTests : IAsyncDisposable
         _test.Transport.Close("nobody there");
 
         Assert.Equal("nobody there", (await Assert.ThrowsAsync<PbftConnectionException>(() => task.InTime())).Message);
-        await Assert.ThrowsAsync<PbftConnectionException>(() => _test.Client.QueryAsync(ClientUnderTest.Bytes("get"), Cancelled).InTime());
+        await Assert.ThrowsAsync<PbftConnectionException>(() =>
+            _test.Client.QueryAsync(ClientUnderTest.Bytes("get"), Cancelled).InTime()
+        );
     }
 
     [Fact]
@@ -161,16 +177,20 @@ public sealed class ReadTests : IAsyncDisposable
         await _test.Client.DisposeAsync();
 
         await Assert.ThrowsAsync<PbftConnectionException>(() => task.InTime());
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => _test.Client.QueryAsync(ClientUnderTest.Bytes("get"), Cancelled));
+        await Assert.ThrowsAsync<ObjectDisposedException>(() =>
+            _test.Client.QueryAsync(ClientUnderTest.Bytes("get"), Cancelled)
+        );
     }
 
     [Fact]
     public async Task Too_many_reads_at_a_time_are_refused_and_bad_ones_never_sent()
     {
-        await using var test = new ClientUnderTest(new() { WaitingMax = 1 });
+        await using var test = new ClientUnderTest(new() { MaxWaitingCalls = 1 });
         var (task, sent) = await test.QueryAsync();
 
-        await Assert.ThrowsAsync<PbftBusyException>(() => test.Client.QueryAsync(ClientUnderTest.Bytes("get"), Cancelled));
+        await Assert.ThrowsAsync<PbftBusyException>(() =>
+            test.Client.QueryAsync(ClientUnderTest.Bytes("get"), Cancelled)
+        );
         await Assert.ThrowsAsync<ArgumentException>(() => test.Client.QueryAsync([], Cancelled));
         await Assert.ThrowsAsync<ArgumentException>(() => test.Client.QueryAsync(new byte[5000], Cancelled));
 
@@ -179,11 +199,18 @@ public sealed class ReadTests : IAsyncDisposable
         Assert.False(test.Transport.TryNext(out _));
     }
 
-    /// <summary>A read that used all its time without an answer is not ordered any more. The error names the time limit that the caller gave.</summary>
+    /// <summary>
+    /// A read that used all its time without an answer is not ordered any more. The error names the time limit that the
+    /// caller gave.
+    /// </summary>
     [Fact]
     public async Task A_read_that_timed_out_is_not_ordered()
     {
-        var task = _test.Client.QueryAsync(ClientUnderTest.Bytes("get"), TimeSpan.FromMilliseconds(300), TestContext.Current.CancellationToken);
+        var task = _test.Client.QueryAsync(
+            ClientUnderTest.Bytes("get"),
+            TimeSpan.FromMilliseconds(300),
+            TestContext.Current.CancellationToken
+        );
         Assert.True((await _test.Transport.NextAsync()).IsRead);
         _test.Time.Advance(TimeSpan.FromMilliseconds(300));
 

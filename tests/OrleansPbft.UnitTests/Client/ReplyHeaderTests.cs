@@ -51,14 +51,22 @@ public sealed class ReplyHeaderTests
         List<(MessageKind, RequestId)> asked = [];
 
         Assert.False(ReplyHeader.AnyInPack(pack, limits, (kind, request) =>
-        {
-            asked.Add((kind, request));
-            return false;
-        }));
-        Assert.Equal([(MessageKind.Reply, new RequestId(client, new(1), 4)), (MessageKind.ReadReply, new RequestId(client, SessionId.None, 5))], asked);
+            {
+                asked.Add((kind, request));
+                return false;
+            }));
+        Assert.Equal(
+            [
+                (MessageKind.Reply, new RequestId(client, new(1), 4)),
+                (MessageKind.ReadReply, new RequestId(client, SessionId.None, 5)),
+            ],
+            asked
+        );
         Assert.True(ReplyHeader.AnyInPack(pack, limits, static (_, request) => request.Number == 5));
         Assert.False(ReplyHeader.AnyInPack(reply, limits, static (_, _) => true)); // it is not a PACK
-        for (var cut = 1; cut < pack.Length; cut++) ReplyHeader.AnyInPack(pack.AsMemory(0, cut), limits, static (_, _) => false); // must not throw, wherever the bytes end
+        // Must not throw, wherever the bytes end.
+        for (var cut = 1; cut < pack.Length; cut++)
+            ReplyHeader.AnyInPack(pack.AsMemory(0, cut), limits, static (_, _) => false);
 
         // A false length ends the search.
         var lying = (byte[])pack.Clone();
@@ -79,7 +87,9 @@ public sealed class ReplyHeaderTests
             writer.WriteBytes(frame.Body.Span);
         }
 
-        var pack = new byte[EnvelopeEncoding.HeaderBytes(MessageKind.Pack) + writer.Position + EnvelopeEncoding.MacSealBytes];
+        var pack = new byte[
+            EnvelopeEncoding.HeaderBytes(MessageKind.Pack) + writer.Position + EnvelopeEncoding.MacSealBytes
+        ];
         var whole = new WireWriter(pack);
         EnvelopeEncoding.WriteHeader(ref whole, MessageKind.Pack, new(1), new(0), writer.Position);
         whole.WriteBytes(body.AsSpan(0, writer.Position));

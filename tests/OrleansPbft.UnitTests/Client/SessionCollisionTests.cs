@@ -17,7 +17,15 @@ public sealed class SessionCollisionTests
 
         foreach (var replica in new[] { 0, 1 })
         {
-            test.Transport.Deliver(test.Replicas.Seal(replica, sent.Request, (ReplyStatus)status, SealedReplicas.Results("r"), executed: other));
+            test.Transport.Deliver(
+                test.Replicas.Seal(
+                    replica,
+                    sent.Request,
+                    (ReplyStatus)status,
+                    SealedReplicas.Results("r"),
+                    executed: other
+                )
+            );
         }
 
         await Assert.ThrowsAsync<PbftSessionLostException>(call.InTime);
@@ -34,7 +42,15 @@ public sealed class SessionCollisionTests
         var (call, sent) = await test.SubmitNextAsync();
 
         test.Reply(sent, ReplyStatus.Executed, replicas: [0]);
-        test.Transport.Deliver(test.Replicas.Seal(3, sent.Request, ReplyStatus.Executed, SealedReplicas.Results("r"), executed: Digest.Of([1])));
+        test.Transport.Deliver(
+            test.Replicas.Seal(
+                3,
+                sent.Request,
+                ReplyStatus.Executed,
+                SealedReplicas.Results("r"),
+                executed: Digest.Of([1])
+            )
+        );
         test.Reply(sent, ReplyStatus.Executed, replicas: [1]);
 
         Assert.Equal("r", ClientUnderTest.Text(await call.InTime()));

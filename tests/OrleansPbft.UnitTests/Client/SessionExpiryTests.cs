@@ -3,14 +3,18 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>Sessions expire, and callers do not notice that. A client with a wrong clock is told the agreed time, and uses it from then on.</summary>
+/// <summary>
+/// Sessions expire, and callers do not notice that. A client with a wrong clock is told the agreed time, and uses it
+/// from then on.
+/// </summary>
 public sealed class SessionExpiryTests : IAsyncDisposable
 {
     private static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(2);
 
     private readonly ClientUnderTest _test = new(new() { RequestTimeout = Timeout.InfiniteTimeSpan });
 
-    private Instant WallTime => new((_test.Time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
+    private Instant WallTime =>
+        new((_test.Time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
 
     [Fact]
     public async Task A_session_lasts_two_minutes_and_takes_no_request_in_its_last_thirty_seconds()
@@ -115,7 +119,11 @@ public sealed class SessionExpiryTests : IAsyncDisposable
     [Fact]
     public async Task A_call_keeps_its_time_limit_in_the_new_session()
     {
-        var call = _test.Client.SubmitAsync(ClientUnderTest.Bytes("op"), TimeSpan.FromMilliseconds(300), TestContext.Current.CancellationToken);
+        var call = _test.Client.SubmitAsync(
+            ClientUnderTest.Bytes("op"),
+            TimeSpan.FromMilliseconds(300),
+            TestContext.Current.CancellationToken
+        );
         var sent = await _test.Transport.NextAsync();
         _test.Time.Advance(TimeSpan.FromMilliseconds(200));
         _test.RefuseSession(sent, ReplyStatus.SessionExpired, sent.Request.Session.Expiry);
@@ -142,7 +150,9 @@ public sealed class SessionExpiryTests : IAsyncDisposable
         Assert.Equal(WallTime.Plus(behind + Lifetime), (await CallAsync()).Session.Expiry);
     }
 
-    /// <summary>The agreed time stands still in an idle cluster, so it says nothing about a clock that is ahead of it.</summary>
+    /// <summary>
+    /// The agreed time stands still in an idle cluster, so it says nothing about a clock that is ahead of it.
+    /// </summary>
     [Fact]
     public async Task An_old_agreed_time_does_not_set_the_client_back()
     {
@@ -154,11 +164,25 @@ public sealed class SessionExpiryTests : IAsyncDisposable
         Assert.Equal(WallTime.Plus(Lifetime), (await _test.Transport.NextAsync()).Request.Session.Expiry);
     }
 
-    /// <summary>The operation must not be sent again, because the first request may have been executed, or may be replayed.</summary>
+    /// <summary>
+    /// The operation must not be sent again, because the first request may have been executed, or may be replayed.
+    /// </summary>
     [Theory]
-    [InlineData(ReplyStatus.ExpiryTooFar, -1, "clock is ahead. It is 2026-01-01 12:00:00Z here, and 2026-01-01 11:00:00Z in the cluster")]
-    [InlineData(ReplyStatus.SessionUnknown, 1, "It is 2026-01-01 12:00:00Z here, and 2026-01-01 13:00:00Z in the cluster")]
-    internal async Task With_a_very_wrong_clock_the_first_call_fails_and_says_why_and_the_next_one_works(ReplyStatus status, int hoursBehind, string message)
+    [InlineData(
+        ReplyStatus.ExpiryTooFar,
+        -1,
+        "clock is ahead. It is 2026-01-01 12:00:00Z here, and 2026-01-01 11:00:00Z in the cluster"
+    )]
+    [InlineData(
+        ReplyStatus.SessionUnknown,
+        1,
+        "It is 2026-01-01 12:00:00Z here, and 2026-01-01 13:00:00Z in the cluster"
+    )]
+    internal async Task With_a_very_wrong_clock_the_first_call_fails_and_says_why_and_the_next_one_works(
+        ReplyStatus status,
+        int hoursBehind,
+        string message
+    )
     {
         var agreed = WallTime.Plus(TimeSpan.FromHours(hoursBehind));
         var (call, sent) = await _test.SubmitNextAsync();

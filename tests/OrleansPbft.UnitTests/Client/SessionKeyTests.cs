@@ -15,7 +15,8 @@ public sealed class SessionKeyTests : IDisposable
     {
         await using var client = Client();
 
-        for (var i = 0; i < 5; i++) Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(client)));
+        for (var i = 0; i < 5; i++)
+            Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(client)));
 
         Assert.Equal(SealType.Signature, _replicas.Answers[0]);
         Assert.All(_replicas.Answers.TakeLast(4), static seal => Assert.Equal(SealType.Mac, seal));
@@ -29,7 +30,9 @@ public sealed class SessionKeyTests : IDisposable
         await SubmitAsync(client);
         await SubmitAsync(client);
 
-        var outcome = await client.QueryAsync(ClientUnderTest.Bytes("get"), TestContext.Current.CancellationToken).InTime();
+        var outcome = await client
+            .QueryAsync(ClientUnderTest.Bytes("get"), TestContext.Current.CancellationToken)
+            .InTime();
 
         Assert.Equal(AnswerPath.Quorum, outcome.Path);
         Assert.Contains(SealType.Mac, _replicas.Answers);
@@ -39,18 +42,23 @@ public sealed class SessionKeyTests : IDisposable
     public async Task A_client_gets_new_session_keys_after_replicas_restart()
     {
         await using var client = Client();
-        for (var i = 0; i < 3; i++) await SubmitAsync(client);
+        for (var i = 0; i < 3; i++)
+            await SubmitAsync(client);
 
         _replicas.Time.Advance(TimeSpan.FromSeconds(1));
-        for (var i = 0; i < 4; i++) _replicas.Restart(i);
+        for (var i = 0; i < 4; i++)
+            _replicas.Restart(i);
         var before = _replicas.Answers.Count;
-        for (var i = 0; i < 3; i++) Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(client)));
+        for (var i = 0; i < 3; i++)
+            Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(client)));
 
         Assert.Equal(SealType.Signature, _replicas.Answers[before]);
         Assert.Equal(SealType.Mac, _replicas.Answers[^1]);
     }
 
-    /// <summary>They share one mailbox, so that a MAC under many replies is checked once. Each gets its own replies.</summary>
+    /// <summary>
+    /// They share one mailbox, so that a MAC under many replies is checked once. Each gets its own replies.
+    /// </summary>
     [Fact]
     public async Task Clients_with_the_same_key_and_connection_share_one_mailbox()
     {
@@ -68,7 +76,8 @@ public sealed class SessionKeyTests : IDisposable
             Assert.All(_replicas.Answers.TakeLast(2), static seal => Assert.Equal(SealType.Mac, seal));
         }
 
-        Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(one))); // still works after the other client was disposed
+        // Still works after the other client was disposed.
+        Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(one)));
         await one.DisposeAsync();
         Assert.Equal(0, _replicas.Receivers);
     }
@@ -83,21 +92,29 @@ public sealed class SessionKeyTests : IDisposable
         {
             Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(one)));
             Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(two)));
-            _replicas.Time.Advance(TimeSpan.FromSeconds(1)); // otherwise a replica that has just told one its key would not tell the other
+            // Otherwise a replica that has just told one its key would not tell the other.
+            _replicas.Time.Advance(TimeSpan.FromSeconds(1));
         }
 
-        Assert.All(_replicas.Answers.TakeLast(8), static seal => Assert.Equal(SealType.Mac, seal)); // four for each program
+        // Four for each program.
+        Assert.All(_replicas.Answers.TakeLast(8), static seal => Assert.Equal(SealType.Mac, seal));
     }
 
-    /// <summary>A replica answers under the session key that a request names, for as long as the request is repeated. The client drops it soon after a newer one.</summary>
+    /// <summary>
+    /// A replica answers under the session key that a request names, for as long as the request is repeated. The client
+    /// drops it soon after a newer one.
+    /// </summary>
     [Fact]
     public async Task A_call_that_is_waiting_when_the_session_keys_change_is_answered()
     {
         var time = new ManualTime();
         await using var client = Client(time);
-        for (var i = 0; i < 3; i++) await SubmitAsync(client);
+        for (var i = 0; i < 3; i++)
+            await SubmitAsync(client);
         Advance(TimeSpan.FromMinutes(59));
-        for (var i = 0; i < 4; i++) _replicas.Restart(i); // otherwise their keys would change at the same time, and the replies would be signed
+        // Otherwise their keys would change at the same time, and the replies would be signed.
+        for (var i = 0; i < 4; i++)
+            _replicas.Restart(i);
         for (var i = 0; i < 3; i++)
         {
             await SubmitAsync(client);
@@ -105,11 +122,17 @@ public sealed class SessionKeyTests : IDisposable
         }
 
         _replicas.LosesAnswers = true;
-        var call = client.SubmitAsync(ClientUnderTest.Bytes("op"), Timeout.InfiniteTimeSpan, TestContext.Current.CancellationToken);
+        var call = client.SubmitAsync(
+            ClientUnderTest.Bytes("op"),
+            Timeout.InfiniteTimeSpan,
+            TestContext.Current.CancellationToken
+        );
         for (var i = 0; i < 180; i++)
         {
             Advance(TimeSpan.FromSeconds(1));
-            if (i == 90) _ = client.SubmitAsync(ClientUnderTest.Bytes("op"), TestContext.Current.CancellationToken); // makes the new key
+            // Makes the new key.
+            if (i == 90)
+                _ = client.SubmitAsync(ClientUnderTest.Bytes("op"), TestContext.Current.CancellationToken);
         }
 
         _replicas.LosesAnswers = false;
@@ -125,7 +148,10 @@ public sealed class SessionKeyTests : IDisposable
         }
     }
 
-    /// <summary>The new epoch is lower than one that its key has signed. The replicas show that one, and the client continues from there.</summary>
+    /// <summary>
+    /// The new epoch is lower than one that its key has signed. The replicas show that one, and the client continues
+    /// from there.
+    /// </summary>
     [Fact]
     public async Task A_client_whose_clock_went_back_still_gets_session_keys()
     {
@@ -134,13 +160,15 @@ public sealed class SessionKeyTests : IDisposable
         for (var run = 0; run < 4; run++) // as many keys as a replica keeps for one client
         {
             await using var before = Client(time);
-            for (var i = 0; i < 3; i++) await SubmitAsync(before);
+            for (var i = 0; i < 3; i++)
+                await SubmitAsync(before);
             time.Advance(TimeSpan.FromHours(1));
             _replicas.Time.Advance(TimeSpan.FromMinutes(5));
         }
 
         await using var after = Client(new ManualTime());
-        for (var i = 0; i < 3; i++) Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(after)));
+        for (var i = 0; i < 3; i++)
+            Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(after)));
 
         Assert.Contains(RejectReason.OldSessionKey, _replicas.Rejected);
         Assert.Equal(SealType.Mac, _replicas.Answers[^1]);
@@ -152,7 +180,9 @@ public sealed class SessionKeyTests : IDisposable
         _key.Dispose();
     }
 
-    private PbftClient Client(TimeProvider? time = null) => new(_replicas.Cluster, _key, _replicas, new(new()), new() { RequestTimeout = TimeSpan.FromSeconds(30) }, time);
+    private PbftClient Client(TimeProvider? time = null) =>
+        new(_replicas.Cluster, _key, _replicas, new(new()), new() { RequestTimeout = TimeSpan.FromSeconds(30) }, time);
 
-    private static Task<OperationOutcome> SubmitAsync(PbftClient client) => client.SubmitAsync(ClientUnderTest.Bytes("op"), TestContext.Current.CancellationToken).InTime();
+    private static Task<OperationOutcome> SubmitAsync(PbftClient client) =>
+        client.SubmitAsync(ClientUnderTest.Bytes("op"), TestContext.Current.CancellationToken).InTime();
 }

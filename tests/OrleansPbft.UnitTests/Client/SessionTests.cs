@@ -8,12 +8,15 @@ public sealed class SessionTests : IAsyncDisposable
 {
     private readonly ClientUnderTest _test = new();
 
-    /// <summary>At most W requests are in flight. Further requests wait for their turn, first come, first served.</summary>
+    /// <summary>
+    /// At most W requests are in flight. Further requests wait for their turn, first come, first served.
+    /// </summary>
     [Fact]
     public async Task Requests_beyond_the_window_wait_for_their_turn()
     {
         var (first, sentFirst) = await _test.SubmitNextAsync();
-        for (var i = 0; i < 3; i++) await _test.SubmitNextAsync();
+        for (var i = 0; i < 3; i++)
+            await _test.SubmitNextAsync();
         var fifth = _test.Submit("fifth");
         var sixth = _test.Submit("sixth");
         Assert.False(_test.Transport.TryNext(out _));
@@ -34,7 +37,8 @@ public sealed class SessionTests : IAsyncDisposable
     public async Task A_request_that_never_got_its_turn_was_not_executed()
     {
         await _test.SubmitNextAsync();
-        for (var i = 0; i < 3; i++) await _test.SubmitNextAsync();
+        for (var i = 0; i < 3; i++)
+            await _test.SubmitNextAsync();
         var waits = _test.Submit();
 
         _test.Time.Advance(TimeSpan.FromSeconds(10));
@@ -47,7 +51,7 @@ public sealed class SessionTests : IAsyncDisposable
     [Fact]
     public async Task A_request_beyond_the_queue_limit_is_refused_at_once()
     {
-        await using var test = new ClientUnderTest(new() { WaitingMax = 2 }, window: 1);
+        await using var test = new ClientUnderTest(new() { MaxWaitingCalls = 2 }, window: 1);
         var waiting = new[] { test.Submit(), test.Submit(), test.Submit() }; // the first is in flight
 
         var failure = await Assert.ThrowsAsync<PbftBusyException>(() => test.Submit());
@@ -61,7 +65,10 @@ public sealed class SessionTests : IAsyncDisposable
         await Task.WhenAll(waiting).InTime();
     }
 
-    /// <summary>The outcome of this request is unknown, and the next one gets a new session. Other requests in flight may still be answered.</summary>
+    /// <summary>
+    /// The outcome of this request is unknown, and the next one gets a new session. Other requests in flight may still
+    /// be answered.
+    /// </summary>
     [Theory]
     [InlineData(ReplyStatus.BelowWindow)]
     [InlineData(ReplyStatus.AboveWindow)]
@@ -83,7 +90,9 @@ public sealed class SessionTests : IAsyncDisposable
         await Task.WhenAll(other, next).InTime();
     }
 
-    /// <summary>f replicas cannot take a session away from a client, nor make it send an operation in a second one.</summary>
+    /// <summary>
+    /// f replicas cannot take a session away from a client, nor make it send an operation in a second one.
+    /// </summary>
     [Theory]
     [InlineData(ReplyStatus.SessionExpired)]
     [InlineData(ReplyStatus.SessionUnknown)]
@@ -113,14 +122,24 @@ public sealed class SessionTests : IAsyncDisposable
         Assert.Equal((new SequenceNumber(12), true), (failure.Sequence, failure.MayHaveExecuted));
     }
 
-    /// <summary>A client that makes a call only now and then opens a new session each time. The memory for its old sessions must not grow.</summary>
+    /// <summary>
+    /// A client that makes a call only now and then opens a new session each time. The memory for its old sessions must
+    /// not grow.
+    /// </summary>
     [Fact]
     public async Task A_replaced_session_is_forgotten()
     {
         using var key = SealedReplicas.KeyOf(102);
         var mailboxes = new ClientMailboxes(_test.Replicas.Cluster, _test.Transport, _test.Verifier, _test.Time);
         var mailbox = mailboxes.Take(key);
-        await using var client = new PbftClient(_test.Replicas.Cluster, key, _test.Transport, options: null, _test.Time, mailboxes);
+        await using var client = new PbftClient(
+            _test.Replicas.Cluster,
+            key,
+            _test.Transport,
+            options: null,
+            _test.Time,
+            mailboxes
+        );
 
         for (var session = 1; session <= 3; session++)
         {
@@ -145,13 +164,19 @@ public sealed class SessionTests : IAsyncDisposable
 
         var again = new[] { await _test.Transport.NextAsync(), await _test.Transport.NextAsync() };
         Assert.All(again, sent => Assert.Equal("{0,1,2,3}", sent.To.ToString()));
-        Assert.Equal([sentFirst.Request, sentSecond.Request], again.Select(static sent => sent.Request).OrderBy(static id => id.Number));
-        foreach (var sent in again) _test.Reply(sent, ReplyStatus.Executed, replicas: [2, 3]);
+        Assert.Equal(
+            [sentFirst.Request, sentSecond.Request],
+            again.Select(static sent => sent.Request).OrderBy(static id => id.Number)
+        );
+        foreach (var sent in again)
+            _test.Reply(sent, ReplyStatus.Executed, replicas: [2, 3]);
         await Task.WhenAll(first, second).InTime();
     }
 
-    /// <summary>In a federation every replica has its own connection. If one keeps closing its own, the client must not repeat its requests to the others,
-    /// because they would slow it down for that.</summary>
+    /// <summary>
+    /// In a federation every replica has its own connection. If one keeps closing its own, the client must not repeat
+    /// its requests to the others, because they would slow it down for that.
+    /// </summary>
     [Fact]
     public async Task After_a_new_connection_to_one_replica_only_that_one_is_asked_again()
     {
@@ -161,7 +186,10 @@ public sealed class SessionTests : IAsyncDisposable
         _test.Transport.Connect(ReplicaSet.Empty.With(new(3)));
 
         var again = new[] { await _test.Transport.NextAsync(), await _test.Transport.NextAsync() };
-        Assert.Equal([(sent.Request, "{3}"), (read.Request, "{3}")], again.Select(static one => (one.Request, one.To.ToString())));
+        Assert.Equal(
+            [(sent.Request, "{3}"), (read.Request, "{3}")],
+            again.Select(static one => (one.Request, one.To.ToString()))
+        );
         Assert.False(_test.Transport.TryNext(out _));
     }
 
@@ -180,7 +208,9 @@ public sealed class SessionTests : IAsyncDisposable
         Assert.Equal("{0}", (await _test.Transport.NextAsync()).To.ToString());
     }
 
-    /// <summary>When the connection is closed for good, all waiting requests fail, and later ones fail at once.</summary>
+    /// <summary>
+    /// When the connection is closed for good, all waiting requests fail, and later ones fail at once.
+    /// </summary>
     [Fact]
     public async Task A_connection_closed_for_good_fails_all_requests()
     {
@@ -193,7 +223,10 @@ public sealed class SessionTests : IAsyncDisposable
         Assert.Equal(("another cluster", true, false), (sent.Message, sent.MayHaveExecuted, unsent.MayHaveExecuted));
     }
 
-    /// <summary>A client that is told that it is not listed fails at once, without waiting for its time-out. It may be listed later, so it may ask again.</summary>
+    /// <summary>
+    /// A client that is told that it is not listed fails at once, without waiting for its time-out. It may be listed
+    /// later, so it may ask again.
+    /// </summary>
     [Fact]
     public async Task A_client_that_is_not_listed_fails_at_once_and_may_ask_again()
     {
@@ -211,7 +244,9 @@ public sealed class SessionTests : IAsyncDisposable
         Assert.Equal("{0}", (await _test.Transport.NextAsync()).To.ToString());
     }
 
-    /// <summary>The list may change while a request is being ordered. Then the replicas refuse it when they execute its batch.</summary>
+    /// <summary>
+    /// The list may change while a request is being ordered. Then the replicas refuse it when they execute its batch.
+    /// </summary>
     [Fact]
     public async Task A_request_that_the_replicated_list_refuses_fails_as_not_listed()
     {
@@ -219,7 +254,8 @@ public sealed class SessionTests : IAsyncDisposable
 
         _test.Reply(sent, ReplyStatus.NotListed, replicas: [1, 2], sequence: 0);
 
-        Assert.True((await Assert.ThrowsAsync<PbftNotListedException>(task.InTime)).MayHaveExecuted); // it could be replayed later
+        // It could be replayed later.
+        Assert.True((await Assert.ThrowsAsync<PbftNotListedException>(task.InTime)).MayHaveExecuted);
         var (next, sentNext) = await _test.SubmitNextAsync();
         _test.Reply(sentNext, ReplyStatus.Executed, replicas: [1, 2]);
         await next.InTime();
@@ -247,7 +283,14 @@ public sealed class SessionTests : IAsyncDisposable
         test.Transport.Answer = sent =>
         {
             executed.AddOrUpdate(sent.Request, 1, static (_, times) => times + 1);
-            return new[] { 1, 2, 3 }.Select(i => test.Replicas.Seal(i, sent.Request, ReplyStatus.Executed, SealedReplicas.Results($"{sent.Request.Number}")));
+            return new[] { 1, 2, 3 }.Select(i =>
+                test.Replicas.Seal(
+                    i,
+                    sent.Request,
+                    ReplyStatus.Executed,
+                    SealedReplicas.Results($"{sent.Request.Number}")
+                )
+            );
         };
 
         var tasks = Enumerable.Range(0, 1000).Select(i => Task.Run(() => test.Submit($"op {i}"))).ToArray();
@@ -265,9 +308,15 @@ public sealed class SessionTests : IAsyncDisposable
     {
         var nine = Enumerable.Repeat(new ReadOnlyMemory<byte>([1]), 9).ToArray();
 
-        await Assert.ThrowsAsync<ArgumentException>(() => _test.Client.SubmitAsync([], TestContext.Current.CancellationToken));
-        await Assert.ThrowsAsync<ArgumentException>(() => _test.Client.SubmitAsync(nine, TestContext.Current.CancellationToken));
-        await Assert.ThrowsAsync<ArgumentException>(() => _test.Client.SubmitAsync(new byte[4096], TestContext.Current.CancellationToken));
+        await Assert.ThrowsAsync<ArgumentException>(() =>
+            _test.Client.SubmitAsync([], TestContext.Current.CancellationToken)
+        );
+        await Assert.ThrowsAsync<ArgumentException>(() =>
+            _test.Client.SubmitAsync(nine, TestContext.Current.CancellationToken)
+        );
+        await Assert.ThrowsAsync<ArgumentException>(() =>
+            _test.Client.SubmitAsync(new byte[4096], TestContext.Current.CancellationToken)
+        );
 
         Assert.False(_test.Client.IsWaiting);
     }

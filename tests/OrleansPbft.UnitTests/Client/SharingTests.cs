@@ -23,10 +23,15 @@ public sealed class SharingTests : IAsyncDisposable
         Answer(shared);
 
         Assert.Equal(["a", "!b", "c"], shared.Operations);
-        Assert.Equal(["a", "Rejected: !b", "c"], (await Task.WhenAll(calls).InTime()).Select(static outcome => outcome.Result.ToString()));
+        Assert.Equal(
+            ["a", "Rejected: !b", "c"],
+            (await Task.WhenAll(calls).InTime()).Select(static outcome => outcome.Result.ToString())
+        );
     }
 
-    /// <summary>Replicas keep the largest results of two requests. A third could push out one whose reply was lost.</summary>
+    /// <summary>
+    /// Replicas keep the largest results of two requests. A third could push out one whose reply was lost.
+    /// </summary>
     [Fact]
     public async Task No_request_runs_two_ahead_of_an_unanswered_one()
     {
@@ -35,12 +40,15 @@ public sealed class SharingTests : IAsyncDisposable
         Answer(sent);
         await second.InTime();
 
-        _ = _test.Client.SubmitAsync([ClientUnderTest.Bytes("x"), ClientUnderTest.Bytes("y")], TestContext.Current.CancellationToken);
+        _ = _test.Client.SubmitAsync(
+            [ClientUnderTest.Bytes("x"), ClientUnderTest.Bytes("y")],
+            TestContext.Current.CancellationToken
+        );
         Assert.False(_test.Transport.TryNext(out _));
         Answer(first);
 
         Assert.Equal(["x", "y"], (await _test.Transport.NextAsync()).Operations);
-        Assert.True(_test.Replicas.Options.SessionReplyBytesMax >= 2 * _test.Replicas.Options.ResultBytesMax);
+        Assert.True(_test.Replicas.Options.MaxSessionReplyBytes >= 2 * _test.Replicas.Options.MaxResultBytes);
     }
 
     [Fact]
@@ -48,7 +56,10 @@ public sealed class SharingTests : IAsyncDisposable
     {
         var first = await TwoUnansweredAsync();
         _ = Submit("a");
-        _ = _test.Client.SubmitAsync([ClientUnderTest.Bytes("x"), ClientUnderTest.Bytes("y")], TestContext.Current.CancellationToken);
+        _ = _test.Client.SubmitAsync(
+            [ClientUnderTest.Bytes("x"), ClientUnderTest.Bytes("y")],
+            TestContext.Current.CancellationToken
+        );
         _ = Submit("b");
 
         Answer(first);
@@ -62,7 +73,11 @@ public sealed class SharingTests : IAsyncDisposable
         var first = await TwoUnansweredAsync();
         using var cancel = new CancellationTokenSource();
         var cancelled = _test.Submit(cancel.Token, "a");
-        var hasty = _test.Client.SubmitAsync(ClientUnderTest.Bytes("b"), TimeSpan.FromMilliseconds(50), TestContext.Current.CancellationToken);
+        var hasty = _test.Client.SubmitAsync(
+            ClientUnderTest.Bytes("b"),
+            TimeSpan.FromMilliseconds(50),
+            TestContext.Current.CancellationToken
+        );
         var patient = Submit("c");
         Answer(first);
         var shared = await _test.Transport.NextAsync();
@@ -80,7 +95,11 @@ public sealed class SharingTests : IAsyncDisposable
     public async Task A_call_that_was_told_that_nothing_was_executed_never_leaves_with_the_others()
     {
         var first = await TwoUnansweredAsync();
-        var hasty = _test.Client.SubmitAsync(ClientUnderTest.Bytes("a"), TimeSpan.FromMilliseconds(50), TestContext.Current.CancellationToken);
+        var hasty = _test.Client.SubmitAsync(
+            ClientUnderTest.Bytes("a"),
+            TimeSpan.FromMilliseconds(50),
+            TestContext.Current.CancellationToken
+        );
         _ = Submit("b");
         _test.Transport.State = TransportState.Disconnected;
         Answer(first);
@@ -90,15 +109,27 @@ public sealed class SharingTests : IAsyncDisposable
         _test.Transport.Connect();
 
         var sent = await _test.Transport.NextAsync();
-        for (; !sent.Operations.Contains("b"); sent = await _test.Transport.NextAsync()) Answer(sent);
+        for (; !sent.Operations.Contains("b"); sent = await _test.Transport.NextAsync())
+            Answer(sent);
         Assert.True(failure.MayHaveExecuted || sent.Operations is ["b"]); // it may have ended during an attempt to send
     }
 
-    /// <summary>If the request were given up instead, neighbours that end one after another could keep a call from ever leaving.</summary>
+    /// <summary>
+    /// If the request were given up instead, neighbours that end one after another could keep a call from ever leaving.
+    /// </summary>
     [Fact]
     public void A_request_that_is_not_sealed_yet_leaves_without_the_calls_that_have_ended()
     {
-        PendingCall[] calls = [.. "abc".Select(name => new PendingCall(dispatcher: null!, [ClientUnderTest.Bytes($"{name}")], default, Timeout.InfiniteTimeSpan, activity: null))];
+        PendingCall[] calls =
+        [
+            .. "abc".Select(name => new PendingCall(
+                dispatcher: null!,
+                [ClientUnderTest.Bytes($"{name}")],
+                default,
+                Timeout.InfiniteTimeSpan,
+                activity: null
+            )),
+        ];
         var request = new OpenRequest(session: null!, number: 1, calls);
         calls[1].SetCanceled(TestContext.Current.CancellationToken);
         request.Waiting--;
@@ -114,8 +145,17 @@ public sealed class SharingTests : IAsyncDisposable
     public async Task Every_call_has_the_whole_room_for_its_result_and_is_done_once()
     {
         var done = new System.Collections.Concurrent.ConcurrentQueue<string>();
-        var most = _test.Replicas.Options.ResultBytesMax;
-        string[] operations = [.. Enumerable.Range(0, 300).Select(i => i == 7 ? $"#{most}" : i % 10 == 3 ? $"#{most - 100 - i}" : $"op {i}")];
+        var most = _test.Replicas.Options.MaxResultBytes;
+        string[] operations =
+        [
+            .. Enumerable
+                .Range(0, 300)
+                .Select(i =>
+                    i == 7 ? $"#{most}"
+                    : i % 10 == 3 ? $"#{most - 100 - i}"
+                    : $"op {i}"
+                ),
+        ];
         Sent[] blocking = [(await _test.SubmitNextAsync()).Sent, (await _test.SubmitNextAsync()).Sent];
         var calls = operations.Select(Submit).ToArray();
         var largest = 0;
@@ -123,15 +163,21 @@ public sealed class SharingTests : IAsyncDisposable
         {
             largest = Math.Max(largest, sent.Operations.Length);
             var results = Execute(sent, done.Enqueue);
-            return Enumerable.Range(0, 2).Select(i => _test.Replicas.Seal(i, sent.Request, ReplyStatus.Executed, results));
+            return Enumerable
+                .Range(0, 2)
+                .Select(i => _test.Replicas.Seal(i, sent.Request, ReplyStatus.Executed, results));
         };
 
-        foreach (var sent in blocking) Answer(sent);
+        foreach (var sent in blocking)
+            Answer(sent);
         var outcomes = await Task.WhenAll(calls).InTime();
 
-        Assert.Equal(_test.Replicas.Options.OperationsMax, largest);
+        Assert.Equal(_test.Replicas.Options.MaxOperationsPerRequest, largest);
         Assert.Equal([7], Enumerable.Range(0, 300).Where(i => outcomes[i].Result.Status != OperationStatus.Done));
-        Assert.Equal(operations.Where(static (_, i) => i != 7).Order(StringComparer.Ordinal), done.Order(StringComparer.Ordinal));
+        Assert.Equal(
+            operations.Where(static (_, i) => i != 7).Order(StringComparer.Ordinal),
+            done.Order(StringComparer.Ordinal)
+        );
         Assert.Equal(("op 299", most - 103), (ClientUnderTest.Text(outcomes[299]), outcomes[3].Result.Data.Length));
     }
 
@@ -139,7 +185,8 @@ public sealed class SharingTests : IAsyncDisposable
     public async Task Calls_share_a_request_only_as_far_as_they_fit()
     {
         var first = await TwoUnansweredAsync();
-        for (var i = 0; i < 3; i++) _ = Submit(new string('x', _test.Replicas.Options.RequestBytesMax / 3));
+        for (var i = 0; i < 3; i++)
+            _ = Submit(new string('x', _test.Replicas.Options.MaxRequestBytes / 3));
 
         Answer(first);
 
@@ -174,18 +221,25 @@ public sealed class SharingTests : IAsyncDisposable
 
     private void Answer(Sent sent) => _test.Reply(sent, ReplyStatus.Executed, [0, 1], Execute(sent, static _ => { }));
 
-    /// <summary>Makes results within the replicas' limits. An operation is its own result, but "#5" has five bytes, and one with "!" is refused.</summary>
+    /// <summary>
+    /// Makes results within the replicas' limits. An operation is its own result, but "#5" has five bytes, and one with
+    /// "!" is refused.
+    /// </summary>
     private byte[] Execute(Sent sent, Action<string> onDone)
     {
         var results = new OperationResultsBuilder();
-        results.Start(sent.Operations.Length, _test.Replicas.Options.ResultBytesMax);
+        results.Start(sent.Operations.Length, _test.Replicas.Options.MaxResultBytes);
         foreach (var operation in sent.Operations)
         {
             results.StartResult();
             try
             {
-                if (results.IsFull) throw new ResultTooLargeException();
-                var result = operation[0] == '#' ? new byte[int.Parse(operation[1..], CultureInfo.InvariantCulture)] : ClientUnderTest.Bytes(operation);
+                if (results.IsFull)
+                    throw new ResultTooLargeException();
+                var result =
+                    operation[0] == '#'
+                        ? new byte[int.Parse(operation[1..], CultureInfo.InvariantCulture)]
+                        : ClientUnderTest.Bytes(operation);
                 System.Buffers.BuffersExtensions.Write(results, result);
                 results.EndResult(operation[0] == '!' ? OperationStatus.Rejected : OperationStatus.Done);
                 onDone(operation);

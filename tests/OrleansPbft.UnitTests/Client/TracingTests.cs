@@ -5,7 +5,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>Listeners and the sampling of requests belong to the whole process, so these tests run while no others do.</summary>
+/// <summary>
+/// Listeners and the sampling of requests belong to the whole process, so these tests run while no others do.
+/// </summary>
 [CollectionDefinition(nameof(TracingTests), DisableParallelization = true)]
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Naming", "CA1711", Justification = "It is one.")]
 public sealed class TracingTestCollection;
@@ -30,7 +32,8 @@ public sealed class TracingTests : IDisposable
                     : ActivitySamplingResult.None,
             ActivityStopped = span =>
             {
-                if (span.Source.Name == PbftTelemetry.Name) _spans.Enqueue(span);
+                if (span.Source.Name == PbftTelemetry.Name)
+                    _spans.Enqueue(span);
             },
         };
         ActivitySource.AddActivityListener(_listener);
@@ -55,7 +58,15 @@ public sealed class TracingTests : IDisposable
 
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
         Assert.Equal(request.Id, sent.TraceParent);
-        Assert.Equal((default, 7L, 0L, 1), (request.ParentSpanId, request.GetTagItem("pbft.sequence"), request.GetTagItem("pbft.view"), request.GetTagItem("pbft.operations")));
+        Assert.Equal(
+            (default, 7L, 0L, 1),
+            (
+                request.ParentSpanId,
+                request.GetTagItem("pbft.sequence"),
+                request.GetTagItem("pbft.view"),
+                request.GetTagItem("pbft.operations")
+            )
+        );
         Assert.Null(Activity.Current);
     }
 
@@ -74,19 +85,27 @@ public sealed class TracingTests : IDisposable
         Assert.Equal((outer.TraceId, outer.SpanId), (request.TraceId, request.ParentSpanId));
     }
 
-    /// <summary>A web server makes an activity for every request that no listener can see. The span gets that activity's parent, which is the caller's.</summary>
+    /// <summary>
+    /// A web server makes an activity for every request that no listener can see. The span gets that activity's parent,
+    /// which is the caller's.
+    /// </summary>
     [Fact]
     public async Task A_request_span_skips_an_activity_that_no_listener_sees()
     {
         TraceSampling.Ratio = 0;
         await using var it = new ClientUnderTest();
-        using var inner = new Activity("HttpRequestIn").SetParentId("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01").Start();
+        using var inner = new Activity("HttpRequestIn")
+            .SetParentId("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")
+            .Start();
         var (task, sent) = await it.SubmitNextAsync();
         it.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
         await task.InTime();
 
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
-        Assert.Equal(("0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"), (request.TraceId.ToString(), request.ParentSpanId.ToString()));
+        Assert.Equal(
+            ("0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"),
+            (request.TraceId.ToString(), request.ParentSpanId.ToString())
+        );
     }
 
     [Fact]
@@ -116,10 +135,16 @@ public sealed class TracingTests : IDisposable
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
         Assert.Equal(sent.TraceParent, again.TraceParent);
         var happened = Assert.Single(request.Events);
-        Assert.Equal(("retransmission", "0,1,2,3"), (happened.Name, happened.Tags.Single(static tag => tag.Key == "pbft.peer").Value));
+        Assert.Equal(
+            ("retransmission", "0,1,2,3"),
+            (happened.Name, happened.Tags.Single(static tag => tag.Key == "pbft.peer").Value)
+        );
     }
 
-    /// <summary>Errors are always recorded. Without sampling the request has only this span, because nobody knew that it would fail.</summary>
+    /// <summary>
+    /// Errors are always recorded. Without sampling the request has only this span, because nobody knew that it would
+    /// fail.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
@@ -133,9 +158,13 @@ public sealed class TracingTests : IDisposable
 
         await Assert.ThrowsAsync<PbftTimeoutException>(() => task.InTime());
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
-        Assert.Equal((ActivityStatusCode.Error, typeof(PbftTimeoutException).FullName), (request.Status, request.GetTagItem("error.type")));
+        Assert.Equal(
+            (ActivityStatusCode.Error, typeof(PbftTimeoutException).FullName),
+            (request.Status, request.GetTagItem("error.type"))
+        );
         Assert.True(request.Recorded);
-        Assert.Equal(ratio == 0, request.Duration >= TimeSpan.FromSeconds(10)); // written afterwards, with the client's clock
+        // Written afterwards, with the client's clock.
+        Assert.Equal(ratio == 0, request.Duration >= TimeSpan.FromSeconds(10));
     }
 
     [Fact]
@@ -145,7 +174,8 @@ public sealed class TracingTests : IDisposable
         await using var it = new ClientUnderTest();
         it.Transport.Close("gone");
 
-        for (var i = 0; i < 1000; i++) await Assert.ThrowsAsync<PbftConnectionException>(() => it.Submit());
+        for (var i = 0; i < 1000; i++)
+            await Assert.ThrowsAsync<PbftConnectionException>(() => it.Submit());
 
         Assert.Equal(10, _spans.Count);
     }

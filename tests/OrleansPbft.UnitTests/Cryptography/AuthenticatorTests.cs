@@ -7,7 +7,10 @@ public sealed class AuthenticatorTests : IDisposable
 {
     private readonly MacCluster _cluster = new();
 
-    /// <summary>For a request on its own, only the signature counts. Whatever a client does with its MACs, all replicas agree about it.</summary>
+    /// <summary>
+    /// For a request on its own, only the signature counts. Whatever a client does with its MACs, all replicas agree
+    /// about it.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -20,7 +23,10 @@ public sealed class AuthenticatorTests : IDisposable
             foreach (var replica in _cluster.Replicas)
             {
                 Assert.Equal(isSignedWell ? RejectReason.None : RejectReason.BadSignature, replica.Receive(envelope));
-                Assert.Equal(isSignedWell ? RejectReason.None : RejectReason.BadSignature, replica.Opener.TryOpenOfClient(envelope, out _, out _));
+                Assert.Equal(
+                    isSignedWell ? RejectReason.None : RejectReason.BadSignature,
+                    replica.Opener.TryOpenOfClient(envelope, out _, out _)
+                );
             }
         }
     }
@@ -37,7 +43,9 @@ public sealed class AuthenticatorTests : IDisposable
         Assert.False(replica.Inputs[^1].PrePrepare.IsUnauthenticated);
     }
 
-    /// <summary>The big MAC attack: a good signature, and good MACs for any subset of the replicas. It only costs time.</summary>
+    /// <summary>
+    /// The big MAC attack: a good signature, and good MACs for any subset of the replicas. It only costs time.
+    /// </summary>
     [Fact]
     public void Bad_macs_under_a_good_signature_change_nothing()
     {
@@ -52,7 +60,10 @@ public sealed class AuthenticatorTests : IDisposable
         }
     }
 
-    /// <summary>Only a faulty primary proposes a bad signature. Replicas with a bad MAC keep the proposal without a vote. The others know that the client asked.</summary>
+    /// <summary>
+    /// Only a faulty primary proposes a bad signature. Replicas with a bad MAC keep the proposal without a vote. The
+    /// others know that the client asked.
+    /// </summary>
     [Fact]
     public void A_proposed_request_is_unauthenticated_where_its_signature_and_mac_are_both_bad()
     {
@@ -79,7 +90,10 @@ public sealed class AuthenticatorTests : IDisposable
         Assert.Equal(RejectReason.DigestMismatch, _cluster.Replicas[1].Receive(envelope));
     }
 
-    /// <summary>Each replica shares a different key with the client. So it can make the client's MAC for itself, but not for another replica.</summary>
+    /// <summary>
+    /// Each replica shares a different key with the client. So it can make the client's MAC for itself, but not for
+    /// another replica.
+    /// </summary>
     [Fact]
     public void A_replica_cannot_forge_a_clients_mac_for_another_replica()
     {
@@ -98,7 +112,8 @@ public sealed class AuthenticatorTests : IDisposable
         var request = Request();
         var frame = Forge.Frame(request);
         var macs = request.Length - (4 * EnvelopeEncoding.MacBytes);
-        frame.Macs.Span[..EnvelopeEncoding.MacBytes].CopyTo(request.AsSpan(macs + EnvelopeEncoding.MacBytes)); // copies the first replica's MAC over the second's
+        // Copies the first replica's MAC over the second's.
+        frame.Macs.Span[..EnvelopeEncoding.MacBytes].CopyTo(request.AsSpan(macs + EnvelopeEncoding.MacBytes));
         request[frame.Signed.Length + 1] ^= 1; // and spoils the signature
 
         _cluster.Replicas[1].Receive(Propose(request));
@@ -141,7 +156,10 @@ public sealed class AuthenticatorTests : IDisposable
     public void A_request_without_macs_is_accepted()
     {
         Assert.Equal(RejectReason.None, _cluster.Replicas[1].Receive(_cluster.Keys.Request().Envelope));
-        Assert.Equal(RejectReason.None, _cluster.Replicas[1].Receive(Propose(_cluster.Keys.Request().Envelope.ToArray())));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster.Replicas[1].Receive(Propose(_cluster.Keys.Request().Envelope.ToArray()))
+        );
     }
 
     [Theory]
@@ -165,7 +183,8 @@ public sealed class AuthenticatorTests : IDisposable
         _cluster.Time.Advance(TimeSpan.FromMinutes(61));
         var replica = _cluster.Replicas[1];
 
-        Assert.Equal(RejectReason.None, replica.Receive(Propose(Request()))); // the client's new key is still on its way
+        // The client's new key is still on its way.
+        Assert.Equal(RejectReason.None, replica.Receive(Propose(Request())));
         _cluster.Deliver();
         var known = replica.Verifier.Signatures.Count;
         Assert.Equal(RejectReason.None, replica.Receive(Propose(Request(2))));
@@ -180,21 +199,29 @@ public sealed class AuthenticatorTests : IDisposable
         return BatchEncoding.Encode(new(1_700_000_000_000_000), [new(id, [], request)]);
     }
 
-    /// <summary>The request with good MACs for a subset of the replicas only, and perhaps with a damaged signature.</summary>
+    /// <summary>
+    /// The request with good MACs for a subset of the replicas only, and perhaps with a damaged signature.
+    /// </summary>
     private static byte[] Spoil(byte[] request, int subset, bool spoilSignature)
     {
         var spoiled = (byte[])request.Clone();
         var macs = spoiled.Length - (4 * EnvelopeEncoding.MacBytes);
         for (var i = 0; i < 4; i++)
         {
-            if ((subset >> i & 1) == 0) spoiled[macs + (i * EnvelopeEncoding.MacBytes)] ^= 1;
+            if ((subset >> i & 1) == 0)
+                spoiled[macs + (i * EnvelopeEncoding.MacBytes)] ^= 1;
         }
 
-        if (spoilSignature) spoiled[macs - sizeof(long) - 1 - 1] ^= 1; // the last byte of the signature
+        if (spoilSignature)
+            spoiled[macs - sizeof(long) - 1 - 1] ^= 1; // the last byte of the signature
         return spoiled;
     }
 
-    private byte[] Request(long number = 1) => _cluster.Client.Client.SealRequest(TestCluster.OpenSession, number, [TestCluster.Bytes("put a 1")]).Envelope.ToArray();
+    private byte[] Request(long number = 1) =>
+        _cluster
+            .Client.Client.SealRequest(TestCluster.OpenSession, number, [TestCluster.Bytes("put a 1")])
+            .Envelope.ToArray();
 
-    private byte[] Propose(byte[] request) => _cluster.Keys.Sealer(new(0)).Seal(new PrePrepare(new(0), new(5), BatchOf(request), new(0)));
+    private byte[] Propose(byte[] request) =>
+        _cluster.Keys.Sealer(new(0)).Seal(new PrePrepare(new(0), new(5), BatchOf(request), new(0)));
 }

@@ -22,9 +22,13 @@ public sealed class BatchSignatureTests : IDisposable
             var frame = Forge.Frame(envelopes[i]);
             for (ushort other = 0; other < count; other++)
             {
-                if (other == i) continue;
+                if (other == i)
+                    continue;
                 var reason = Open(Rebuild(frame, index: other));
-                Assert.True(reason is RejectReason.BadSignature or RejectReason.Truncated or RejectReason.TrailingBytes, $"{i} as {other}: {reason}");
+                Assert.True(
+                    reason is RejectReason.BadSignature or RejectReason.Truncated or RejectReason.TrailingBytes,
+                    $"{i} as {other}: {reason}"
+                );
             }
         }
     }
@@ -59,7 +63,10 @@ public sealed class BatchSignatureTests : IDisposable
         _cluster.Keys[1].Sign(SigningHash.OfBatch(_cluster.Membership.Id, R1, 1, leaf), signature);
 
         Assert.Equal(SealType.Signature, frame.SealType);
-        Assert.Equal(RejectReason.Malformed, Open([.. frame.Signed.Span, (byte)SealType.BatchSignature, 0, 0, 1, 0, .. signature]));
+        Assert.Equal(
+            RejectReason.Malformed,
+            Open([.. frame.Signed.Span, (byte)SealType.BatchSignature, 0, 0, 1, 0, .. signature])
+        );
     }
 
     [Fact]
@@ -99,7 +106,10 @@ public sealed class BatchSignatureTests : IDisposable
         _cluster.Keys[1].Sign(SigningHash.OfBatch(_cluster.Membership.Id, R1, 2, tree.Root), signature);
         byte[] path = Bytes32(SigningHash.OfLeaf(reply.Span));
 
-        Assert.Equal(RejectReason.SealNotAllowed, Open([.. signed.Span, (byte)SealType.BatchSignature, 0, 0, 2, 0, .. path, .. signature]));
+        Assert.Equal(
+            RejectReason.SealNotAllowed,
+            Open([.. signed.Span, (byte)SealType.BatchSignature, 0, 0, 2, 0, .. path, .. signature])
+        );
     }
 
     [Fact]
@@ -108,7 +118,8 @@ public sealed class BatchSignatureTests : IDisposable
         var leaves = Enumerable.Range(0, 4).Select(i => Digest.Of([(byte)i])).ToArray();
         var inner = SigningHash.OfNode(leaves[0], leaves[1]);
 
-        // To pass off a node as a leaf, an attacker needs an envelope whose leaf hash is the node. The tags prevent that.
+        // To pass off a node as a leaf, an attacker needs an envelope whose leaf hash is the node. The tags prevent
+        // that.
         Assert.NotEqual(SigningHash.OfLeaf([.. Bytes32(leaves[0]), .. Bytes32(leaves[1])]), inner);
         Assert.NotEqual(SigningHash.OfEnvelope("x"u8), SigningHash.OfLeaf("x"u8));
     }
@@ -139,7 +150,10 @@ public sealed class BatchSignatureTests : IDisposable
                 tree.WritePath(index, ref writer);
 
                 Assert.Equal(EnvelopeEncoding.PathLength(index, count) * Digest.Bytes, writer.Position);
-                Assert.Equal(tree.Root, MerkleTree.RootOf(leaves[index], index, count, path.AsSpan(0, writer.Position)));
+                Assert.Equal(
+                    tree.Root,
+                    MerkleTree.RootOf(leaves[index], index, count, path.AsSpan(0, writer.Position))
+                );
             }
         }
     }
@@ -151,7 +165,8 @@ public sealed class BatchSignatureTests : IDisposable
         var signatures = new SignatureCache();
         var opener = new EnvelopeOpener(_cluster.Membership, Options, new(signatures));
 
-        foreach (var envelope in envelopes) Assert.Equal(RejectReason.None, opener.TryOpen(envelope, out _));
+        foreach (var envelope in envelopes)
+            Assert.Equal(RejectReason.None, opener.TryOpen(envelope, out _));
 
         Assert.Equal(1, signatures.Count);
     }
@@ -171,11 +186,20 @@ public sealed class BatchSignatureTests : IDisposable
         var writer = new WireWriter(seal);
         writer.WriteUInt16((ushort)(index ?? frame.LeafIndex));
         writer.WriteUInt16((ushort)(count ?? frame.LeafCount));
-        return [.. frame.Signed.Span, (byte)SealType.BatchSignature, .. seal, .. path ?? frame.Path.ToArray(), .. frame.Signature.Span];
+        return
+        [
+            .. frame.Signed.Span,
+            (byte)SealType.BatchSignature,
+            .. seal,
+            .. path ?? frame.Path.ToArray(),
+            .. frame.Signature.Span,
+        ];
     }
 
     private byte[][] Seal(int count) =>
-        _cluster.Sealer(R1).SealReplies([.. Enumerable.Range(1, count).Select(i => _cluster.Reply(number: i, sender: R1))]);
+        _cluster
+            .Sealer(R1)
+            .SealReplies([.. Enumerable.Range(1, count).Select(i => _cluster.Reply(number: i, sender: R1))]);
 
     private RejectReason Open(byte[] envelope) => _cluster.Opener().TryOpen(envelope, out _);
 }

@@ -20,19 +20,26 @@ public sealed class ClusterFileTests : IDisposable
         Assert.Equal(_file.Membership.Id, read.Membership.Id);
         Assert.Equal(_file.Membership.Replicas, read.Membership.Replicas);
         Assert.Equal(_file.Addresses, read.Addresses);
-        Assert.Equal(("KeyValueStore", "KeyValueStore,Clients", AccessMode.Listed), (read.Service, read.AllServices, read.Access));
+        Assert.Equal(
+            ("KeyValueStore", "KeyValueStore,Clients", AccessMode.Listed),
+            (read.Service, read.AllServices, read.Access)
+        );
         Assert.Equal(_file.Clients, read.Clients);
         Assert.Equal(ClusterParameters.ValuesOf(_file.Options), ClusterParameters.ValuesOf(read.Options));
         Assert.Equal(json, read.ToJson());
     }
 
-    /// <summary>Replicas that would execute or accept something else belong to another cluster. Replicas that moved to another machine do not.</summary>
+    /// <summary>
+    /// Replicas that would execute or accept something else belong to another cluster. Replicas that moved to another
+    /// machine do not.
+    /// </summary>
     [Fact]
     public void The_cluster_id_depends_on_every_setting_that_replicas_must_share()
     {
         Assert.Equal(_file.Membership.Id, Make().Membership.Id);
         Assert.Equal(_file.Membership.Id, Make(port: 9000).Membership.Id);
-        Assert.NotEqual(_file.Membership.Id, Make(isListed: false).Membership.Id); // the list of clients is part of the state, so it must begin alike
+        // The list of clients is part of the state, so it must begin alike.
+        Assert.NotEqual(_file.Membership.Id, Make(isListed: false).Membership.Id);
         Assert.NotEqual(_file.Membership.Id, Make(service: "Counter").Membership.Id);
 
         var values = ClusterParameters.ValuesOf(_file.Options);
@@ -47,7 +54,11 @@ public sealed class ClusterFileTests : IDisposable
     [Fact]
     public void The_authentication_mode_is_part_of_the_id_and_defaults_to_signatures()
     {
-        var macs = ClusterParameters.OptionsOf(new(4), ClusterParameters.ValuesOf(_file.Options).AsSpan(), AuthenticationMode.Macs);
+        var macs = ClusterParameters.OptionsOf(
+            new(4),
+            ClusterParameters.ValuesOf(_file.Options).AsSpan(),
+            AuthenticationMode.Macs
+        );
         var other = new ClusterFile(_file.Membership.Replicas, _file.Addresses, _file.Service, macs, _file.Clients);
         var old = _file.ToJson().Replace("  \"authentication\": \"Signatures\",\n", "", StringComparison.Ordinal);
 
@@ -56,7 +67,10 @@ public sealed class ClusterFileTests : IDisposable
         Assert.Equal((AuthenticationMode.Macs, other.Membership.Id), (read.Options.Authentication, read.Membership.Id));
         Assert.DoesNotContain("authentication", old, StringComparison.Ordinal);
         Assert.True(ClusterFile.TryParse(old, out read, out _));
-        Assert.Equal((AuthenticationMode.Signatures, _file.Membership.Id), (read.Options.Authentication, read.Membership.Id));
+        Assert.Equal(
+            (AuthenticationMode.Signatures, _file.Membership.Id),
+            (read.Options.Authentication, read.Membership.Id)
+        );
     }
 
     [Fact]
@@ -115,9 +129,18 @@ public sealed class ClusterFileTests : IDisposable
     [Fact]
     public void A_file_whose_access_mode_and_clients_contradict_each_other_is_refused()
     {
-        ExpectProblem(_file.ToJson().Replace("\"Listed\"", "\"Open\"", StringComparison.Ordinal), "its access mode is Open");
-        ExpectProblem(Make(isListed: false).ToJson().Replace("\"Open\"", "\"Listed\"", StringComparison.Ordinal), "from an older version");
-        ExpectProblem(_file.ToJson().Replace(" alice", " al ice", StringComparison.Ordinal), "The clients in the cluster file: Line 1");
+        ExpectProblem(
+            _file.ToJson().Replace("\"Listed\"", "\"Open\"", StringComparison.Ordinal),
+            "its access mode is Open"
+        );
+        ExpectProblem(
+            Make(isListed: false).ToJson().Replace("\"Open\"", "\"Listed\"", StringComparison.Ordinal),
+            "from an older version"
+        );
+        ExpectProblem(
+            _file.ToJson().Replace(" alice", " al ice", StringComparison.Ordinal),
+            "The clients in the cluster file: Line 1"
+        );
     }
 
     [Fact]
@@ -127,7 +150,10 @@ public sealed class ClusterFileTests : IDisposable
         using var bob = KeyPair.Create();
         ListedClient[] clients = [new(alice.PublicKey, "alice"), new(bob.PublicKey, "bob.smith_2-x")];
 
-        Assert.True(ClientList.TryParse($"# these\r\n\n  {clients[0]}\r\n{clients[1]}", out var read, out var problem), problem);
+        Assert.True(
+            ClientList.TryParse($"# these\r\n\n  {clients[0]}\r\n{clients[1]}", out var read, out var problem),
+            problem
+        );
 
         Assert.Equal(clients, read);
     }
@@ -148,12 +174,14 @@ public sealed class ClusterFileTests : IDisposable
 
     public void Dispose() => _cluster.Dispose();
 
-    private ClusterFile Make(string service = "KeyValueStore", int port = 7000, bool isListed = true) => new(
-        _cluster.Membership.Replicas,
-        [.. Enumerable.Range(0, 4).Select(i => new ReplicaAddress("127.0.0.1", port + i))],
-        service,
-        new() { Cluster = new(4) },
-        isListed ? [new(_cluster.Keys[0].PublicKey, "alice")] : []);
+    private ClusterFile Make(string service = "KeyValueStore", int port = 7000, bool isListed = true) =>
+        new(
+            _cluster.Membership.Replicas,
+            [.. Enumerable.Range(0, 4).Select(i => new ReplicaAddress("127.0.0.1", port + i))],
+            service,
+            new() { Cluster = new(4) },
+            isListed ? [new(_cluster.Keys[0].PublicKey, "alice")] : []
+        );
 
     private static void ExpectProblem(string json, string expected)
     {

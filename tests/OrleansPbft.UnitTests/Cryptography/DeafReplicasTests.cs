@@ -2,11 +2,16 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Two parties find each other without help. All replicas are correct. The clock of replica 1 was set back by 20 s, which is allowed,
-/// and it restarts twice in a row.</summary>
+/// <summary>
+/// Two parties find each other without help. All replicas are correct. The clock of replica 1 was set back by 20 s,
+/// which is allowed, and it restarts twice in a row.
+/// </summary>
 public sealed class DeafReplicasTests
 {
-    /// <param name="isLost">Whether messages between replicas 0 and 1 are lost from the second restart until replica 0 has replaced its key. False is the control.</param>
+    /// <param name="isLost">
+    /// Whether messages between replicas 0 and 1 are lost from the second restart until replica 0 has replaced its key.
+    /// False is the control.
+    /// </param>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -20,7 +25,8 @@ public sealed class DeafReplicasTests
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
         cluster.Replicas[1].Time.Offset = TimeSpan.FromSeconds(-20);
 
-        // 1. It restarts, is shown X, and continues with X + 1. Only replica 0 hears that. It stops again before it says more.
+        // 1. It restarts, is shown X, and continues with X + 1. Only replica 0 hears that. It stops again before it
+        // says more.
         cluster.Passes = static sent => Are(sent, 0, 1);
         cluster.Replicas[1].Restart();
         cluster.Deliver();
@@ -41,24 +47,34 @@ public sealed class DeafReplicasTests
             {
                 cluster.Replicas[i].Rejected.Clear();
                 cluster.Replicas[i].Inputs.Clear();
-                if (random.Next(2) == 0) continue; // the replicas do not send in step
+                if (random.Next(2) == 0)
+                    continue; // the replicas do not send in step
                 cluster.Replicas[i].Outgoing.Send(ReplicaSet.FirstN(4).Without(new(i)), MacCluster.StatusOf(i));
                 cluster.Replicas[i].Outgoing.Flush();
                 cluster.Deliver();
             }
 
             cluster.Log.Clear();
-            var bad = cluster.Replicas.Sum(static replica => replica.Rejected.Count(static reason => reason == RejectReason.BadMac));
+            var bad = cluster.Replicas.Sum(static replica =>
+                replica.Rejected.Count(static reason => reason == RejectReason.BadMac)
+            );
             refused += bad;
-            if (bad > 0) last = now;
+            if (bad > 0)
+                last = now;
             var pause = random.Next(1, 500);
             cluster.Time.Advance(TimeSpan.FromMilliseconds(pause));
             now += pause;
         }
 
-        Assert.True(last < 60_000, $"for {last / 60_000} min, {refused} envelopes refused with BadMac, for which a port disconnects its peer after 64");
+        Assert.True(
+            last < 60_000,
+            $"for {last / 60_000} min, {refused} envelopes refused with BadMac, for which a port disconnects its peer after 64"
+        );
     }
 
     private static bool Are(MacCluster.Sent sent, int one, int other) =>
-        !sent.From.IsClient && !sent.To.IsClient && (sent.From.Replica.Index, sent.To.Replica.Index) is var link && (link == (one, other) || link == (other, one));
+        !sent.From.IsClient
+        && !sent.To.IsClient
+        && (sent.From.Replica.Index, sent.To.Replica.Index) is var link
+        && (link == (one, other) || link == (other, one));
 }

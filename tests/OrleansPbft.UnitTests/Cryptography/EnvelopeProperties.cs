@@ -6,7 +6,9 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Properties of the wire format over generated input. The seed is fixed, so every run is the same everywhere.</summary>
+/// <summary>
+/// Properties of the wire format over generated input. The seed is fixed, so every run is the same everywhere.
+/// </summary>
 public sealed class EnvelopeProperties : IDisposable
 {
     private readonly TestCluster _cluster = new();
@@ -16,7 +18,9 @@ public sealed class EnvelopeProperties : IDisposable
     {
         var opener = _cluster.Opener();
 
-        Check(tests: 2000, Gen.ArrayOf(AnyByte), bytes => opener.TryOpen(bytes, out var input) != RejectReason.None && input.Kind == InputKind.None);
+        Check(tests: 2000, Gen.ArrayOf(AnyByte), bytes =>
+            opener.TryOpen(bytes, out var input) != RejectReason.None && input.Kind == InputKind.None
+        );
     }
 
     [Fact]
@@ -24,11 +28,12 @@ public sealed class EnvelopeProperties : IDisposable
     {
         var opener = _cluster.Opener();
         var envelopes = Envelopes();
-        var damage = from which in Gen.Choose(0, envelopes.Length - 1)
-                     from at in Gen.Choose(0, 4096)
-                     from cut in Gen.Choose(0, 12)
-                     from inserted in Gen.ArrayOf(AnyByte)
-                     select (which, at, cut, inserted);
+        var damage =
+            from which in Gen.Choose(0, envelopes.Length - 1)
+            from at in Gen.Choose(0, 4096)
+            from cut in Gen.Choose(0, 12)
+            from inserted in Gen.ArrayOf(AnyByte)
+            select (which, at, cut, inserted);
 
         Check(tests: 2000, damage, d =>
         {
@@ -45,57 +50,103 @@ public sealed class EnvelopeProperties : IDisposable
     {
         var opener = _cluster.Opener();
         var sealer = _cluster.Sealer(R1);
-        var numbers = Gen.Choose(1, int.MaxValue).Select(i => (long)i * 2_000_000_011L % WireLimits.NumberMax + 1);
-        var sample = from view in numbers
-                     from sequence in numbers
-                     from bytes in Gen.ArrayOf(AnyByte)
-                     from status in Gen.Choose(1, (int)ReplyStatus.NotListed)
-                     select (view, sequence, bytes, status);
+        var numbers = Gen.Choose(1, int.MaxValue).Select(i => (long)i * 2_000_000_011L % WireLimits.MaxNumber + 1);
+        var sample =
+            from view in numbers
+            from sequence in numbers
+            from bytes in Gen.ArrayOf(AnyByte)
+            from status in Gen.Choose(1, (int)ReplyStatus.NotListed)
+            select (view, sequence, bytes, status);
 
         Check(tests: 150, sample, s =>
         {
             var (view, sequence, digest) = (new View(s.view), new SequenceNumber(s.sequence), Digest.Of(s.bytes));
-            var request = _cluster.Client.SealRequest(new(s.view), s.sequence, [s.bytes, s.bytes.AsMemory(s.bytes.Length / 2)]);
+            var request = _cluster.Client.SealRequest(
+                new(s.view),
+                s.sequence,
+                [s.bytes, s.bytes.AsMemory(s.bytes.Length / 2)]
+            );
             var reply = new Reply(view, request.Id, sequence, (ReplyStatus)s.status, s.bytes, R1);
-            var readReply = new ReadReply(view, request.Id.Client, s.sequence, sequence, new(s.view), (ReadStatus)(1 + (s.status % 2)), s.bytes, R1);
+            var readReply = new ReadReply(
+                view,
+                request.Id.Client,
+                s.sequence,
+                sequence,
+                new(s.view),
+                (ReadStatus)(1 + (s.status % 2)),
+                s.bytes,
+                R1
+            );
             var certificate = PeerMessages.Certificate(_cluster, Checkpoint(s.sequence).Value);
             byte[][] envelopes =
             [
                 sealer.Seal(new Vote(VotePhase.Commit, view, sequence, digest, R1)),
                 sealer.Seal(new Checkpoint(sequence, digest, R1)),
-                sealer.Seal(new Status(view, s.status % 2 == 0, sequence, sequence, R1)
-                {
-                    HighestPrepared = new(s.view), HighestOpen = new(s.view / 2), Incarnation = s.status % 3 == 0 ? s.view : 0, Echo = s.sequence,
-                    Vouches = s.status > 4, Incarnations = s.status > 5 ? [1, 0, s.view, 2] : [],
-                }),
+                sealer.Seal(
+                    new Status(view, s.status % 2 == 0, sequence, sequence, R1)
+                    {
+                        HighestPrepared = new(s.view),
+                        HighestOpen = new(s.view / 2),
+                        Incarnation = s.status % 3 == 0 ? s.view : 0,
+                        Echo = s.sequence,
+                        Vouches = s.status > 4,
+                        Incarnations = s.status > 5 ? [1, 0, s.view, 2] : [],
+                    }
+                ),
                 sealer.Seal(new StableCheckpoint(certificate, R1)),
                 sealer.Seal(new Suspect(view, R1)),
                 sealer.Seal(ViewChange(s.view, certificate, s.bytes, R1)),
                 sealer.Seal(NewView(s.view, certificate, s.bytes)),
                 sealer.Seal(new FetchBatch(sequence, digest, R1)),
-                sealer.Seal(new FetchedBatch(sequence, BatchEncoding.Encode(new(s.view % WireLimits.TimestampMax), [request]), R1)),
+                sealer.Seal(
+                    new FetchedBatch(
+                        sequence,
+                        BatchEncoding.Encode(new(s.view % WireLimits.MaxTimestamp), [request]),
+                        R1
+                    )
+                ),
                 sealer.Seal(new FetchChunks(Checkpoint(s.sequence), [.. Ids(s.bytes)], R1)),
-                sealer.Seal(new Chunks(Checkpoint(s.sequence), [.. Ids(s.bytes).Select(id => new Chunk(id, s.bytes))], R1)),
-                sealer.Seal(new PrePrepare(view, sequence, BatchEncoding.Encode(new(s.view % WireLimits.TimestampMax), [request]), R1)),
+                sealer.Seal(
+                    new Chunks(Checkpoint(s.sequence), [.. Ids(s.bytes).Select(id => new Chunk(id, s.bytes))], R1)
+                ),
+                sealer.Seal(
+                    new PrePrepare(
+                        view,
+                        sequence,
+                        BatchEncoding.Encode(new(s.view % WireLimits.MaxTimestamp), [request]),
+                        R1
+                    )
+                ),
                 request.Envelope.ToArray(),
-                _cluster.Client.SealRead(s.sequence, [s.bytes, s.bytes.AsMemory(s.bytes.Length / 2)]).Envelope.ToArray(),
+                _cluster
+                    .Client.SealRead(s.sequence, [s.bytes, s.bytes.AsMemory(s.bytes.Length / 2)])
+                    .Envelope.ToArray(),
                 .. sealer.SealReplies([reply, reply], [readReply]),
             ];
             return Array.TrueForAll(envelopes, envelope => ReencodesEqually(opener, envelope));
         });
     }
 
-    /// <summary>A faulty replica can sign anything. No decoder throws, and each accepts only the encoding that it would write itself.</summary>
+    /// <summary>
+    /// A faulty replica can sign anything. No decoder throws, and each accepts only the encoding that it would write
+    /// itself.
+    /// </summary>
     [Fact]
     public void Damaged_bodies_signed_again_never_throw_and_open_only_if_canonical()
     {
         var opener = _cluster.Opener();
         var frames = Envelopes().Select(Forge.Frame).ToArray();
-        var damage = from which in Gen.Choose(0, frames.Length - 1)
-                     from at in Gen.Choose(0, 4096)
-                     from cut in Gen.Choose(0, 12)
-                     from inserted in Gen.OneOf(Gen.ArrayOf(AnyByte), AnyByte.Select(b => new[] { b }), Gen.ArrayOf(AnyByte, 8), Gen.Constant<byte[]>([1, 0, 0, 0]))
-                     select (which, at, cut, inserted);
+        var damage =
+            from which in Gen.Choose(0, frames.Length - 1)
+            from at in Gen.Choose(0, 4096)
+            from cut in Gen.Choose(0, 12)
+            from inserted in Gen.OneOf(
+                Gen.ArrayOf(AnyByte),
+                AnyByte.Select(b => new[] { b }),
+                Gen.ArrayOf(AnyByte, 8),
+                Gen.Constant<byte[]>([1, 0, 0, 0])
+            )
+            select (which, at, cut, inserted);
         var opened = 0;
 
         Check(tests: 4000, damage, d =>
@@ -103,43 +154,71 @@ public sealed class EnvelopeProperties : IDisposable
             var frame = frames[d.which];
             var body = frame.Body.ToArray();
             var start = d.at % (body.Length + 1);
-            var end = Math.Min(start + (d.cut == 0 ? d.inserted.Length : d.cut), body.Length); // if nothing is cut, overwrites
+            // If nothing is cut, overwrites.
+            var end = Math.Min(start + (d.cut == 0 ? d.inserted.Length : d.cut), body.Length);
             byte[] damaged = [.. body[..start], .. d.inserted, .. body[end..]];
             var envelope = frame.IsFromClient
                 ? Forge.ByClient(_cluster, damaged, kind: frame.Kind)
-                : Forge.ByReplica(_cluster, frame.Kind, damaged, payload: EnvelopeFrame.HasPayload(frame.Kind) ? frame.Payload.ToArray() : null);
-            if (opener.TryOpen(envelope, out _) != RejectReason.None) return true;
+                : Forge.ByReplica(
+                    _cluster,
+                    frame.Kind,
+                    damaged,
+                    payload: EnvelopeFrame.HasPayload(frame.Kind) ? frame.Payload.ToArray() : null
+                );
+            if (opener.TryOpen(envelope, out _) != RejectReason.None)
+                return true;
             opened++;
             return ReencodesEqually(opener, envelope);
         });
-        if (PropertyCheck.IsThorough(usual: 4000)) Assert.InRange(opened, 100, 3900); // both outcomes occurred often enough
+        // Both outcomes occurred often enough.
+        if (PropertyCheck.IsThorough(usual: 4000))
+            Assert.InRange(opened, 100, 3900);
     }
 
     public void Dispose() => _cluster.Dispose();
 
     private static Gen<byte> AnyByte => Gen.Choose(0, 255).Select(i => (byte)i);
 
-    private static void Check<T>(int tests, Gen<T> input, Func<T, bool> holds) => PropertyCheck.Holds(input, value => Assert.True(holds(value)), tests);
+    private static void Check<T>(int tests, Gen<T> input, Func<T, bool> holds) =>
+        PropertyCheck.Holds(input, value => Assert.True(holds(value)), tests);
 
     /// <summary>Encodes the opened message again, with its original seal, and compares all bytes.</summary>
     private bool ReencodesEqually(EnvelopeOpener opener, byte[] envelope)
     {
-        if (opener.TryOpen(envelope, out var input) != RejectReason.None) return false;
+        if (opener.TryOpen(envelope, out var input) != RejectReason.None)
+            return false;
         var frame = Forge.Frame(envelope);
-        var body = Forge.Body((ref WireWriter w) =>
-        {
-            switch (input.Kind)
+        var body = Forge.Body(
+            (ref WireWriter w) =>
             {
-                case InputKind.Vote: MessageEncoding.WriteProposal(ref w, input.Vote.View, input.Vote.Sequence, input.Vote.Digest); break;
-                case InputKind.Reply: MessageEncoding.WriteReply(ref w, input.Reply); break;
-                case InputKind.Read: MessageEncoding.WriteRead(ref w, input.Read.Number, input.Read.Operations.AsSpan()); break;
-                case InputKind.ReadReply: MessageEncoding.WriteReadReply(ref w, input.ReadReply); break;
-                case InputKind.Request:
-                    MessageEncoding.WriteRequest(ref w, input.Request.Id.Session, input.Request.Id.Number, input.Request.Operations.AsSpan());
-                    break;
-                default: PeerMessage(input).WriteBody(ref w); break;
+                switch (input.Kind)
+                {
+                    case InputKind.Vote:
+                        MessageEncoding.WriteProposal(ref w, input.Vote.View, input.Vote.Sequence, input.Vote.Digest);
+                        break;
+                    case InputKind.Reply:
+                        MessageEncoding.WriteReply(ref w, input.Reply);
+                        break;
+                    case InputKind.Read:
+                        MessageEncoding.WriteRead(ref w, input.Read.Number, input.Read.Operations.AsSpan());
+                        break;
+                    case InputKind.ReadReply:
+                        MessageEncoding.WriteReadReply(ref w, input.ReadReply);
+                        break;
+                    case InputKind.Request:
+                        MessageEncoding.WriteRequest(
+                            ref w,
+                            input.Request.Id.Session,
+                            input.Request.Id.Number,
+                            input.Request.Operations.AsSpan()
+                        );
+                        break;
+                    default:
+                        PeerMessage(input).WriteBody(ref w);
+                        break;
+                }
             }
-        });
+        );
         var start = frame.IsFromClient
             ? Forge.ByClient(_cluster, body, kind: frame.Kind).AsSpan(0, frame.Signed.Length)
             : Forge.ByReplica(_cluster, frame.Kind, body, frame.Replica).AsSpan(0, frame.Signed.Length);
@@ -150,41 +229,54 @@ public sealed class EnvelopeProperties : IDisposable
             _ => null,
         };
         var payload = batch is null ? [] : BatchEncoding.Encode(batch.Timestamp, batch.Requests).Encoding.ToArray();
-        return start.SequenceEqual(envelope.AsSpan(0, frame.Signed.Length)) && frame.Payload.Span.SequenceEqual(payload);
+        return start.SequenceEqual(envelope.AsSpan(0, frame.Signed.Length))
+            && frame.Payload.Span.SequenceEqual(payload);
     }
 
-    private static IPeerMessage PeerMessage(Input input) => input.Kind switch
-    {
-        InputKind.PrePrepare => input.PrePrepare,
-        InputKind.Checkpoint => input.Checkpoint,
-        InputKind.StableCheckpoint => input.StableCheckpoint,
-        InputKind.Status => input.Status,
-        InputKind.Suspect => input.Suspect,
-        InputKind.ViewChange => input.ViewChange,
-        InputKind.NewView => input.NewView,
-        InputKind.FetchBatch => input.FetchBatch,
-        InputKind.Batch => input.Batch,
-        InputKind.FetchChunks => input.FetchChunks,
-        InputKind.Chunks => input.Chunks,
-        _ => throw new InvalidOperationException($"{input.Kind} is no message of a replica to its peers."),
-    };
+    private static IPeerMessage PeerMessage(Input input) =>
+        input.Kind switch
+        {
+            InputKind.PrePrepare => input.PrePrepare,
+            InputKind.Checkpoint => input.Checkpoint,
+            InputKind.StableCheckpoint => input.StableCheckpoint,
+            InputKind.Status => input.Status,
+            InputKind.Suspect => input.Suspect,
+            InputKind.ViewChange => input.ViewChange,
+            InputKind.NewView => input.NewView,
+            InputKind.FetchBatch => input.FetchBatch,
+            InputKind.Batch => input.Batch,
+            InputKind.FetchChunks => input.FetchChunks,
+            InputKind.Chunks => input.Chunks,
+            _ => throw new InvalidOperationException($"{input.Kind} is no message of a replica to its peers."),
+        };
 
     private static SequenceNumber Checkpoint(long number) => new(((number >> 7) + 1) << 7);
 
     /// <summary>One id for each different byte, at most 64: of all depths and both trees, some of them whole.</summary>
-    private static IEnumerable<ChunkId> Ids(byte[] bytes) => bytes.Distinct().Take(FetchChunks.IdsMax - 1).Select(b =>
-        PeerMessages.Id((byte)(1 + (b & 1)), (byte)((b >> 1) & 1), (byte)(2 + (b >> 3)), b)).Prepend(ChunkId.Header);
+    private static IEnumerable<ChunkId> Ids(byte[] bytes) =>
+        bytes
+            .Distinct()
+            .Take(FetchChunks.MaxIds - 1)
+            .Select(b => PeerMessages.Id((byte)(1 + (b & 1)), (byte)((b >> 1) & 1), (byte)(2 + (b >> 3)), b))
+            .Prepend(ChunkId.Header);
 
-    /// <summary>A valid one. The bytes choose the positions in P and Q. Each has at most four digests, from earlier views.</summary>
+    /// <summary>
+    /// A valid one. The bytes choose the positions in P and Q. Each has at most four digests, from earlier views.
+    /// </summary>
     private static ViewChange ViewChange(long view, CheckpointCertificate certificate, byte[] bytes, ReplicaId sender)
     {
         var places = bytes.Distinct().Order().Select(b => (At: certificate.Sequence.Plus(b + 1), Seed: b)).ToArray();
         var (prepared, prePrepared) = (new List<LogEntry>(), new List<LogEntry>());
         foreach (var (at, seed) in places)
         {
-            var digests = Enumerable.Range(0, 1 + (seed % Core.ViewChange.PrePreparedMax)).Select(i => Digest.Of([seed, (byte)i])).Order().ToArray();
+            var digests = Enumerable
+                .Range(0, 1 + (seed % Core.ViewChange.MaxPrePrepared))
+                .Select(i => Digest.Of([seed, (byte)i]))
+                .Order()
+                .ToArray();
             prePrepared.AddRange(digests.Select(digest => new LogEntry(at, digest, new((view - 1) >> (seed % 8)))));
-            if (seed % 3 > 0) prepared.Add(new(at, digests[0], new((view - 1) >> (seed % 8))));
+            if (seed % 3 > 0)
+                prepared.Add(new(at, digests[0], new((view - 1) >> (seed % 8))));
         }
 
         return new(new(view), certificate, [.. prepared], [.. prePrepared], sender);
@@ -211,8 +303,20 @@ public sealed class EnvelopeProperties : IDisposable
             sealer.Seal(PeerMessages.NewView(_cluster, R0)),
             sealer.Seal(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
             sealer.Seal(new FetchedBatch(new(5), Proposal(_cluster.Request(1), _cluster.Request(2)).Batch, R0)),
-            sealer.Seal(new FetchChunks(new(128), [ChunkId.Header, PeerMessages.Id(1, 1, 3, 0xAB, 0xC0), PeerMessages.Id(2, 0, 64, 0xAB)], R0)),
-            sealer.Seal(new Chunks(new(128), [new(ChunkId.Header, Bytes("header")), new(PeerMessages.Id(2, 0, 1, 0x50), Bytes("c"))], R0)),
+            sealer.Seal(
+                new FetchChunks(
+                    new(128),
+                    [ChunkId.Header, PeerMessages.Id(1, 1, 3, 0xAB, 0xC0), PeerMessages.Id(2, 0, 64, 0xAB)],
+                    R0
+                )
+            ),
+            sealer.Seal(
+                new Chunks(
+                    new(128),
+                    [new(ChunkId.Header, Bytes("header")), new(PeerMessages.Id(2, 0, 1, 0x50), Bytes("c"))],
+                    R0
+                )
+            ),
             sealer.Seal(Proposal(_cluster.Request(1), _cluster.Request(2))),
             _cluster.Request().Envelope.ToArray(),
             _cluster.Client.SealRead(9, [Bytes("get a"), default]).Envelope.ToArray(),

@@ -27,17 +27,28 @@ public sealed class KeyTests : IDisposable
     [InlineData(null)]
     [InlineData("")]
     [InlineData("04")]
-    [InlineData("no digits at all, whatever one may think of it, and yet exactly as long as a key has to be: one hundred and twenty-eight letters")]
-    public void Text_that_is_not_a_public_key_does_not_parse(string? text) => Assert.False(PublicKey.TryParse(text, out _));
+    [InlineData(
+        "no digits at all, whatever one may think of it, and yet exactly as long as a key has to be: one hundred and twenty-eight letters"
+    )]
+    public void Text_that_is_not_a_public_key_does_not_parse(string? text) =>
+        Assert.False(PublicKey.TryParse(text, out _));
 
     [Fact]
     public void A_coordinate_beyond_the_field_makes_a_key_invalid()
     {
         const string Y = "459243b9aa581806fe913bce99817ade11ca503c64d9a3c533415c083248fbcc";
 
-        // A decoder that reduces modulo p takes x = 5 and x = 5 + p for the same point. Then one client would have two ids.
-        Assert.True(PublicKey.TryParse("0000000000000000000000000000000000000000000000000000000000000005" + Y, out var canonical));
-        Assert.True(PublicKey.TryParse("ffffffff00000001000000000000000000000001000000000000000000000004" + Y, out var other));
+        // A decoder that reduces modulo p takes x = 5 and x = 5 + p for the same point. Then one client would have two
+        // ids.
+        Assert.True(
+            PublicKey.TryParse(
+                "0000000000000000000000000000000000000000000000000000000000000005" + Y,
+                out var canonical
+            )
+        );
+        Assert.True(
+            PublicKey.TryParse("ffffffff00000001000000000000000000000001000000000000000000000004" + Y, out var other)
+        );
 
         Assert.True(canonical.IsValid());
         Assert.False(other.IsValid());
@@ -56,14 +67,18 @@ public sealed class KeyTests : IDisposable
         loaded.Sign(Digest.Of("a"u8), signature);
 
         Assert.Equal(pair.PublicKey, loaded.PublicKey);
-        Assert.Equal(RejectReason.None, new SignatureVerifier(new()).Verify(Digest.Of("a"u8), pair.PublicKey, signature));
+        Assert.Equal(
+            RejectReason.None,
+            new SignatureVerifier(new()).Verify(Digest.Of("a"u8), pair.PublicKey, signature)
+        );
         Assert.Throws<IOException>(() => KeyFile.Save(path, pair));
     }
 
     [Fact]
     public void A_key_file_must_be_accessible_to_its_owner_only()
     {
-        if (OperatingSystem.IsWindows()) return;
+        if (OperatingSystem.IsWindows())
+            return;
         using var pair = KeyPair.Create();
         var path = Path.Combine(_directory, "client.pem");
         KeyFile.Save(path, pair);
@@ -82,13 +97,21 @@ public sealed class KeyTests : IDisposable
     {
         using var otherCurve = ECDsa.Create(ECCurve.NamedCurves.nistP384);
         using var right = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        string[] contents = ["", "nonsense", otherCurve.ExportPkcs8PrivateKeyPem(), right.ExportSubjectPublicKeyInfoPem(), new string('x', 17 << 10)];
+        string[] contents =
+        [
+            "",
+            "nonsense",
+            otherCurve.ExportPkcs8PrivateKeyPem(),
+            right.ExportSubjectPublicKeyInfoPem(),
+            new string('x', 17 << 10),
+        ];
 
         foreach (var content in contents)
         {
             var path = Path.Combine(_directory, "bad.pem");
             File.WriteAllText(path, content);
-            if (!OperatingSystem.IsWindows()) File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+            if (!OperatingSystem.IsWindows())
+                File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite);
 
             var refusal = Assert.Throws<CryptographicException>(() => KeyFile.Load(path));
             Assert.Contains(path, refusal.Message, StringComparison.Ordinal);

@@ -4,7 +4,10 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>The limits are wide enough for the largest message that a correct replica may send, and no wider where that is known.</summary>
+/// <summary>
+/// The limits are wide enough for the largest message that a correct replica may send, and no wider where that is
+/// known.
+/// </summary>
 public sealed class LargestEnvelopeTests : IDisposable
 {
     private readonly TestCluster _cluster = new();
@@ -19,45 +22,77 @@ public sealed class LargestEnvelopeTests : IDisposable
         var limits = new WireLimits(options);
         Assert.Empty(options.Problems());
 
-        var viewChanges = _cluster.Keys.Select((_, i) => PeerMessages.Sealed(_cluster, Largest(options, new(i)))).ToImmutableArray();
+        var viewChanges = _cluster
+            .Keys.Select((_, i) => PeerMessages.Sealed(_cluster, Largest(options, new(i))))
+            .ToImmutableArray();
         var reproposals = Enumerable.Repeat(Digest.Of("d"u8), logWindow).ToImmutableArray();
-        var newView = _cluster.Sealer(R1).Seal(new NewView(new(9), viewChanges, new(new(viewChanges[0].StableCheckpoint, PeerMessages.StateDigest), reproposals), R1));
+        var newView = _cluster
+            .Sealer(R1)
+            .Seal(
+                new NewView(
+                    new(9),
+                    viewChanges,
+                    new(new(viewChanges[0].StableCheckpoint, PeerMessages.StateDigest), reproposals),
+                    R1
+                )
+            );
 
         var viewChange = Open(options, viewChanges[3].Envelope.ToArray());
         Assert.True(viewChange.ViewChange.SaysTheSame(viewChanges[3]));
-        Assert.Equal(limits.ViewChangeBodyBytesMax, viewChange.ViewChange.BodyBytes);
+        Assert.Equal(limits.MaxViewChangeBodyBytes, viewChange.ViewChange.BodyBytes);
         var opened = Open(options, newView);
-        Assert.Equal(limits.NewViewBodyBytesMax, opened.NewView.BodyBytes);
+        Assert.Equal(limits.MaxNewViewBodyBytes, opened.NewView.BodyBytes);
         Assert.Equal(logWindow, opened.NewView.Decision.Reproposals.Length);
     }
 
     [Fact]
     public void The_largest_chunks_are_accepted()
     {
-        var (most, last) = (Chunks.BytesAim - 1, Limits.ChunkBytesMax);
-        var count = FetchChunks.IdsMax - 1;
-        var chunks = Enumerable.Range(0, count).Select(i => new Chunk(PeerMessages.Id(1, 0, 2, (byte)i), new byte[(most / count) + (i < most % count ? 1 : 0)]));
+        var (most, last) = (Chunks.BytesAim - 1, Limits.MaxChunkBytes);
+        var count = FetchChunks.MaxIds - 1;
+        var chunks = Enumerable
+            .Range(0, count)
+            .Select(i => new Chunk(
+                PeerMessages.Id(1, 0, 2, (byte)i),
+                new byte[(most / count) + (i < most % count ? 1 : 0)]
+            ));
         var message = new Chunks(new(128), [.. chunks, new(PeerMessages.Id(2, 0, 64, 1), new byte[last])], R1);
 
         var opened = Open(Options, _cluster.Sealer(R1).Seal(message)).Chunks;
 
-        Assert.Equal(FetchChunks.IdsMax, opened.Items.Length);
+        Assert.Equal(FetchChunks.MaxIds, opened.Items.Length);
         Assert.Equal(most + last, opened.Items.Sum(static item => item.Bytes.Length));
-        Assert.Equal(Limits.ChunksBodyBytesMax, opened.BodyBytes + 1); // a replica adds no further chunk once it has reached the aim
+        // A replica adds no further chunk once it has reached the aim.
+        Assert.Equal(Limits.MaxChunksBodyBytes, opened.BodyBytes + 1);
     }
 
     [Fact]
     public void The_largest_proposal_batch_and_reply_are_accepted()
     {
-        var room = Options.RequestBytesMax - (int)MessageEncoding.RequestEnvelopeBytes(1, 0);
-        var batch = BatchEncoding.Encode(new(WireLimits.TimestampMax), [
-            .. Enumerable.Range(1, Options.BatchBytesMax / Options.RequestBytesMax).Select(i => _cluster.Client.SealRequest(OpenSession, i, [new byte[room]]))]);
-        var reply = _cluster.Reply(results: Limits.ResultsBytesMax, sender: R1);
+        var room = Options.MaxRequestBytes - (int)MessageEncoding.RequestEnvelopeBytes(1, 0);
+        var batch = BatchEncoding.Encode(
+            new(WireLimits.MaxTimestamp),
+            [
+                .. Enumerable
+                    .Range(1, Options.MaxBatchBytes / Options.MaxRequestBytes)
+                    .Select(i => _cluster.Client.SealRequest(OpenSession, i, [new byte[room]])),
+            ]
+        );
+        var reply = _cluster.Reply(results: Limits.MaxResultsBytes, sender: R1);
 
-        Assert.Equal(Options.BatchBytesMax, batch.Requests.Sum(static request => request.Envelope.Length));
-        Assert.Equal(batch.Digest, Open(Options, _cluster.Sealer(R1).Seal(new PrePrepare(new(1), new(5), batch, R1))).PrePrepare.Digest);
-        Assert.Equal(batch.Digest, Open(Options, _cluster.Sealer(R1).Seal(new FetchedBatch(new(5), batch, R1))).Batch.Batch.Digest);
-        Assert.Equal(reply.Results.Length, Open(Options, _cluster.Sealer(R1).SealReplies([reply, reply])[0]).Reply.Results.Length);
+        Assert.Equal(Options.MaxBatchBytes, batch.Requests.Sum(static request => request.Envelope.Length));
+        Assert.Equal(
+            batch.Digest,
+            Open(Options, _cluster.Sealer(R1).Seal(new PrePrepare(new(1), new(5), batch, R1))).PrePrepare.Digest
+        );
+        Assert.Equal(
+            batch.Digest,
+            Open(Options, _cluster.Sealer(R1).Seal(new FetchedBatch(new(5), batch, R1))).Batch.Batch.Digest
+        );
+        Assert.Equal(
+            reply.Results.Length,
+            Open(Options, _cluster.Sealer(R1).SealReplies([reply, reply])[0]).Reply.Results.Length
+        );
     }
 
     [Fact]
@@ -65,15 +100,24 @@ public sealed class LargestEnvelopeTests : IDisposable
     {
         var limits = new WireLimits(new() { Cluster = new(4) });
 
-        Assert.Equal(403, limits.CertificateBytesMax);
+        Assert.Equal(403, limits.MaxCertificateBytes);
         Assert.Equal(
             (61_859, 256_056, 265_573, 530_225, 1_050_777),
-            (limits.ViewChangeBodyBytesMax, limits.NewViewBodyBytesMax, limits.ChunkBytesMax, limits.ChunksBodyBytesMax, limits.EnvelopeBytesMax));
+            (
+                limits.MaxViewChangeBodyBytes,
+                limits.MaxNewViewBodyBytes,
+                limits.MaxChunkBytes,
+                limits.MaxChunksBodyBytes,
+                limits.MaxEnvelopeBytes
+            )
+        );
     }
 
     public void Dispose() => _cluster.Dispose();
 
-    /// <summary>Has a certificate, P at each n of the window, and in Q as many digests at each n as are allowed.</summary>
+    /// <summary>
+    /// Has a certificate, P at each n of the window, and in Q as many digests at each n as are allowed.
+    /// </summary>
     private ViewChange Largest(ProtocolOptions options, ReplicaId sender)
     {
         var (interval, window) = (options.CheckpointInterval, options.LogWindow);
@@ -85,14 +129,15 @@ public sealed class LargestEnvelopeTests : IDisposable
             PeerMessages.Certificate(_cluster, stable),
             [.. places.Select(n => new LogEntry(n, digests[0], new(8)))],
             [.. places.SelectMany(n => digests.Select(digest => new LogEntry(n, digest, new(8))))],
-            sender);
+            sender
+        );
     }
 
     private Input Open(ProtocolOptions options, byte[] envelope)
     {
         var opener = new EnvelopeOpener(_cluster.Membership, options, new SignatureVerifier(new()));
         Assert.Equal(RejectReason.None, opener.TryOpen(envelope, out var input));
-        Assert.InRange(envelope.Length, 1, opener.Limits.EnvelopeBytesMax);
+        Assert.InRange(envelope.Length, 1, opener.Limits.MaxEnvelopeBytes);
         return input;
     }
 }

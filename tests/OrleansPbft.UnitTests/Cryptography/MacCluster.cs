@@ -3,7 +3,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Four replicas and a client in mode Macs. The network holds all messages until a test delivers them.</summary>
+/// <summary>
+/// Four replicas and a client in mode Macs. The network holds all messages until a test delivers them.
+/// </summary>
 internal sealed class MacCluster : IDisposable
 {
     private readonly TestCluster _keys;
@@ -15,14 +17,25 @@ internal sealed class MacCluster : IDisposable
         SessionOptions = options;
         _keys = new(firstSecret);
         Membership = _keys.Membership;
-        Replicas = [.. Enumerable.Range(0, 4).Select(i => new MacNode(this, SessionParty.Of(new ReplicaId(i)), _keys.Keys[i]).Restart())];
+        Replicas =
+        [
+            .. Enumerable
+                .Range(0, 4)
+                .Select(i => new MacNode(this, SessionParty.Of(new ReplicaId(i)), _keys.Keys[i]).Restart()),
+        ];
         Client = new MacNode(this, SessionParty.Of(_keys.ClientKey.PublicKey.ClientId), _keys.ClientKey).Restart();
-        if (meet) Deliver();
-        else _network.Clear();
+        if (meet)
+            Deliver();
+        else
+            _network.Clear();
         Time.Advance(TimeSpan.FromSeconds(1)); // after this pause, the same messages may be sent again
     }
 
-    public static ProtocolOptions Options { get; } = TestCluster.Options with { Authentication = AuthenticationMode.Macs };
+    public static ProtocolOptions Options { get; } =
+        TestCluster.Options with
+        {
+            Authentication = AuthenticationMode.Macs,
+        };
 
     public ManualTime Time { get; } = new();
 
@@ -54,10 +67,13 @@ internal sealed class MacCluster : IDisposable
     {
         while (_network.TryDequeue(out var sent))
         {
-            if (!Passes(sent)) continue;
+            if (!Passes(sent))
+                continue;
             NodeOf(sent.To).Receive(sent.Envelope);
-            if (!sent.To.IsClient) continue;
-            foreach (var other in _others) other.Receive(sent.Envelope);
+            if (!sent.To.IsClient)
+                continue;
+            foreach (var other in _others)
+                other.Receive(sent.Envelope);
         }
     }
 
@@ -73,23 +89,29 @@ internal sealed class MacCluster : IDisposable
 
     public MacNode NodeOf(SessionParty party) => party.IsClient ? Client : Replicas[party.Replica.Index];
 
-    /// <summary>Lets one replica send messages to another, and returns the envelope. The test must deliver it.</summary>
+    /// <summary>
+    /// Lets one replica send messages to another, and returns the envelope. The test must deliver it.
+    /// </summary>
     public byte[] Seal(int from, int to, params IPeerMessage[] messages)
     {
         var before = Log.Count;
-        foreach (var message in messages) Replicas[from].Outgoing.Send(ReplicaSet.Empty.With(new(to)), message);
+        foreach (var message in messages)
+            Replicas[from].Outgoing.Send(ReplicaSet.Empty.With(new(to)), message);
         Replicas[from].Outgoing.Flush();
         _network.Clear();
         return Assert.Single(Log.Skip(before), static sent => sent.Kind != MessageKind.SessionKey).Envelope.ToArray();
     }
 
-    public static Status StatusOf(int sender, long executed = 7) => new(new(0), true, new(0), new(executed), new(sender));
+    public static Status StatusOf(int sender, long executed = 7) =>
+        new(new(0), true, new(0), new(executed), new(sender));
 
     public void Dispose()
     {
-        foreach (var replica in Replicas) replica.Dispose();
+        foreach (var replica in Replicas)
+            replica.Dispose();
         Client.Dispose();
-        foreach (var other in _others) other.Dispose();
+        foreach (var other in _others)
+            other.Dispose();
         _keys.Dispose();
     }
 

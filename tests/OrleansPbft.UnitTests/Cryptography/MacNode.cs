@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>A node of a cluster in mode Macs: a replica or a client with session keys, and the messages that reach it.</summary>
+/// <summary>
+/// A node of a cluster in mode Macs: a replica or a client with session keys, and the messages that reach it.
+/// </summary>
 internal sealed class MacNode(MacCluster cluster, SessionParty party, KeyPair keyPair) : IEnvelopeSink, IDisposable
 {
     private SessionKeys _sessions = null!; // set by Restart
@@ -37,27 +39,40 @@ internal sealed class MacNode(MacCluster cluster, SessionParty party, KeyPair ke
         _sessions?.Dispose();
         _sessions = party.IsClient
             ? SessionKeys.OfClient(cluster.Membership.Id, 4, keyPair, options ?? cluster.SessionOptions, Time)
-            : SessionKeys.OfReplica(cluster.Membership.Id, 4, party.Replica, keyPair, options ?? cluster.SessionOptions, Time);
+            : SessionKeys.OfReplica(
+                cluster.Membership.Id,
+                4,
+                party.Replica,
+                keyPair,
+                options ?? cluster.SessionOptions,
+                Time
+            );
         _sessions.Attach(this);
         _opener = new(cluster.Membership, MacCluster.Options, Verifier, sessions: _sessions);
-        if (party.IsClient) Client = new(cluster.Membership.Id, keyPair, new(MacCluster.Options), sessions: _sessions);
-        else Outgoing = new(new ReplicaSealer(cluster.Membership.Id, party.Replica, keyPair), new(4), _sessions, this);
-        if (announces) _sessions.Announce();
+        if (party.IsClient)
+            Client = new(cluster.Membership.Id, keyPair, new(MacCluster.Options), sessions: _sessions);
+        else
+            Outgoing = new(new ReplicaSealer(cluster.Membership.Id, party.Replica, keyPair), new(4), _sessions, this);
+        if (announces)
+            _sessions.Announce();
         return this;
     }
 
     public RejectReason Receive(ReadOnlyMemory<byte> envelope)
     {
         var reason = _opener.TryOpen(envelope, Inputs);
-        if (reason != RejectReason.None) Rejected.Add(reason);
+        if (reason != RejectReason.None)
+            Rejected.Add(reason);
         return reason;
     }
 
-    public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => cluster.Post(party, SessionParty.Of(to), envelope);
+    public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        cluster.Post(party, SessionParty.Of(to), envelope);
 
     public void ToSelf(PrePrepare proposal, string? traceParent) => Proposed.Add(proposal);
 
-    public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) => cluster.Post(party, SessionParty.Of(to), envelope);
+    public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>
+        cluster.Post(party, SessionParty.Of(to), envelope);
 
     public void Dispose() => _sessions.Dispose();
 }

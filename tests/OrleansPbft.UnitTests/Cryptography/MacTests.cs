@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>What a MAC proves: these bytes, from this sender, for this receiver, under these keys, in this cluster. It proves nothing else.</summary>
+/// <summary>
+/// What a MAC proves: these bytes, from this sender, for this receiver, under these keys, in this cluster. It proves
+/// nothing else.
+/// </summary>
 public sealed class MacTests : IDisposable
 {
     private readonly MacCluster _cluster = new();
@@ -41,7 +44,10 @@ public sealed class MacTests : IDisposable
     [Fact]
     public void An_envelope_sent_back_to_its_sender_is_refused()
     {
-        Assert.Equal(RejectReason.WrongSender, _cluster.Replicas[0].Receive(_cluster.Seal(0, 1, MacCluster.StatusOf(0))));
+        Assert.Equal(
+            RejectReason.WrongSender,
+            _cluster.Replicas[0].Receive(_cluster.Seal(0, 1, MacCluster.StatusOf(0)))
+        );
     }
 
     [Fact]
@@ -75,20 +81,39 @@ public sealed class MacTests : IDisposable
         Assert.Equal(RejectReason.WrongCluster, _cluster.Replicas[1].Receive(other.Seal(0, 1, MacCluster.StatusOf(0))));
     }
 
-    /// <summary>Keys are bound to the cluster. If a replica uses one key in two clusters, its MAC keys still differ, even with equal session keys.</summary>
+    /// <summary>
+    /// Keys are bound to the cluster. If a replica uses one key in two clusters, its MAC keys still differ, even with
+    /// equal session keys.
+    /// </summary>
     [Fact]
     public void Keys_are_bound_to_cluster_and_parties_and_epochs()
     {
         using var theirs = KeyPair.Create();
         byte[] Derive(ulong cluster, int self, int peer, long own, long other)
         {
-            using var secret = ECDiffieHellman.Create(new ECParameters { Curve = ECCurve.NamedCurves.nistP256, D = [.. new byte[31], 5] });
+            using var secret = ECDiffieHellman.Create(
+                new ECParameters { Curve = ECCurve.NamedCurves.nistP256, D = [.. new byte[31], 5] }
+            );
             var key = new OwnSessionKey(own, secret, 0);
-            var pair = new PairKeys(new(cluster), SessionParty.Of(new ReplicaId(self)), key, SessionParty.Of(new ReplicaId(peer)), new(other, theirs.PublicKey, []));
+            var pair = new PairKeys(
+                new(cluster),
+                SessionParty.Of(new ReplicaId(self)),
+                key,
+                SessionParty.Of(new ReplicaId(peer)),
+                new(other, theirs.PublicKey, [])
+            );
             return pair.Sending.Bytes.ToArray();
         }
 
-        byte[][] keys = [Derive(1, 0, 1, 1, 1), Derive(2, 0, 1, 1, 1), Derive(1, 2, 1, 1, 1), Derive(1, 0, 2, 1, 1), Derive(1, 0, 1, 2, 1), Derive(1, 0, 1, 1, 2)];
+        byte[][] keys =
+        [
+            Derive(1, 0, 1, 1, 1),
+            Derive(2, 0, 1, 1, 1),
+            Derive(1, 2, 1, 1, 1),
+            Derive(1, 0, 2, 1, 1),
+            Derive(1, 0, 1, 2, 1),
+            Derive(1, 0, 1, 1, 2),
+        ];
 
         Assert.Equal(keys.Length, keys.Select(Convert.ToHexString).Distinct().Count());
         Assert.Equal(keys[0], Derive(1, 0, 1, 1, 1));
@@ -109,7 +134,16 @@ public sealed class MacTests : IDisposable
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, kind, _cluster.Membership.Id, new(0), body.Length);
         writer.WriteBytes(body);
-        Assert.True(_cluster.Replicas[0].Sessions.TrySeal(SessionParty.Of(new ReplicaId(1)), epoch: 0, envelope.AsSpan(0, writer.Position), envelope.AsSpan(writer.Position)));
+        Assert.True(
+            _cluster
+                .Replicas[0]
+                .Sessions.TrySeal(
+                    SessionParty.Of(new ReplicaId(1)),
+                    epoch: 0,
+                    envelope.AsSpan(0, writer.Position),
+                    envelope.AsSpan(writer.Position)
+                )
+        );
 
         Assert.Equal(RejectReason.SealNotAllowed, _cluster.Replicas[1].Receive(envelope));
     }
@@ -120,7 +154,12 @@ public sealed class MacTests : IDisposable
         var vote = new Vote(VotePhase.Commit, new(1), new(2), Digest.Of("d"u8), new(0));
 
         Assert.Equal(RejectReason.None, _cluster.Replicas[1].Receive(_cluster.Keys.Sealer(new(0)).Seal(vote)));
-        Assert.Equal(RejectReason.None, _cluster.Replicas[1].Receive(_cluster.Keys.Sealer(new(0)).SealReplies([_cluster.Keys.Reply(1), _cluster.Keys.Reply(2)])[1]));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster
+                .Replicas[1]
+                .Receive(_cluster.Keys.Sealer(new(0)).SealReplies([_cluster.Keys.Reply(1), _cluster.Keys.Reply(2)])[1])
+        );
     }
 
     public void Dispose() => _cluster.Dispose();

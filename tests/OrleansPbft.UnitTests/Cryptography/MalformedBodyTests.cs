@@ -3,16 +3,18 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>A faulty replica or client can sign anything, but what it signs must still keep to the format and its limits.</summary>
+/// <summary>
+/// A faulty replica or client can sign anything, but what it signs must still keep to the format and its limits.
+/// </summary>
 public sealed class MalformedBodyTests : IDisposable
 {
-    private const long TooHigh = WireLimits.NumberMax + 1;
+    private const long TooHigh = WireLimits.MaxNumber + 1;
 
     private readonly TestCluster _cluster = new();
 
     [Theory]
     [InlineData(0, 1, RejectReason.None)]
-    [InlineData(WireLimits.NumberMax, WireLimits.NumberMax, RejectReason.None)]
+    [InlineData(WireLimits.MaxNumber, WireLimits.MaxNumber, RejectReason.None)]
     [InlineData(-1, 1, RejectReason.Malformed)]
     [InlineData(TooHigh, 1, RejectReason.Malformed)]
     [InlineData(long.MaxValue, 1, RejectReason.Malformed)]
@@ -20,10 +22,17 @@ public sealed class MalformedBodyTests : IDisposable
     [InlineData(0, -1, RejectReason.Malformed)]
     [InlineData(0, TooHigh, RejectReason.Malformed)]
     [InlineData(0, long.MinValue, RejectReason.Malformed)]
-    internal void A_vote_or_proposal_with_a_number_out_of_range_is_refused(long view, long sequence, RejectReason expected)
+    internal void A_vote_or_proposal_with_a_number_out_of_range_is_refused(
+        long view,
+        long sequence,
+        RejectReason expected
+    )
     {
         var payload = BatchEncoding.Null.Encoding.ToArray();
-        var body = Forge.Body((ref WireWriter w) => MessageEncoding.WriteProposal(ref w, new(view), new(sequence), BatchEncoding.Null.Digest));
+        var body = Forge.Body(
+            (ref WireWriter w) =>
+                MessageEncoding.WriteProposal(ref w, new(view), new(sequence), BatchEncoding.Null.Digest)
+        );
 
         Expect(expected, Forge.ByReplica(_cluster, MessageKind.Prepare, body));
         Expect(expected, Forge.ByReplica(_cluster, MessageKind.Commit, body));
@@ -36,8 +45,14 @@ public sealed class MalformedBodyTests : IDisposable
     [InlineData(-128, RejectReason.Malformed)]
     [InlineData(TooHigh, RejectReason.Malformed)]
     internal void A_checkpoint_with_a_number_out_of_range_is_refused(long sequence, RejectReason expected) =>
-        Expect(expected, Forge.ByReplica(_cluster, MessageKind.Checkpoint, Forge.Body((ref WireWriter w) =>
-            new Checkpoint(new(sequence), default, R0).WriteBody(ref w))));
+        Expect(
+            expected,
+            Forge.ByReplica(
+                _cluster,
+                MessageKind.Checkpoint,
+                Forge.Body((ref WireWriter w) => new Checkpoint(new(sequence), default, R0).WriteBody(ref w))
+            )
+        );
 
     [Theory]
     [InlineData(0, 0, 0, RejectReason.None)]
@@ -45,16 +60,36 @@ public sealed class MalformedBodyTests : IDisposable
     [InlineData(0, -1, 0, RejectReason.Malformed)]
     [InlineData(0, 0, -1, RejectReason.Malformed)]
     [InlineData(0, 0, TooHigh, RejectReason.Malformed)]
-    internal void A_status_with_a_number_out_of_range_is_refused(long view, long stable, long executed, RejectReason expected) =>
-        Expect(expected, Forge.ByReplica(_cluster, MessageKind.Status, Forge.Body((ref WireWriter w) =>
-            new Status(new(view), true, new(stable), new(executed), R0).WriteBody(ref w))));
+    internal void A_status_with_a_number_out_of_range_is_refused(
+        long view,
+        long stable,
+        long executed,
+        RejectReason expected
+    ) =>
+        Expect(
+            expected,
+            Forge.ByReplica(
+                _cluster,
+                MessageKind.Status,
+                Forge.Body(
+                    (ref WireWriter w) => new Status(new(view), true, new(stable), new(executed), R0).WriteBody(ref w)
+                )
+            )
+        );
 
     [Theory]
-    [InlineData(WireLimits.NumberMax, RejectReason.None)]
+    [InlineData(WireLimits.MaxNumber, RejectReason.None)]
     [InlineData(TooHigh, RejectReason.Malformed)]
     [InlineData(-1, RejectReason.Malformed)]
     internal void A_status_with_a_highest_open_number_out_of_range_is_refused(long open, RejectReason expected) =>
-        Expect(expected, Forge.ByReplica(_cluster, MessageKind.Status, Forge.Body(new Status(new(0), true, new(0), new(0), R0) { HighestOpen = new(open) }.WriteBody)));
+        Expect(
+            expected,
+            Forge.ByReplica(
+                _cluster,
+                MessageKind.Status,
+                Forge.Body(new Status(new(0), true, new(0), new(0), R0) { HighestOpen = new(open) }.WriteBody)
+            )
+        );
 
     [Theory]
     [InlineData(0, RejectReason.None)]
@@ -71,11 +106,18 @@ public sealed class MalformedBodyTests : IDisposable
     }
 
     [Theory]
-    [InlineData(WireLimits.NumberMax - 3, RejectReason.None)]
-    [InlineData(WireLimits.NumberMax - 2, RejectReason.Malformed)]
+    [InlineData(WireLimits.MaxNumber - 3, RejectReason.None)]
+    [InlineData(WireLimits.MaxNumber - 2, RejectReason.Malformed)]
     [InlineData(-1, RejectReason.Malformed)]
     internal void A_status_that_gives_up_more_views_than_there_are_is_refused(long givenUp, RejectReason expected) =>
-        Expect(expected, Forge.ByReplica(_cluster, MessageKind.Status, Forge.Body(new Status(new(3), true, new(0), new(0), R0) { ViewsGivenUp = givenUp }.WriteBody)));
+        Expect(
+            expected,
+            Forge.ByReplica(
+                _cluster,
+                MessageKind.Status,
+                Forge.Body(new Status(new(3), true, new(0), new(0), R0) { ViewsGivenUp = givenUp }.WriteBody)
+            )
+        );
 
     [Theory]
     [InlineData(1, RejectReason.None)]
@@ -100,9 +142,30 @@ public sealed class MalformedBodyTests : IDisposable
     [InlineData(0, 0, -1, false, RejectReason.Malformed)]
     [InlineData(0, 0, -1, true, RejectReason.Malformed)]
     [InlineData(0, 0, TooHigh, false, RejectReason.Malformed)]
-    internal void A_status_with_impossible_recovery_fields_is_refused(long prepared, long incarnation, long echo, bool vouches, RejectReason expected) =>
-        Expect(expected, Forge.ByReplica(_cluster, MessageKind.Status, Forge.Body((ref WireWriter w) =>
-            new Status(new(0), true, new(0), new(0), R0) { HighestPrepared = new(prepared), Incarnation = incarnation, Echo = echo, Vouches = vouches }.WriteBody(ref w))));
+    internal void A_status_with_impossible_recovery_fields_is_refused(
+        long prepared,
+        long incarnation,
+        long echo,
+        bool vouches,
+        RejectReason expected
+    ) =>
+        Expect(
+            expected,
+            Forge.ByReplica(
+                _cluster,
+                MessageKind.Status,
+                Forge.Body(
+                    (ref WireWriter w) =>
+                        new Status(new(0), true, new(0), new(0), R0)
+                        {
+                            HighestPrepared = new(prepared),
+                            Incarnation = incarnation,
+                            Echo = echo,
+                            Vouches = vouches,
+                        }.WriteBody(ref w)
+                )
+            )
+        );
 
     [Theory]
     [InlineData(true, 4, 9, RejectReason.None)]
@@ -112,9 +175,28 @@ public sealed class MalformedBodyTests : IDisposable
     [InlineData(true, 4, -1, RejectReason.Malformed)]
     [InlineData(true, 4, TooHigh, RejectReason.Malformed)]
     [InlineData(false, 4, 9, RejectReason.Malformed)]
-    internal void A_status_with_a_wrong_list_of_incarnations_is_refused(bool vouches, int count, long incarnation, RejectReason expected) =>
-        Expect(expected, Forge.ByReplica(_cluster, MessageKind.Status, Forge.Body((ref WireWriter w) =>
-            new Status(new(0), true, new(0), new(0), R0) { Echo = 7, Vouches = vouches, Incarnations = [.. Enumerable.Repeat(incarnation, count)] }.WriteBody(ref w))));
+    internal void A_status_with_a_wrong_list_of_incarnations_is_refused(
+        bool vouches,
+        int count,
+        long incarnation,
+        RejectReason expected
+    ) =>
+        Expect(
+            expected,
+            Forge.ByReplica(
+                _cluster,
+                MessageKind.Status,
+                Forge.Body(
+                    (ref WireWriter w) =>
+                        new Status(new(0), true, new(0), new(0), R0)
+                        {
+                            Echo = 7,
+                            Vouches = vouches,
+                            Incarnations = [.. Enumerable.Repeat(incarnation, count)],
+                        }.WriteBody(ref w)
+                )
+            )
+        );
 
     [Theory]
     [InlineData(1, RejectReason.None)]
@@ -130,7 +212,7 @@ public sealed class MalformedBodyTests : IDisposable
 
     [Theory]
     [InlineData(7, 3, 1, RejectReason.None)]
-    [InlineData(long.MaxValue, WireLimits.NumberMax, 2, RejectReason.None)]
+    [InlineData(long.MaxValue, WireLimits.MaxNumber, 2, RejectReason.None)]
     [InlineData(7, 3, 0, RejectReason.Malformed)]
     [InlineData(7, 3, (byte)ReplyStatus.NotListed, RejectReason.None)]
     [InlineData(7, 3, (byte)ReplyStatus.NotListed + 1, RejectReason.Malformed)]
@@ -139,26 +221,39 @@ public sealed class MalformedBodyTests : IDisposable
     [InlineData(7, TooHigh, 1, RejectReason.Malformed)]
     [InlineData(0, 3, 1, RejectReason.Malformed)]
     [InlineData(-7, 3, 1, RejectReason.Malformed)]
-    internal void A_reply_with_an_invalid_field_is_refused(long session, long number, byte status, RejectReason expected)
+    internal void A_reply_with_an_invalid_field_is_refused(
+        long session,
+        long number,
+        byte status,
+        RejectReason expected
+    )
     {
         var request = new RequestId(_cluster.Client.Client, new(session), number);
         var reply = new Reply(new(0), request, new(0), (ReplyStatus)status, default, R0);
 
-        Expect(expected, Forge.ByReplica(_cluster, MessageKind.Reply, Forge.Body((ref WireWriter w) => MessageEncoding.WriteReply(ref w, reply))));
+        Expect(
+            expected,
+            Forge.ByReplica(
+                _cluster,
+                MessageKind.Reply,
+                Forge.Body((ref WireWriter w) => MessageEncoding.WriteReply(ref w, reply))
+            )
+        );
     }
 
     [Fact]
     public void The_results_of_a_reply_are_limited_and_must_fill_it_exactly()
     {
-        var largest = Body(Limits.ResultsBytesMax);
+        var largest = Body(Limits.MaxResultsBytes);
         var one = Body(1);
 
         Expect(RejectReason.None, Forge.ByReplica(_cluster, MessageKind.Reply, largest));
-        Expect(RejectReason.TooLarge, Forge.ByReplica(_cluster, MessageKind.Reply, Body(Limits.ResultsBytesMax + 1)));
+        Expect(RejectReason.TooLarge, Forge.ByReplica(_cluster, MessageKind.Reply, Body(Limits.MaxResultsBytes + 1)));
         Expect(RejectReason.Malformed, Forge.ByReplica(_cluster, MessageKind.Reply, [.. one, 0]));
         Expect(RejectReason.Malformed, Forge.ByReplica(_cluster, MessageKind.Reply, one[..^1]));
 
-        byte[] Body(int results) => Forge.Body((ref WireWriter w) => MessageEncoding.WriteReply(ref w, _cluster.Reply(results: results)));
+        byte[] Body(int results) =>
+            Forge.Body((ref WireWriter w) => MessageEncoding.WriteReply(ref w, _cluster.Reply(results: results)));
     }
 
     [Theory]
@@ -190,8 +285,20 @@ public sealed class MalformedBodyTests : IDisposable
         ExpectRead(RejectReason.Malformed, 0, "op");
         ExpectRead(RejectReason.Malformed, -1, "op");
         ExpectRead(RejectReason.Malformed, 1);
-        ExpectRead(RejectReason.None, 1, new string[Options.OperationsMax].Select(static _ => "").ToArray());
-        ExpectRead(RejectReason.TooLarge, 1, new string[Options.OperationsMax + 1].Select(static _ => "").ToArray());
+        ExpectRead(
+            RejectReason.None,
+            1,
+            new string[Options.MaxOperationsPerRequest]
+                .Select(static _ => "")
+                .ToArray()
+        );
+        ExpectRead(
+            RejectReason.TooLarge,
+            1,
+            new string[Options.MaxOperationsPerRequest + 1]
+                .Select(static _ => "")
+                .ToArray()
+        );
         Expect(RejectReason.Malformed, Forge.ByClient(_cluster, [.. ReadBody(1, "op"), 0], kind: MessageKind.Read));
         Expect(RejectReason.Malformed, Forge.ByClient(_cluster, ReadBody(1, "op")[..^1], kind: MessageKind.Read));
         Expect(RejectReason.Malformed, Forge.ByClient(_cluster, [], kind: MessageKind.Read));
@@ -200,7 +307,9 @@ public sealed class MalformedBodyTests : IDisposable
             Expect(expected, Forge.ByClient(_cluster, ReadBody(number, operations), kind: MessageKind.Read));
 
         static byte[] ReadBody(long number, params string[] operations) =>
-            Forge.Body((ref WireWriter w) => MessageEncoding.WriteRead(ref w, number, operations.Select(Bytes).ToArray()));
+            Forge.Body(
+                (ref WireWriter w) => MessageEncoding.WriteRead(ref w, number, operations.Select(Bytes).ToArray())
+            );
     }
 
     [Fact]
@@ -208,7 +317,10 @@ public sealed class MalformedBodyTests : IDisposable
     {
         var read = new Request(default, [], _cluster.Client.SealRead(1, [Bytes("get a")]).Envelope);
 
-        Expect(RejectReason.BadRequestInBatch, Forge.Proposal(_cluster, BatchEncoding.Encode(new(0), [read]).Encoding.ToArray()));
+        Expect(
+            RejectReason.BadRequestInBatch,
+            Forge.Proposal(_cluster, BatchEncoding.Encode(new(0), [read]).Encoding.ToArray())
+        );
     }
 
     [Theory]
@@ -223,9 +335,25 @@ public sealed class MalformedBodyTests : IDisposable
     [InlineData(0, 1, 0, TooHigh, 1, RejectReason.Malformed)]
     [InlineData(0, 1, 0, 0, 0, RejectReason.Malformed)]
     [InlineData(0, 1, 0, 0, 3, RejectReason.Malformed)]
-    internal void A_reply_to_a_read_with_an_invalid_field_is_refused(long view, long number, long executed, long prepared, byte status, RejectReason expected)
+    internal void A_reply_to_a_read_with_an_invalid_field_is_refused(
+        long view,
+        long number,
+        long executed,
+        long prepared,
+        byte status,
+        RejectReason expected
+    )
     {
-        var reply = new ReadReply(new(view), _cluster.Client.Client, number, new(executed), new(prepared), (ReadStatus)status, new byte[3], R0);
+        var reply = new ReadReply(
+            new(view),
+            _cluster.Client.Client,
+            number,
+            new(executed),
+            new(prepared),
+            (ReadStatus)status,
+            new byte[3],
+            R0
+        );
         var body = Forge.Body((ref WireWriter w) => MessageEncoding.WriteReadReply(ref w, reply));
 
         Expect(expected, Forge.ByReplica(_cluster, MessageKind.ReadReply, body));
@@ -236,10 +364,16 @@ public sealed class MalformedBodyTests : IDisposable
     [Fact]
     public void The_results_of_a_reply_to_a_read_are_bounded()
     {
-        Expect(RejectReason.None, Forge.ByReplica(_cluster, MessageKind.ReadReply, Body(Limits.ResultsBytesMax)));
-        Expect(RejectReason.TooLarge, Forge.ByReplica(_cluster, MessageKind.ReadReply, Body(Limits.ResultsBytesMax + 1)));
+        Expect(RejectReason.None, Forge.ByReplica(_cluster, MessageKind.ReadReply, Body(Limits.MaxResultsBytes)));
+        Expect(
+            RejectReason.TooLarge,
+            Forge.ByReplica(_cluster, MessageKind.ReadReply, Body(Limits.MaxResultsBytes + 1))
+        );
 
-        byte[] Body(int results) => Forge.Body((ref WireWriter w) => MessageEncoding.WriteReadReply(ref w, _cluster.ReadReply(results: results)));
+        byte[] Body(int results) =>
+            Forge.Body(
+                (ref WireWriter w) => MessageEncoding.WriteReadReply(ref w, _cluster.ReadReply(results: results))
+            );
     }
 
     [Fact]
@@ -253,14 +387,28 @@ public sealed class MalformedBodyTests : IDisposable
         ExpectRequest(RejectReason.Malformed, session: 7, number: TooHigh, "op");
         ExpectRequest(RejectReason.Malformed, session: -7, number: 1, "op");
         ExpectRequest(RejectReason.None, session: long.MaxValue, number: 1, "op"); // expires in the year 2106
-        ExpectRequest(RejectReason.None, session: 7, number: WireLimits.NumberMax, "op");
+        ExpectRequest(RejectReason.None, session: 7, number: WireLimits.MaxNumber, "op");
     }
 
     [Fact]
     public void A_request_bundles_no_more_operations_than_allowed()
     {
-        ExpectRequest(RejectReason.None, 7, 1, new string[Options.OperationsMax].Select(_ => "").ToArray());
-        ExpectRequest(RejectReason.TooLarge, 7, 1, new string[Options.OperationsMax + 1].Select(_ => "").ToArray());
+        ExpectRequest(
+            RejectReason.None,
+            7,
+            1,
+            new string[Options.MaxOperationsPerRequest]
+                .Select(_ => "")
+                .ToArray()
+        );
+        ExpectRequest(
+            RejectReason.TooLarge,
+            7,
+            1,
+            new string[Options.MaxOperationsPerRequest + 1]
+                .Select(_ => "")
+                .ToArray()
+        );
     }
 
     [Fact]
@@ -278,11 +426,11 @@ public sealed class MalformedBodyTests : IDisposable
     [Fact]
     public void A_request_may_be_exactly_as_large_as_the_limit()
     {
-        var room = Options.RequestBytesMax - (int)MessageEncoding.RequestEnvelopeBytes(1, 0);
+        var room = Options.MaxRequestBytes - (int)MessageEncoding.RequestEnvelopeBytes(1, 0);
 
         var largest = _cluster.Client.SealRequest(OpenSession, 1, [new byte[room]]);
 
-        Assert.Equal(Options.RequestBytesMax, largest.Envelope.Length);
+        Assert.Equal(Options.MaxRequestBytes, largest.Envelope.Length);
         Expect(RejectReason.None, largest.Envelope.ToArray());
         Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(OpenSession, 1, [new byte[room + 1]]));
         Expect(RejectReason.TooLarge, Forge.ByClient(_cluster, RequestBody(7, 1, new string('x', room + 1))));
@@ -297,7 +445,9 @@ public sealed class MalformedBodyTests : IDisposable
         Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(OpenSession, TooHigh, one));
         Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(SessionId.None, 1, one));
         Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(OpenSession, 1, []));
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(OpenSession, 1, new ReadOnlyMemory<byte>[Options.OperationsMax + 1]));
+        Assert.Throws<ArgumentException>(() =>
+            _cluster.Client.SealRequest(OpenSession, 1, new ReadOnlyMemory<byte>[Options.MaxOperationsPerRequest + 1])
+        );
     }
 
     [Fact]
@@ -307,7 +457,8 @@ public sealed class MalformedBodyTests : IDisposable
         var vote = _cluster.Sealer(R0).Seal(new Vote(VotePhase.Prepare, new(0), new(5), default, R0));
         var foreign = Forge.ByClient(_cluster, RequestBody(7, 1, "op"), id: new(1));
         var malformed = Forge.ByClient(_cluster, RequestBody(7, 0, "op"));
-        var otherKind = Forge.ByClient(_cluster, RequestBody(7, 9, "op"), kind: MessageKind.Checkpoint); // signed as a CHECKPOINT, but readable as a request
+        // Signed as a CHECKPOINT, but readable as a request.
+        var otherKind = Forge.ByClient(_cluster, RequestBody(7, 9, "op"), kind: MessageKind.Checkpoint);
         byte[] altered = [.. good[..^1], (byte)(good[^1] ^ 1)];
 
         ExpectBatch(RejectReason.None, good, good);
@@ -329,17 +480,17 @@ public sealed class MalformedBodyTests : IDisposable
         var small = _cluster.Request().Envelope.ToArray();
         var large = _cluster.Client.SealRequest(OpenSession, 1, [new byte[3900]]).Envelope.ToArray();
 
-        ExpectBatch(RejectReason.None, [.. Enumerable.Repeat(small, Options.BatchMax)]);
-        ExpectBatch(RejectReason.TooLarge, [.. Enumerable.Repeat(small, Options.BatchMax + 1)]);
+        ExpectBatch(RejectReason.None, [.. Enumerable.Repeat(small, Options.MaxBatchSize)]);
+        ExpectBatch(RejectReason.TooLarge, [.. Enumerable.Repeat(small, Options.MaxBatchSize + 1)]);
         ExpectBatch(RejectReason.None, large, large);
         ExpectBatch(RejectReason.TooLarge, large, large, large);
     }
 
     [Theory]
     [InlineData(0, RejectReason.None)]
-    [InlineData(WireLimits.TimestampMax, RejectReason.None)]
+    [InlineData(WireLimits.MaxTimestamp, RejectReason.None)]
     [InlineData(-1, RejectReason.Malformed)]
-    [InlineData(WireLimits.TimestampMax + 1, RejectReason.Malformed)]
+    [InlineData(WireLimits.MaxTimestamp + 1, RejectReason.Malformed)]
     [InlineData(long.MaxValue, RejectReason.Malformed)]
     internal void A_batch_with_a_timestamp_out_of_range_is_refused(long microseconds, RejectReason expected)
     {
@@ -356,14 +507,20 @@ public sealed class MalformedBodyTests : IDisposable
         Expect(RejectReason.Malformed, Forge.Proposal(_cluster, []));
         Expect(RejectReason.Malformed, Forge.Proposal(_cluster, [.. payload, 0]));
         Expect(RejectReason.Malformed, Forge.Proposal(_cluster, payload[..^1]));
-        Expect(RejectReason.TooLarge, Forge.Proposal(_cluster, [.. payload[..8], 0xFF, 0xFF, 0xFF, 0xFF, .. payload[12..]]));
-        Expect(RejectReason.TooLarge, Forge.Proposal(_cluster, new byte[Limits.BatchEncodingBytesMax + 1]));
+        Expect(
+            RejectReason.TooLarge,
+            Forge.Proposal(_cluster, [.. payload[..8], 0xFF, 0xFF, 0xFF, 0xFF, .. payload[12..]])
+        );
+        Expect(RejectReason.TooLarge, Forge.Proposal(_cluster, new byte[Limits.MaxBatchEncodingBytes + 1]));
     }
 
     public void Dispose() => _cluster.Dispose();
 
-    private static byte[] RequestBody(long session, long number, params string[] operations) => Forge.Body((ref WireWriter w) =>
-        MessageEncoding.WriteRequest(ref w, new(session), number, [.. operations.Select(Bytes)]));
+    private static byte[] RequestBody(long session, long number, params string[] operations) =>
+        Forge.Body(
+            (ref WireWriter w) =>
+                MessageEncoding.WriteRequest(ref w, new(session), number, [.. operations.Select(Bytes)])
+        );
 
     private void ExpectRequest(RejectReason expected, long session, long number, params string[] operations) =>
         Expect(expected, Forge.ByClient(_cluster, RequestBody(session, number, operations)));
@@ -374,5 +531,6 @@ public sealed class MalformedBodyTests : IDisposable
         Expect(expected, Forge.Proposal(_cluster, batch.Encoding.ToArray()));
     }
 
-    private void Expect(RejectReason expected, byte[] envelope) => Assert.Equal(expected, _cluster.Opener().TryOpen(envelope, out _));
+    private void Expect(RejectReason expected, byte[] envelope) =>
+        Assert.Equal(expected, _cluster.Opener().TryOpen(envelope, out _));
 }

@@ -3,8 +3,10 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>A certificate makes a replica drop its log, so only q signed CHECKPOINTs for one state pass for one. Each case is
-/// tried in a STABLE-CHECKPOINT, a VIEW-CHANGE and a NEW-VIEW. Here K = 128, n = 4.</summary>
+/// <summary>
+/// A certificate makes a replica drop its log, so only q signed CHECKPOINTs for one state pass for one. Each case is
+/// tried in a STABLE-CHECKPOINT, a VIEW-CHANGE and a NEW-VIEW. Here K = 128, n = 4.
+/// </summary>
 public sealed class MalformedCertificateTests : IDisposable
 {
     private readonly MacCluster _macs = new();
@@ -24,8 +26,14 @@ public sealed class MalformedCertificateTests : IDisposable
     {
         Expect(valid: false, Signed(0));
         Expect(valid: false, Signed(0), Signed(1));
-        Assert.Equal(RejectReason.TooLarge, Open(MessageKind.StableCheckpoint, Certificate(Signed(0), Signed(1), Signed(2), Signed(3))));
-        Assert.Equal(RejectReason.BadCertificate, Open(MessageKind.ViewChange, ViewChange(Certificate(Signed(0), Signed(1), Signed(2), Signed(3)))));
+        Assert.Equal(
+            RejectReason.TooLarge,
+            Open(MessageKind.StableCheckpoint, Certificate(Signed(0), Signed(1), Signed(2), Signed(3)))
+        );
+        Assert.Equal(
+            RejectReason.BadCertificate,
+            Open(MessageKind.ViewChange, ViewChange(Certificate(Signed(0), Signed(1), Signed(2), Signed(3))))
+        );
     }
 
     [Fact]
@@ -63,9 +71,24 @@ public sealed class MalformedCertificateTests : IDisposable
         altered[^1] ^= 1;
 
         Expect(valid: false, Signed(0), Signed(1), altered);
-        Expect(valid: false, Forge.ByReplica(Cluster, MessageKind.Checkpoint, body, R0, Cluster.Keys[3]), Signed(1), Signed(2));
-        Expect(valid: false, Signed(0), Signed(1), Forge.ByReplica(Cluster, MessageKind.Checkpoint, body, new(4), Cluster.Keys[2]));
-        Expect(valid: false, Signed(0), Signed(1), Forge.ByReplica(Cluster, MessageKind.Checkpoint, body, new(2), id: new(1)));
+        Expect(
+            valid: false,
+            Forge.ByReplica(Cluster, MessageKind.Checkpoint, body, R0, Cluster.Keys[3]),
+            Signed(1),
+            Signed(2)
+        );
+        Expect(
+            valid: false,
+            Signed(0),
+            Signed(1),
+            Forge.ByReplica(Cluster, MessageKind.Checkpoint, body, new(4), Cluster.Keys[2])
+        );
+        Expect(
+            valid: false,
+            Signed(0),
+            Signed(1),
+            Forge.ByReplica(Cluster, MessageKind.Checkpoint, body, new(2), id: new(1))
+        );
     }
 
     /// <summary>Only a journal may leave its replica's CHECKPOINT unsigned.</summary>
@@ -90,7 +113,12 @@ public sealed class MalformedCertificateTests : IDisposable
         var body = Forge.Frame(Signed(2)).Body.ToArray();
 
         Expect(valid: false, Signed(0), Signed(1), Forge.ByReplica(Cluster, MessageKind.FetchBatch, body, new(2)));
-        Expect(valid: false, Signed(0), Signed(1), Forge.ByReplica(Cluster, MessageKind.Checkpoint, body[..^1], new(2)));
+        Expect(
+            valid: false,
+            Signed(0),
+            Signed(1),
+            Forge.ByReplica(Cluster, MessageKind.Checkpoint, body[..^1], new(2))
+        );
         Expect(valid: false, Signed(0), Signed(1), []);
     }
 
@@ -98,38 +126,59 @@ public sealed class MalformedCertificateTests : IDisposable
     public void The_certificate_must_fill_a_stable_checkpoint_exactly()
     {
         Assert.Equal(RejectReason.BadCertificate, Open(MessageKind.StableCheckpoint, []));
-        Assert.Equal(RejectReason.BadCertificate, Open(MessageKind.StableCheckpoint, Certificate(Signed(0), Signed(1), Signed(2))[..^1]));
+        Assert.Equal(
+            RejectReason.BadCertificate,
+            Open(MessageKind.StableCheckpoint, Certificate(Signed(0), Signed(1), Signed(2))[..^1])
+        );
         Assert.Equal(RejectReason.BadCertificate, Open(MessageKind.StableCheckpoint, [0xFF, 0xFF, 0xFF, 0xFF]));
         Assert.Equal(RejectReason.Malformed, Open(MessageKind.StableCheckpoint, [.. Certificate(), 0]));
     }
 
     public void Dispose() => _macs.Dispose();
 
-    private static byte[] Certificate(params byte[][] envelopes) => Forge.Body((ref WireWriter writer) =>
-    {
-        writer.WriteLength(envelopes.Length);
-        foreach (var envelope in envelopes)
-        {
-            writer.WriteLength(envelope.Length);
-            writer.WriteBytes(envelope);
-        }
-    });
+    private static byte[] Certificate(params byte[][] envelopes) =>
+        Forge.Body(
+            (ref WireWriter writer) =>
+            {
+                writer.WriteLength(envelopes.Length);
+                foreach (var envelope in envelopes)
+                {
+                    writer.WriteLength(envelope.Length);
+                    writer.WriteBytes(envelope);
+                }
+            }
+        );
 
     /// <summary>The body of a VIEW-CHANGE for view 1, with nothing in P and Q.</summary>
-    private static byte[] ViewChange(byte[] certificate) => [1, .. new byte[7], .. certificate, .. new byte[2 * sizeof(uint)]];
+    private static byte[] ViewChange(byte[] certificate) =>
+        [1, .. new byte[7], .. certificate, .. new byte[2 * sizeof(uint)]];
 
-    private byte[] Signed(int sender, long sequence = 128, Digest? digest = null) => PeerMessages.Checkpoint(Cluster, sender, sequence, digest).Envelope.ToArray();
+    private byte[] Signed(int sender, long sequence = 128, Digest? digest = null) =>
+        PeerMessages.Checkpoint(Cluster, sender, sequence, digest).Envelope.ToArray();
 
     private void Expect(bool valid, params byte[][] checkpoints)
     {
         var certificate = Certificate(checkpoints);
-        var nested = PeerMessages.ViewChange(Cluster, R0) with { Envelope = Forge.ByReplica(Cluster, MessageKind.ViewChange, ViewChange(certificate)) };
+        var nested = PeerMessages.ViewChange(Cluster, R0) with
+        {
+            Envelope = Forge.ByReplica(Cluster, MessageKind.ViewChange, ViewChange(certificate)),
+        };
         var newView = new NewView(new(1), [nested], new(default, []), R0);
 
-        Assert.Equal(valid ? RejectReason.None : RejectReason.BadCertificate, Open(MessageKind.StableCheckpoint, certificate));
-        Assert.Equal(valid ? RejectReason.None : RejectReason.BadCertificate, Open(MessageKind.ViewChange, ViewChange(certificate)));
-        Assert.Equal(valid ? RejectReason.None : RejectReason.BadViewChangeInNewView, Open(MessageKind.NewView, Forge.Body(newView.WriteBody)));
+        Assert.Equal(
+            valid ? RejectReason.None : RejectReason.BadCertificate,
+            Open(MessageKind.StableCheckpoint, certificate)
+        );
+        Assert.Equal(
+            valid ? RejectReason.None : RejectReason.BadCertificate,
+            Open(MessageKind.ViewChange, ViewChange(certificate))
+        );
+        Assert.Equal(
+            valid ? RejectReason.None : RejectReason.BadViewChangeInNewView,
+            Open(MessageKind.NewView, Forge.Body(newView.WriteBody))
+        );
     }
 
-    private RejectReason Open(MessageKind kind, byte[] body) => _macs.Replicas[1].Receive(Forge.ByReplica(Cluster, kind, body));
+    private RejectReason Open(MessageKind kind, byte[] body) =>
+        _macs.Replicas[1].Receive(Forge.ByReplica(Cluster, kind, body));
 }

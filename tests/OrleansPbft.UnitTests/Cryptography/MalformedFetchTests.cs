@@ -3,16 +3,18 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Requests for batches and chunks, the answers to them, and suspicions: signed, but malformed. Here K = 128.</summary>
+/// <summary>
+/// Requests for batches and chunks, the answers to them, and suspicions: signed, but malformed. Here K = 128.
+/// </summary>
 public sealed class MalformedFetchTests : IDisposable
 {
-    private const long TooHigh = WireLimits.NumberMax + 1;
+    private const long TooHigh = WireLimits.MaxNumber + 1;
 
     private readonly TestCluster _cluster = new();
 
     [Theory]
     [InlineData(0, RejectReason.None)]
-    [InlineData(WireLimits.NumberMax, RejectReason.None)]
+    [InlineData(WireLimits.MaxNumber, RejectReason.None)]
     [InlineData(-1, RejectReason.Malformed)]
     [InlineData(TooHigh, RejectReason.Malformed)]
     [InlineData(long.MinValue, RejectReason.Malformed)]
@@ -21,14 +23,23 @@ public sealed class MalformedFetchTests : IDisposable
 
     [Theory]
     [InlineData(1, RejectReason.None)]
-    [InlineData(WireLimits.NumberMax, RejectReason.None)]
+    [InlineData(WireLimits.MaxNumber, RejectReason.None)]
     [InlineData(0, RejectReason.Malformed)]
     [InlineData(-1, RejectReason.Malformed)]
     [InlineData(TooHigh, RejectReason.Malformed)]
     internal void A_fetch_or_batch_with_a_number_out_of_range_is_refused(long sequence, RejectReason expected)
     {
-        Expect(expected, MessageKind.FetchBatch, Forge.Body(new FetchBatch(new(sequence), Digest.Of("d"u8), R0).WriteBody));
-        Expect(expected, MessageKind.Batch, Forge.Body(new FetchedBatch(new(sequence), BatchEncoding.Null, R0).WriteBody), BatchEncoding.Null.Encoding.ToArray());
+        Expect(
+            expected,
+            MessageKind.FetchBatch,
+            Forge.Body(new FetchBatch(new(sequence), Digest.Of("d"u8), R0).WriteBody)
+        );
+        Expect(
+            expected,
+            MessageKind.Batch,
+            Forge.Body(new FetchedBatch(new(sequence), BatchEncoding.Null, R0).WriteBody),
+            BatchEncoding.Null.Encoding.ToArray()
+        );
     }
 
     [Fact]
@@ -43,15 +54,21 @@ public sealed class MalformedFetchTests : IDisposable
         ExpectBatch(RejectReason.Malformed, [.. good, 0]);
         ExpectBatch(RejectReason.Malformed, good[..^1]);
         ExpectBatch(RejectReason.Malformed, BatchEncoding.Encode(new(-1), []).Encoding.ToArray());
-        ExpectBatch(RejectReason.TooLarge, new byte[Limits.BatchEncodingBytesMax + 1]);
-        ExpectBatch(RejectReason.BadRequestInBatch, BatchEncoding.Encode(new(1), [new(default, [], forged)]).Encoding.ToArray());
-        ExpectBatch(RejectReason.BadRequestInBatch, BatchEncoding.Encode(new(1), [new(default, [], notARequest)]).Encoding.ToArray());
+        ExpectBatch(RejectReason.TooLarge, new byte[Limits.MaxBatchEncodingBytes + 1]);
+        ExpectBatch(
+            RejectReason.BadRequestInBatch,
+            BatchEncoding.Encode(new(1), [new(default, [], forged)]).Encoding.ToArray()
+        );
+        ExpectBatch(
+            RejectReason.BadRequestInBatch,
+            BatchEncoding.Encode(new(1), [new(default, [], notARequest)]).Encoding.ToArray()
+        );
         Expect(RejectReason.DigestMismatch, MessageKind.Batch, NameOf(good), BatchEncoding.Null.Encoding.ToArray());
     }
 
     [Theory]
     [InlineData(128, RejectReason.None)]
-    [InlineData(WireLimits.NumberMax - 127, RejectReason.None)]
+    [InlineData(WireLimits.MaxNumber - 127, RejectReason.None)]
     [InlineData(0, RejectReason.Malformed)]
     [InlineData(1, RejectReason.Malformed)]
     [InlineData(64, RejectReason.Malformed)]
@@ -68,7 +85,10 @@ public sealed class MalformedFetchTests : IDisposable
     [Fact]
     public void A_fetch_names_1_to_64_chunks_and_an_answer_has_0_to_64()
     {
-        var ids = Enumerable.Range(0, FetchChunks.IdsMax + 1).Select(i => PeerMessages.IdBytes(1, 0, 2, (byte)i)).ToArray();
+        var ids = Enumerable
+            .Range(0, FetchChunks.MaxIds + 1)
+            .Select(i => PeerMessages.IdBytes(1, 0, 2, (byte)i))
+            .ToArray();
 
         Expect(RejectReason.None, MessageKind.FetchChunks, Fetch(128, ids[..^1]));
         Expect(RejectReason.Malformed, MessageKind.FetchChunks, Fetch(128));
@@ -107,12 +127,58 @@ public sealed class MalformedFetchTests : IDisposable
     [InlineData(1, 0, 255, new byte[] { 0xAB }, RejectReason.Malformed)]
     [InlineData(1, 0, 0, new byte[] { 0x10 }, RejectReason.Malformed)]
     [InlineData(1, 1, 3, new byte[] { 0xAB, 0xC1 }, RejectReason.Malformed)]
-    [InlineData(1, 0, 2, new byte[] { 0xAB, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1 }, RejectReason.Malformed)]
+    [InlineData(
+        1,
+        0,
+        2,
+        new byte[]
+        {
+            0xAB,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            1,
+        },
+        RejectReason.Malformed
+    )]
     [InlineData(1, 1, 64, new byte[] { 0xAB }, RejectReason.Malformed)]
     [InlineData(0, 1, 0, new byte[0], RejectReason.Malformed)]
     [InlineData(0, 0, 1, new byte[] { 0xA0 }, RejectReason.Malformed)]
     [InlineData(0, 0, 0, new byte[] { 0xA0 }, RejectReason.Malformed)]
-    internal void A_chunk_id_has_only_one_valid_encoding(byte tree, byte whole, byte depth, byte[] digits, RejectReason expected)
+    internal void A_chunk_id_has_only_one_valid_encoding(
+        byte tree,
+        byte whole,
+        byte depth,
+        byte[] digits,
+        RejectReason expected
+    )
     {
         var id = PeerMessages.IdBytes(tree, whole, depth, digits);
 
@@ -125,10 +191,10 @@ public sealed class MalformedFetchTests : IDisposable
     {
         var id = PeerMessages.IdBytes(2, 0, 64, 0xAB);
 
-        Expect(RejectReason.None, MessageKind.Chunks, Answer(128, (id, Limits.ChunkBytesMax)));
-        Expect(RejectReason.TooLarge, MessageKind.Chunks, Answer(128, (id, Limits.ChunkBytesMax + 1)));
+        Expect(RejectReason.None, MessageKind.Chunks, Answer(128, (id, Limits.MaxChunkBytes)));
+        Expect(RejectReason.TooLarge, MessageKind.Chunks, Answer(128, (id, Limits.MaxChunkBytes + 1)));
         Expect(RejectReason.TooLarge, MessageKind.Chunks, [.. Answer(128, (id, 0))[..^4], 0xFF, 0xFF, 0xFF, 0xFF]);
-        Expect(RejectReason.TooLarge, MessageKind.Chunks, new byte[Limits.ChunksBodyBytesMax + 1]);
+        Expect(RejectReason.TooLarge, MessageKind.Chunks, new byte[Limits.MaxChunksBodyBytes + 1]);
     }
 
     [Fact]
@@ -141,39 +207,56 @@ public sealed class MalformedFetchTests : IDisposable
         Expect(RejectReason.None, MessageKind.Chunks, answer);
         Expect(RejectReason.Malformed, MessageKind.FetchChunks, [.. fetch, 0]);
         Expect(RejectReason.Malformed, MessageKind.Chunks, [.. answer, 0]);
-        for (var length = 0; length < fetch.Length; length++) Expect(RejectReason.Malformed, MessageKind.FetchChunks, fetch[..length]);
-        for (var length = 0; length < answer.Length; length++) Expect(RejectReason.Malformed, MessageKind.Chunks, answer[..length]);
+        for (var length = 0; length < fetch.Length; length++)
+            Expect(RejectReason.Malformed, MessageKind.FetchChunks, fetch[..length]);
+        for (var length = 0; length < answer.Length; length++)
+            Expect(RejectReason.Malformed, MessageKind.Chunks, answer[..length]);
     }
 
     public void Dispose() => _cluster.Dispose();
 
-    private static byte[] NameOf(byte[] batch) => Forge.Body((ref WireWriter writer) =>
-    {
-        writer.WriteInt64(5);
-        writer.WriteDigest(BatchEncoding.DigestOf(batch));
-    });
+    private static byte[] NameOf(byte[] batch) =>
+        Forge.Body(
+            (ref WireWriter writer) =>
+            {
+                writer.WriteInt64(5);
+                writer.WriteDigest(BatchEncoding.DigestOf(batch));
+            }
+        );
 
-    private static byte[] Fetch(long sequence, params byte[][] ids) => Forge.Body((ref WireWriter writer) =>
-    {
-        writer.WriteInt64(sequence);
-        writer.WriteLength(ids.Length);
-        foreach (var id in ids) writer.WriteBytes(id);
-    });
+    private static byte[] Fetch(long sequence, params byte[][] ids) =>
+        Forge.Body(
+            (ref WireWriter writer) =>
+            {
+                writer.WriteInt64(sequence);
+                writer.WriteLength(ids.Length);
+                foreach (var id in ids)
+                    writer.WriteBytes(id);
+            }
+        );
 
-    private static byte[] Answer(long sequence, params (byte[] Id, int Bytes)[] chunks) => Forge.Body((ref WireWriter writer) =>
-    {
-        writer.WriteInt64(sequence);
-        writer.WriteLength(chunks.Length);
-        foreach (var (id, bytes) in chunks)
-        {
-            writer.WriteBytes(id);
-            writer.WriteLength(bytes);
-            writer.WriteBytes(new byte[bytes]);
-        }
-    }, Limits.EnvelopeBytesMax);
+    private static byte[] Answer(long sequence, params (byte[] Id, int Bytes)[] chunks) =>
+        Forge.Body(
+            (ref WireWriter writer) =>
+            {
+                writer.WriteInt64(sequence);
+                writer.WriteLength(chunks.Length);
+                foreach (var (id, bytes) in chunks)
+                {
+                    writer.WriteBytes(id);
+                    writer.WriteLength(bytes);
+                    writer.WriteBytes(new byte[bytes]);
+                }
+            },
+            Limits.MaxEnvelopeBytes
+        );
 
-    private void ExpectBatch(RejectReason expected, byte[] payload) => Expect(expected, MessageKind.Batch, NameOf(payload), payload);
+    private void ExpectBatch(RejectReason expected, byte[] payload) =>
+        Expect(expected, MessageKind.Batch, NameOf(payload), payload);
 
     private void Expect(RejectReason expected, MessageKind kind, byte[] body, byte[]? payload = null) =>
-        Assert.Equal(expected, _cluster.Opener().TryOpen(Forge.ByReplica(_cluster, kind, body, payload: payload), out _));
+        Assert.Equal(
+            expected,
+            _cluster.Opener().TryOpen(Forge.ByReplica(_cluster, kind, body, payload: payload), out _)
+        );
 }

@@ -4,10 +4,12 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>A NEW-VIEW is proved by its VIEW-CHANGEs. Each of them must be acceptable on its own. Here K = 128, L = 256, n = 4.</summary>
+/// <summary>
+/// A NEW-VIEW is proved by its VIEW-CHANGEs. Each of them must be acceptable on its own. Here K = 128, L = 256, n = 4.
+/// </summary>
 public sealed class MalformedNewViewTests : IDisposable
 {
-    private const long TooHigh = WireLimits.NumberMax + 1;
+    private const long TooHigh = WireLimits.MaxNumber + 1;
 
     private readonly TestCluster _cluster = new();
     private readonly TestCluster _other = new(firstSecret: 11);
@@ -23,8 +25,11 @@ public sealed class MalformedNewViewTests : IDisposable
     [InlineData(2, 192, RejectReason.Malformed)]
     [InlineData(2, TooHigh, RejectReason.Malformed)]
     [InlineData(2, long.MinValue, RejectReason.Malformed)]
-    internal void A_new_view_with_an_impossible_view_or_starting_checkpoint_is_refused(long view, long sequence, RejectReason expected) =>
-        Expect(expected, Body(view, sequence, sequence == 0 ? Digest.Zero : PeerMessages.StateDigest, reproposals: 0));
+    internal void A_new_view_with_an_impossible_view_or_starting_checkpoint_is_refused(
+        long view,
+        long sequence,
+        RejectReason expected
+    ) => Expect(expected, Body(view, sequence, sequence == 0 ? Digest.Zero : PeerMessages.StateDigest, reproposals: 0));
 
     [Fact]
     public void A_starting_checkpoint_at_sequence_0_must_not_have_a_digest() =>
@@ -74,12 +79,28 @@ public sealed class MalformedNewViewTests : IDisposable
     {
         var body = BodyOf(2);
 
-        ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.ViewChange, body, new(2), _cluster.Keys[1]));
-        ExpectBad(Forge.ByReplica(_cluster, MessageKind.ViewChange, body, new(0), _other.Keys[0]), Sealed(1), Sealed(2));
+        ExpectBad(
+            Sealed(0),
+            Sealed(1),
+            Forge.ByReplica(_cluster, MessageKind.ViewChange, body, new(2), _cluster.Keys[1])
+        );
+        ExpectBad(
+            Forge.ByReplica(_cluster, MessageKind.ViewChange, body, new(0), _other.Keys[0]),
+            Sealed(1),
+            Sealed(2)
+        );
         ExpectBad(Sealed(0), Sealed(1), Forge.WithSeal(Sealed(2), (byte)SealType.None));
         ExpectBad(Sealed(0), Sealed(1), Forge.WithSeal(Sealed(2), 3));
-        ExpectBad(Sealed(0), Sealed(1), Forge.WithSeal(Sealed(2), [(byte)SealType.BatchSignature, 0, 0, 2, 0, .. new byte[96]]));
-        ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.ViewChange, body, new(4), _cluster.Keys[2]));
+        ExpectBad(
+            Sealed(0),
+            Sealed(1),
+            Forge.WithSeal(Sealed(2), [(byte)SealType.BatchSignature, 0, 0, 2, 0, .. new byte[96]])
+        );
+        ExpectBad(
+            Sealed(0),
+            Sealed(1),
+            Forge.ByReplica(_cluster, MessageKind.ViewChange, body, new(4), _cluster.Keys[2])
+        );
         ExpectBad(Sealed(0), Sealed(1), Forge.ByClient(_cluster, body, kind: MessageKind.ViewChange));
     }
 
@@ -100,7 +121,11 @@ public sealed class MalformedNewViewTests : IDisposable
     public void Each_view_change_is_of_this_cluster()
     {
         ExpectBad(Sealed(0), Sealed(1), _other.Sealer(new(2)).Seal(PeerMessages.ViewChange(_other, new(2))));
-        ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.ViewChange, BodyOf(2), new(2), id: _other.Membership.Id));
+        ExpectBad(
+            Sealed(0),
+            Sealed(1),
+            Forge.ByReplica(_cluster, MessageKind.ViewChange, BodyOf(2), new(2), id: _other.Membership.Id)
+        );
     }
 
     [Fact]
@@ -110,7 +135,8 @@ public sealed class MalformedNewViewTests : IDisposable
 
         ExpectBad(Sealed(0), Sealed(1), _cluster.Sealer(two).Seal(new Suspect(new(2), two)));
         ExpectBad(Sealed(0), Sealed(1), _cluster.Sealer(two).Seal(PeerMessages.NewView(_cluster, two)));
-        ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.NewView, BodyOf(2), two)); // signed as a NEW-VIEW, but readable as a VIEW-CHANGE
+        // Signed as a NEW-VIEW, but readable as a VIEW-CHANGE.
+        ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.NewView, BodyOf(2), two));
         ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.Chunks, BodyOf(2), two));
         ExpectBad(Sealed(0), Sealed(1), _cluster.Request().Envelope.ToArray());
         ExpectBad(Sealed(0), Sealed(1), []);
@@ -123,7 +149,11 @@ public sealed class MalformedNewViewTests : IDisposable
         ExpectBad(Sealed(0), Sealed(1), [.. Sealed(2), 0]);
         ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.ViewChange, BodyOf(2)[..^1], new(2)));
         ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.ViewChange, [.. BodyOf(2), 0], new(2)));
-        ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.ViewChange, new byte[Limits.ViewChangeBodyBytesMax + 1], new(2)));
+        ExpectBad(
+            Sealed(0),
+            Sealed(1),
+            Forge.ByReplica(_cluster, MessageKind.ViewChange, new byte[Limits.MaxViewChangeBodyBytes + 1], new(2))
+        );
     }
 
     [Fact]
@@ -161,30 +191,39 @@ public sealed class MalformedNewViewTests : IDisposable
 
     private byte[] BodyOf(int sender) => Forge.Body(PeerMessages.ViewChange(_cluster, new(sender)).WriteBody);
 
-    private static byte[] Of(params byte[][] envelopes) => Body(2, 128, PeerMessages.StateDigest, reproposals: 2, envelopes);
+    private static byte[] Of(params byte[][] envelopes) =>
+        Body(2, 128, PeerMessages.StateDigest, reproposals: 2, envelopes);
 
-    private static byte[] Body(long view, long sequence, Digest digest, int reproposals, params byte[][] envelopes) => Forge.Body((ref WireWriter writer) =>
-    {
-        writer.WriteInt64(view);
-        writer.WriteInt64(sequence);
-        writer.WriteDigest(digest);
-        writer.WriteLength(reproposals);
-        for (var i = 0; i < reproposals; i++) writer.WriteDigest(BatchEncoding.Null.Digest);
-        writer.WriteLength(envelopes.Length);
-        foreach (var envelope in envelopes)
-        {
-            writer.WriteLength(envelope.Length);
-            writer.WriteBytes(envelope);
-        }
-    });
+    private static byte[] Body(long view, long sequence, Digest digest, int reproposals, params byte[][] envelopes) =>
+        Forge.Body(
+            (ref WireWriter writer) =>
+            {
+                writer.WriteInt64(view);
+                writer.WriteInt64(sequence);
+                writer.WriteDigest(digest);
+                writer.WriteLength(reproposals);
+                for (var i = 0; i < reproposals; i++)
+                    writer.WriteDigest(BatchEncoding.Null.Digest);
+                writer.WriteLength(envelopes.Length);
+                foreach (var envelope in envelopes)
+                {
+                    writer.WriteLength(envelope.Length);
+                    writer.WriteBytes(envelope);
+                }
+            }
+        );
 
-    private byte[] Sealed(int sender, long view = 2) => _cluster.Sealer(new(sender)).Seal(PeerMessages.ViewChange(_cluster, new(sender), view));
+    private byte[] Sealed(int sender, long view = 2) =>
+        _cluster.Sealer(new(sender)).Seal(PeerMessages.ViewChange(_cluster, new(sender), view));
 
     private void ExpectBad(params byte[][] envelopes) => Expect(RejectReason.BadViewChangeInNewView, Of(envelopes));
 
     private void Expect(RejectReason expected, byte[] body)
     {
-        Assert.Equal(expected, _cluster.Opener().TryOpen(Forge.ByReplica(_cluster, MessageKind.NewView, body), out var input));
+        Assert.Equal(
+            expected,
+            _cluster.Opener().TryOpen(Forge.ByReplica(_cluster, MessageKind.NewView, body), out var input)
+        );
         Assert.Equal(expected == RejectReason.None, input.Kind == InputKind.NewView);
     }
 }

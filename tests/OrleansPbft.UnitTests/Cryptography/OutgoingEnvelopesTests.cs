@@ -24,7 +24,10 @@ public sealed class OutgoingEnvelopesTests : IDisposable
         Assert.Equal(before, _cluster.Log.Count);
         outgoing.Flush();
 
-        Assert.Equal([MessageKind.Pack, MessageKind.Pack, MessageKind.Pack], _cluster.Log.Skip(before).Select(static sent => sent.Kind));
+        Assert.Equal(
+            [MessageKind.Pack, MessageKind.Pack, MessageKind.Pack],
+            _cluster.Log.Skip(before).Select(static sent => sent.Kind)
+        );
         _cluster.Deliver();
         foreach (var receiver in new[] { 1, 2, 3 })
         {
@@ -54,10 +57,13 @@ public sealed class OutgoingEnvelopesTests : IDisposable
 
         Assert.Equal(
             [InputKind.Vote, InputKind.Suspect, InputKind.Vote, InputKind.Suspect, InputKind.Batch, InputKind.Vote],
-            _cluster.Replicas[1].Inputs.Select(static input => input.Kind));
+            _cluster.Replicas[1].Inputs.Select(static input => input.Kind)
+        );
     }
 
-    /// <summary>This process has made the proposal, and has verified its requests. So its own replica need not open it.</summary>
+    /// <summary>
+    /// This process has made the proposal, and has verified its requests. So its own replica need not open it.
+    /// </summary>
     [Fact]
     public void A_leaders_own_replica_gets_its_proposal_as_it_was_made()
     {
@@ -77,13 +83,15 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     {
         var (before, outgoing) = (_cluster.Log.Count, _cluster.Replicas[0].Outgoing);
         var to = ReplicaSet.Empty.With(new(1));
-        for (var n = 1; n <= 2500; n++) outgoing.Send(to, Vote(VotePhase.Commit, n));
+        for (var n = 1; n <= 2500; n++)
+            outgoing.Send(to, Vote(VotePhase.Commit, n));
         var chunk = new byte[40_000];
-        for (var i = 0; i < 3; i++) outgoing.Send(to, new Chunks(new(128), [new(ChunkId.Header, chunk)], new(0)));
+        for (var i = 0; i < 3; i++)
+            outgoing.Send(to, new Chunks(new(128), [new(ChunkId.Header, chunk)], new(0)));
         outgoing.Flush();
 
         var sent = _cluster.Log.Skip(before).ToArray();
-        Assert.All(sent, static one => Assert.True(one.Envelope.Length <= EnvelopeEncoding.PackBodyBytesMax + 64));
+        Assert.All(sent, static one => Assert.True(one.Envelope.Length <= EnvelopeEncoding.MaxPackBodyBytes + 64));
         _cluster.Deliver();
         Assert.Equal(2503, _cluster.Replicas[1].Inputs.Count);
     }
@@ -91,7 +99,8 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void A_pack_of_fewer_than_two_messages_is_refused(int count) => Assert.Equal(RejectReason.Malformed, Receive(count, Entry(MessageKind.Suspect, new byte[8])[..0]));
+    public void A_pack_of_fewer_than_two_messages_is_refused(int count) =>
+        Assert.Equal(RejectReason.Malformed, Receive(count, Entry(MessageKind.Suspect, new byte[8])[..0]));
 
     [Fact]
     public void A_pack_is_opened_whole_or_not_at_all()
@@ -102,9 +111,25 @@ public sealed class OutgoingEnvelopesTests : IDisposable
         Assert.Equal(2, _cluster.Replicas[1].Inputs.Count);
         Assert.Equal(RejectReason.Malformed, Receive(2, [.. good, .. good, 0]));
         Assert.Equal(RejectReason.Malformed, Receive(3, [.. good, .. good]));
-        Assert.Equal(RejectReason.Malformed, Receive(2, [.. good, .. Entry(MessageKind.Status, new byte[MessageEncoding.StatusBodyBytes - 1])]));
-        Assert.Equal(RejectReason.TooLarge, Receive(2, [.. good, .. Entry(MessageKind.Prepare, new byte[MessageEncoding.ProposalBodyBytes + 1])]));
-        foreach (var kind in new[] { MessageKind.Suspect, MessageKind.PrePrepare, MessageKind.Request, MessageKind.Pack, MessageKind.Batch, MessageKind.SessionKey })
+        Assert.Equal(
+            RejectReason.Malformed,
+            Receive(2, [.. good, .. Entry(MessageKind.Status, new byte[MessageEncoding.StatusBodyBytes - 1])])
+        );
+        Assert.Equal(
+            RejectReason.TooLarge,
+            Receive(2, [.. good, .. Entry(MessageKind.Prepare, new byte[MessageEncoding.ProposalBodyBytes + 1])])
+        );
+        foreach (
+            var kind in new[]
+            {
+                MessageKind.Suspect,
+                MessageKind.PrePrepare,
+                MessageKind.Request,
+                MessageKind.Pack,
+                MessageKind.Batch,
+                MessageKind.SessionKey,
+            }
+        )
         {
             Assert.Equal(RejectReason.Malformed, Receive(2, [.. good, .. Entry(kind, new byte[8])]));
         }
@@ -126,7 +151,8 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     {
         var replica = _cluster.Replicas[0];
         var epoch = _cluster.Client.Sessions.Epoch;
-        Assert.Equal(SealType.BatchSignature, Answer(epoch).SealType); // the client has a session key, but has not shown yet that it knows ours
+        // The client has a session key, but has not shown yet that it knows ours.
+        Assert.Equal(SealType.BatchSignature, Answer(epoch).SealType);
 
         Assert.Equal(epoch, AskBy(_cluster.Client));
         Assert.Equal(epoch, ReadBy(_cluster.Client));
@@ -134,7 +160,10 @@ public sealed class OutgoingEnvelopesTests : IDisposable
 
         Assert.Equal((MessageKind.Pack, SealType.Mac), (pack.Kind, pack.SealType));
         Assert.Equal(RejectReason.None, _cluster.Client.Receive(pack.Envelope));
-        Assert.Equal([InputKind.Reply, InputKind.Reply, InputKind.ReadReply], _cluster.Client.Inputs.Select(static input => input.Kind));
+        Assert.Equal(
+            [InputKind.Reply, InputKind.Reply, InputKind.ReadReply],
+            _cluster.Client.Inputs.Select(static input => input.Kind)
+        );
         Assert.Equal(SealType.BatchSignature, Answer(epoch: 0).SealType); // the client that asked has no session key
         _cluster.Time.Advance(TimeSpan.FromMinutes(10));
         Assert.Equal(SealType.Mac, Answer(epoch).SealType); // an answer may take this long
@@ -145,7 +174,10 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     [Fact]
     public void A_request_without_a_good_mac_is_answered_with_a_signature()
     {
-        var (replica, request) = (_cluster.Replicas[0], _cluster.Client.Client.SealRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope.ToArray());
+        var (replica, request) = (
+            _cluster.Replicas[0],
+            _cluster.Client.Client.SealRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope.ToArray()
+        );
         request[^(4 * EnvelopeEncoding.MacBytes)] ^= 1; // spoils the MAC for replica 0
 
         Assert.Equal(RejectReason.None, replica.Receive(request));
@@ -153,7 +185,9 @@ public sealed class OutgoingEnvelopesTests : IDisposable
         Assert.Equal(0, replica.Inputs[^1].Request.KeyEpoch);
     }
 
-    /// <summary>A SESSION-KEY is always signed, so seeing one on a port does not mean that the client works without MACs.</summary>
+    /// <summary>
+    /// A SESSION-KEY is always signed, so seeing one on a port does not mean that the client works without MACs.
+    /// </summary>
     [Fact]
     public void A_client_that_announces_its_key_again_still_gets_macs()
     {
@@ -167,7 +201,9 @@ public sealed class OutgoingEnvelopesTests : IDisposable
         Assert.Equal(SealType.Mac, Answer(epoch).SealType);
     }
 
-    /// <summary>This also holds for a restarted program and its predecessor. Neither has to wait until the other is forgotten.</summary>
+    /// <summary>
+    /// This also holds for a restarted program and its predecessor. Neither has to wait until the other is forgotten.
+    /// </summary>
     [Fact]
     public void Programs_that_share_a_client_key_are_each_answered_with_their_own_macs()
     {
@@ -191,13 +227,21 @@ public sealed class OutgoingEnvelopesTests : IDisposable
         var (first, second) = (AskBy(one), AskBy(two));
         var before = _cluster.Log.Count;
 
-        _cluster.Replicas[0].Outgoing.Answer([ReplyTo(1, first), ReplyTo(2, second), ReplyTo(3, first), ReplyTo(4, 0)], []);
+        _cluster
+            .Replicas[0]
+            .Outgoing.Answer([ReplyTo(1, first), ReplyTo(2, second), ReplyTo(3, first), ReplyTo(4, 0)], []);
 
         var sent = _cluster.Log.Skip(before).Select(static one => Forge.Frame(one.Envelope.ToArray())).ToArray();
         Assert.Equal([MessageKind.Pack, MessageKind.Reply, MessageKind.Reply], sent.Select(static frame => frame.Kind));
         Assert.Equal([SealType.Mac, SealType.Mac, SealType.Signature], sent.Select(static frame => frame.SealType));
-        Assert.Equal([RejectReason.None, RejectReason.UnknownSessionKey, RejectReason.None], sent.Select(frame => one.Receive(frame.Envelope)));
-        Assert.Equal([RejectReason.UnknownSessionKey, RejectReason.None, RejectReason.None], sent.Select(frame => two.Receive(frame.Envelope)));
+        Assert.Equal(
+            [RejectReason.None, RejectReason.UnknownSessionKey, RejectReason.None],
+            sent.Select(frame => one.Receive(frame.Envelope))
+        );
+        Assert.Equal(
+            [RejectReason.UnknownSessionKey, RejectReason.None, RejectReason.None],
+            sent.Select(frame => two.Receive(frame.Envelope))
+        );
     }
 
     [Fact]
@@ -206,7 +250,9 @@ public sealed class OutgoingEnvelopesTests : IDisposable
         var outgoing = _cluster.Replicas[0].Outgoing;
 
         Assert.Throws<ArgumentException>(() => outgoing.Send(ReplicaSet.Empty.With(new(1)), MacCluster.StatusOf(2)));
-        Assert.Throws<ArgumentException>(() => outgoing.Send(ReplicaSet.Empty.With(new(1)), new Vote(VotePhase.Commit, new(0), new(1), D, new(2))));
+        Assert.Throws<ArgumentException>(() =>
+            outgoing.Send(ReplicaSet.Empty.With(new(1)), new Vote(VotePhase.Commit, new(0), new(1), D, new(2)))
+        );
         Assert.Throws<ArgumentException>(() => outgoing.Answer([_cluster.Keys.Reply(sender: new(2))], []));
     }
 
@@ -217,7 +263,9 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     private EnvelopeFrame Answer(long epoch)
     {
         var before = _cluster.Log.Count;
-        _cluster.Replicas[0].Outgoing.Answer([ReplyTo(1, epoch), ReplyTo(2, epoch)], [_cluster.Keys.ReadReply(keyEpoch: epoch)]);
+        _cluster
+            .Replicas[0]
+            .Outgoing.Answer([ReplyTo(1, epoch), ReplyTo(2, epoch)], [_cluster.Keys.ReadReply(keyEpoch: epoch)]);
         return Forge.Frame(_cluster.Log[before].Envelope.ToArray());
     }
 
@@ -226,31 +274,55 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     /// <summary>Lets a program ask replica 0. Returns the epoch under which it can be answered.</summary>
     private long AskBy(MacNode client)
     {
-        Assert.Equal(RejectReason.None, _cluster.Replicas[0].Receive(client.Client.SealRequest(new(client.Sessions.Epoch), 1, [new byte[1]]).Envelope));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster
+                .Replicas[0]
+                .Receive(client.Client.SealRequest(new(client.Sessions.Epoch), 1, [new byte[1]]).Envelope)
+        );
         return _cluster.Replicas[0].Inputs[^1].Request.KeyEpoch;
     }
 
     private long ReadBy(MacNode client)
     {
-        Assert.Equal(RejectReason.None, _cluster.Replicas[0].Receive(client.Client.SealRead(1, [new byte[1]]).Envelope));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster.Replicas[0].Receive(client.Client.SealRead(1, [new byte[1]]).Envelope)
+        );
         return _cluster.Replicas[0].Inputs[^1].Read.KeyEpoch;
     }
 
-    private static byte[] Entry(MessageKind kind, byte[] body) => Forge.Body((ref WireWriter writer) =>
-    {
-        writer.WriteByte((byte)kind);
-        writer.WriteLength(body.Length);
-        writer.WriteBytes(body);
-    });
+    private static byte[] Entry(MessageKind kind, byte[] body) =>
+        Forge.Body(
+            (ref WireWriter writer) =>
+            {
+                writer.WriteByte((byte)kind);
+                writer.WriteLength(body.Length);
+                writer.WriteBytes(body);
+            }
+        );
 
     private RejectReason Receive(int count, byte[] entries)
     {
-        var body = new byte[] { (byte)count, 0 }.Concat(entries).ToArray();
-        var envelope = new byte[EnvelopeEncoding.HeaderBytes(MessageKind.Pack) + body.Length + EnvelopeEncoding.MacSealBytes];
+        var body = new byte[] { (byte)count, 0 }
+            .Concat(entries)
+            .ToArray();
+        var envelope = new byte[
+            EnvelopeEncoding.HeaderBytes(MessageKind.Pack) + body.Length + EnvelopeEncoding.MacSealBytes
+        ];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, MessageKind.Pack, _cluster.Membership.Id, new(0), body.Length);
         writer.WriteBytes(body);
-        Assert.True(_cluster.Replicas[0].Sessions.TrySeal(SessionParty.Of(new ReplicaId(1)), epoch: 0, envelope.AsSpan(0, writer.Position), envelope.AsSpan(writer.Position)));
+        Assert.True(
+            _cluster
+                .Replicas[0]
+                .Sessions.TrySeal(
+                    SessionParty.Of(new ReplicaId(1)),
+                    epoch: 0,
+                    envelope.AsSpan(0, writer.Position),
+                    envelope.AsSpan(writer.Position)
+                )
+        );
         return _cluster.Replicas[1].Receive(envelope);
     }
 }

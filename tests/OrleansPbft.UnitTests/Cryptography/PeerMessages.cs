@@ -4,7 +4,10 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>The messages that replicas send when a view ends or a state is fetched. They are small, but no part of them is empty.</summary>
+/// <summary>
+/// The messages that replicas send when a view ends or a state is fetched. They are small, but no part of them is
+/// empty.
+/// </summary>
 internal static class PeerMessages
 {
     public static readonly Digest StateDigest = Digest.Of("state"u8);
@@ -17,32 +20,49 @@ internal static class PeerMessages
     }
 
     /// <summary>The certificate of a checkpoint, signed by the first q replicas.</summary>
-    public static CheckpointCertificate Certificate(TestCluster cluster, long sequence = 128) => sequence == 0
-        ? CheckpointCertificate.Genesis
-        : new(new(new(sequence), StateDigest), [.. Enumerable.Range(0, Options.Cluster.Quorum).Select(i => Checkpoint(cluster, i, sequence))]);
+    public static CheckpointCertificate Certificate(TestCluster cluster, long sequence = 128) =>
+        sequence == 0
+            ? CheckpointCertificate.Genesis
+            : new(
+                new(new(sequence), StateDigest),
+                [.. Enumerable.Range(0, Options.Cluster.Quorum).Select(i => Checkpoint(cluster, i, sequence))]
+            );
 
-    /// <summary>For view 2, at the stable checkpoint 128. 130 is prepared. 129 and, with two digests, 130 are pre-prepared.</summary>
+    /// <summary>
+    /// For view 2, at the stable checkpoint 128. 130 is prepared. 129 and, with two digests, 130 are pre-prepared.
+    /// </summary>
     public static ViewChange ViewChange(TestCluster cluster, ReplicaId sender, long view = 2)
     {
         var (low, high) = (Digest.Of("a"u8), Digest.Of("b"u8));
-        if (low.CompareTo(high) > 0) (low, high) = (high, low);
+        if (low.CompareTo(high) > 0)
+            (low, high) = (high, low);
         return new(
             new(view),
             Certificate(cluster),
             [new(new(130), high, new(1))],
             [new(new(129), high, new(0)), new(new(130), low, new(0)), new(new(130), high, new(1))],
-            sender);
+            sender
+        );
     }
 
-    /// <summary>For view 2, with q VIEW-CHANGEs, each sealed by its sender, and the decision that follows from them.</summary>
+    /// <summary>
+    /// For view 2, with q VIEW-CHANGEs, each sealed by its sender, and the decision that follows from them.
+    /// </summary>
     public static NewView NewView(TestCluster cluster, ReplicaId sender)
     {
-        ImmutableArray<ViewChange> set = [.. Enumerable.Range(0, Options.Cluster.Quorum).Select(i => Sealed(cluster, ViewChange(cluster, new(i))))];
+        ImmutableArray<ViewChange> set =
+        [
+            .. Enumerable.Range(0, Options.Cluster.Quorum).Select(i => Sealed(cluster, ViewChange(cluster, new(i)))),
+        ];
         return new(new(2), set, ViewChangeDecision.Decide(Options.Cluster, set)!, sender);
     }
 
     /// <summary>The same VIEW-CHANGE with the envelope that its sender seals.</summary>
-    public static ViewChange Sealed(TestCluster cluster, ViewChange one) => one with { Envelope = cluster.Sealer(one.Sender).Seal(one) };
+    public static ViewChange Sealed(TestCluster cluster, ViewChange one) =>
+        one with
+        {
+            Envelope = cluster.Sealer(one.Sender).Seal(one),
+        };
 
     /// <summary>The encoded address of a chunk, canonical or not.</summary>
     public static byte[] IdBytes(byte section, byte whole, byte depth, params byte[] digits)

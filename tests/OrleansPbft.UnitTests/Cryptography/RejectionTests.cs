@@ -38,17 +38,29 @@ public sealed class RejectionTests : IDisposable
     public void An_authentic_message_is_accepted(Sample sample) => Expect(RejectReason.None, Make(sample));
 
     [Theory, MemberData(nameof(Samples))]
-    public void A_message_without_a_signature_is_refused(Sample sample) => Expect(RejectReason.NoSignature, Forge.WithSeal(Make(sample), (byte)SealType.None));
+    public void A_message_without_a_signature_is_refused(Sample sample) =>
+        Expect(RejectReason.NoSignature, Forge.WithSeal(Make(sample), (byte)SealType.None));
 
     [Theory, MemberData(nameof(Samples))]
-    public void A_seal_of_unknown_type_is_refused(Sample sample) => Expect(RejectReason.UnknownSeal, Forge.WithSeal(Make(sample), 5));
+    public void A_seal_of_unknown_type_is_refused(Sample sample) =>
+        Expect(RejectReason.UnknownSeal, Forge.WithSeal(Make(sample), 5));
 
     [Theory, MemberData(nameof(Samples))]
     public void A_batch_signature_on_anything_but_a_reply_is_refused(Sample sample)
     {
-        byte[] seal = [(byte)SealType.BatchSignature, 0, 0, 2, 0, .. new byte[Digest.Bytes + EnvelopeEncoding.SignatureBytes]];
+        byte[] seal =
+        [
+            (byte)SealType.BatchSignature,
+            0,
+            0,
+            2,
+            0,
+            .. new byte[Digest.Bytes + EnvelopeEncoding.SignatureBytes],
+        ];
 
-        var expected = sample is Sample.Reply or Sample.ReplyOfThree or Sample.ReadReply ? RejectReason.BadSignature : RejectReason.SealNotAllowed;
+        var expected = sample is Sample.Reply or Sample.ReplyOfThree or Sample.ReadReply
+            ? RejectReason.BadSignature
+            : RejectReason.SealNotAllowed;
         Expect(expected, Forge.WithSeal(Make(sample), seal));
     }
 
@@ -58,7 +70,13 @@ public sealed class RejectionTests : IDisposable
         var frame = Forge.Frame(Make(sample));
         var forged = frame.IsFromClient
             ? Forge.ByClient(_cluster, frame.Body.ToArray(), key: _other.Keys[0], kind: frame.Kind)
-            : Forge.ByReplica(_cluster, frame.Kind, frame.Body.ToArray(), key: _cluster.Keys[1], payload: Payload(frame));
+            : Forge.ByReplica(
+                _cluster,
+                frame.Kind,
+                frame.Body.ToArray(),
+                key: _cluster.Keys[1],
+                payload: Payload(frame)
+            );
 
         Expect(RejectReason.BadSignature, forged);
     }
@@ -79,8 +97,10 @@ public sealed class RejectionTests : IDisposable
     public void A_message_relabelled_with_another_sender_is_refused(Sample sample)
     {
         var envelope = Make(sample);
-        if (Forge.Frame(envelope).IsFromClient) _other.Keys[0].PublicKey.CopyTo(envelope.AsSpan(19));
-        else envelope[19] = 2;
+        if (Forge.Frame(envelope).IsFromClient)
+            _other.Keys[0].PublicKey.CopyTo(envelope.AsSpan(19));
+        else
+            envelope[19] = 2;
 
         Expect(RejectReason.BadSignature, envelope);
     }
@@ -122,7 +142,11 @@ public sealed class RejectionTests : IDisposable
     [InlineData(Sample.Reply, MessageKind.ReadReply, RejectReason.BadSignature)]
     [InlineData(Sample.ReadReply, MessageKind.Reply, RejectReason.BadSignature)]
     [InlineData(Sample.ReadReply, MessageKind.Read, RejectReason.WrongSender)]
-    internal void A_message_relabelled_as_another_kind_is_refused(Sample sample, MessageKind kind, RejectReason expected)
+    internal void A_message_relabelled_as_another_kind_is_refused(
+        Sample sample,
+        MessageKind kind,
+        RejectReason expected
+    )
     {
         var envelope = Make(sample);
         envelope[1] = (byte)kind;
@@ -141,7 +165,8 @@ public sealed class RejectionTests : IDisposable
     }
 
     [Theory, MemberData(nameof(Samples))]
-    public void A_message_of_another_cluster_is_refused(Sample sample) => Expect(RejectReason.WrongCluster, Make(sample, _other));
+    public void A_message_of_another_cluster_is_refused(Sample sample) =>
+        Expect(RejectReason.WrongCluster, Make(sample, _other));
 
     [Theory, MemberData(nameof(Samples))]
     public void A_message_relabelled_from_another_cluster_of_the_same_replicas_is_refused(Sample sample)
@@ -166,7 +191,8 @@ public sealed class RejectionTests : IDisposable
         var frame = Forge.Frame(envelope);
         var start = frame.Signed.Length - frame.Body.Length;
 
-        for (var i = start; i < frame.Signed.Length; i++) ExpectAltered(RejectReason.BadSignature, envelope, i);
+        for (var i = start; i < frame.Signed.Length; i++)
+            ExpectAltered(RejectReason.BadSignature, envelope, i);
     }
 
     [Theory, MemberData(nameof(Samples))]
@@ -174,9 +200,12 @@ public sealed class RejectionTests : IDisposable
     {
         var envelope = Make(sample);
         var frame = Forge.Frame(envelope);
-        var end = EnvelopeFrame.HasPayload(frame.Kind) ? frame.Signed.Length + EnvelopeEncoding.SignatureSealBytes : envelope.Length;
+        var end = EnvelopeFrame.HasPayload(frame.Kind)
+            ? frame.Signed.Length + EnvelopeEncoding.SignatureSealBytes
+            : envelope.Length;
 
-        for (var i = end - EnvelopeEncoding.SignatureBytes; i < end; i++) ExpectAltered(RejectReason.BadSignature, envelope, i);
+        for (var i = end - EnvelopeEncoding.SignatureBytes; i < end; i++)
+            ExpectAltered(RejectReason.BadSignature, envelope, i);
     }
 
     [Theory]
@@ -187,7 +216,8 @@ public sealed class RejectionTests : IDisposable
         var envelope = Make(sample);
         var payload = Forge.Frame(envelope).Payload.Length;
 
-        for (var i = envelope.Length - payload; i < envelope.Length; i++) ExpectAltered(RejectReason.DigestMismatch, envelope, i);
+        for (var i = envelope.Length - payload; i < envelope.Length; i++)
+            ExpectAltered(RejectReason.DigestMismatch, envelope, i);
     }
 
     [Theory, MemberData(nameof(Samples))]
@@ -202,7 +232,8 @@ public sealed class RejectionTests : IDisposable
     {
         var envelope = Make(sample);
 
-        foreach (var length in PropertyCheck.Cases(Enumerable.Range(0, envelope.Length))) Expect(RejectReason.Truncated, envelope[..length]);
+        foreach (var length in PropertyCheck.Cases(Enumerable.Range(0, envelope.Length)))
+            Expect(RejectReason.Truncated, envelope[..length]);
     }
 
     [Theory, MemberData(nameof(Samples))]
@@ -240,7 +271,10 @@ public sealed class RejectionTests : IDisposable
     {
         var body = Forge.Frame(Make(Sample.Commit)).Body.ToArray();
 
-        Expect(RejectReason.SenderNotInCluster, Forge.ByReplica(_cluster, MessageKind.Commit, body, new(index), _other.Keys[0]));
+        Expect(
+            RejectReason.SenderNotInCluster,
+            Forge.ByReplica(_cluster, MessageKind.Commit, body, new(index), _other.Keys[0])
+        );
     }
 
     [Fact]
@@ -265,7 +299,8 @@ public sealed class RejectionTests : IDisposable
 
         Assert.Equal(RejectReason.None, listed.TryOpen(request.Envelope, out _));
         Assert.Equal(RejectReason.ClientNotAllowed, notListed.TryOpen(request.Envelope, out _));
-        Assert.Equal(RejectReason.None, notListed.TryOpen(_cluster.Sealer(R0).Seal(Proposal(request)), out _)); // the replicated list decides when it is executed
+        // The replicated list decides when it is executed.
+        Assert.Equal(RejectReason.None, notListed.TryOpen(_cluster.Sealer(R0).Seal(Proposal(request)), out _));
     }
 
     /// <summary>The list of allowed clients may have changed since the batch was proposed.</summary>
@@ -290,7 +325,10 @@ public sealed class RejectionTests : IDisposable
         var body = Forge.Frame(Make(Sample.Request)).Body.ToArray();
 
         Expect(RejectReason.BadKey, Forge.ByClient(_cluster, body, claimed: default(PublicKey)));
-        Expect(RejectReason.BadKey, Forge.ByClient(_cluster, body, claimed: new PublicKey(Enumerable.Repeat((byte)0xFF, 64).ToArray())));
+        Expect(
+            RejectReason.BadKey,
+            Forge.ByClient(_cluster, body, claimed: new PublicKey(Enumerable.Repeat((byte)0xFF, 64).ToArray()))
+        );
     }
 
     public void Dispose()
@@ -299,7 +337,8 @@ public sealed class RejectionTests : IDisposable
         _other.Dispose();
     }
 
-    private static byte[]? Payload(EnvelopeFrame frame) => EnvelopeFrame.HasPayload(frame.Kind) ? frame.Payload.ToArray() : null;
+    private static byte[]? Payload(EnvelopeFrame frame) =>
+        EnvelopeFrame.HasPayload(frame.Kind) ? frame.Payload.ToArray() : null;
 
     private byte[] Make(Sample sample, TestCluster? of = null)
     {
@@ -318,9 +357,19 @@ public sealed class RejectionTests : IDisposable
             Sample.ViewChange => sealer.Seal(PeerMessages.ViewChange(cluster, R0)),
             Sample.NewView => sealer.Seal(PeerMessages.NewView(cluster, R0)),
             Sample.FetchBatch => sealer.Seal(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
-            Sample.Batch => sealer.Seal(new FetchedBatch(new(5), Proposal(cluster.Request(1), cluster.Request(2)).Batch, R0)),
-            Sample.FetchChunks => sealer.Seal(new FetchChunks(new(128), [ChunkId.Header, PeerMessages.Id(1, 1, 3, 0xAB, 0xC0)], R0)),
-            Sample.Chunks => sealer.Seal(new Chunks(new(128), [new(ChunkId.Header, Bytes("header")), new(PeerMessages.Id(2, 0, 1, 0x50), Bytes("c"))], R0)),
+            Sample.Batch => sealer.Seal(
+                new FetchedBatch(new(5), Proposal(cluster.Request(1), cluster.Request(2)).Batch, R0)
+            ),
+            Sample.FetchChunks => sealer.Seal(
+                new FetchChunks(new(128), [ChunkId.Header, PeerMessages.Id(1, 1, 3, 0xAB, 0xC0)], R0)
+            ),
+            Sample.Chunks => sealer.Seal(
+                new Chunks(
+                    new(128),
+                    [new(ChunkId.Header, Bytes("header")), new(PeerMessages.Id(2, 0, 1, 0x50), Bytes("c"))],
+                    R0
+                )
+            ),
             Sample.Reply => sealer.SealReplies([cluster.Reply()])[0],
             Sample.ReplyOfThree => sealer.SealReplies([cluster.Reply(1), cluster.Reply(2), cluster.Reply(3)])[1],
             Sample.Read => cluster.Client.SealRead(9, [Bytes("get a")]).Envelope.ToArray(),

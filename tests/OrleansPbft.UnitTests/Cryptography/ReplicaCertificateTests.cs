@@ -18,26 +18,58 @@ public sealed class ReplicaCertificateTests : IDisposable
         using var certificate = Make();
 
         Assert.Equal(CertificateProblem.None, ReplicaCertificate.FindProblem(certificate, _keys.PublicKey, Now));
-        Assert.Equal(CertificateProblem.NotYetValid, ReplicaCertificate.FindProblem(certificate, _keys.PublicKey, Now.AddDays(-2)));
-        Assert.Equal(CertificateProblem.Expired, ReplicaCertificate.FindProblem(certificate, _keys.PublicKey, Now.AddDays(31)));
+        Assert.Equal(
+            CertificateProblem.NotYetValid,
+            ReplicaCertificate.FindProblem(certificate, _keys.PublicKey, Now.AddDays(-2))
+        );
+        Assert.Equal(
+            CertificateProblem.Expired,
+            ReplicaCertificate.FindProblem(certificate, _keys.PublicKey, Now.AddDays(31))
+        );
         Assert.Equal(CertificateProblem.Missing, ReplicaCertificate.FindProblem(null, _keys.PublicKey, Now));
     }
 
-    /// <summary>The name in a certificate is only for people. A certificate with another key belongs to somebody else, whatever its name and dates are.</summary>
+    /// <summary>
+    /// The name in a certificate is only for people. A certificate with another key belongs to somebody else, whatever
+    /// its name and dates are.
+    /// </summary>
     [Fact]
     public void A_certificate_of_another_key_is_refused()
     {
         using var other = KeyPair.Create();
-        using var pretends = ReplicaCertificate.Create(other, new(0), _cluster.Membership.Id, Now.AddDays(-1), Now.AddDays(30));
+        using var pretends = ReplicaCertificate.Create(
+            other,
+            new(0),
+            _cluster.Membership.Id,
+            Now.AddDays(-1),
+            Now.AddDays(30)
+        );
         using var otherCurve = ECDsa.Create(ECCurve.NamedCurves.nistP384);
-        using var ofOtherCurve = new CertificateRequest("CN=replica 0", otherCurve, HashAlgorithmName.SHA384).CreateSelfSigned(Now, Now.AddDays(1));
+        using var ofOtherCurve = new CertificateRequest(
+            "CN=replica 0",
+            otherCurve,
+            HashAlgorithmName.SHA384
+        ).CreateSelfSigned(Now, Now.AddDays(1));
         using var rsa = RSA.Create(2048);
-        using var ofRsa = new CertificateRequest("CN=replica 0", rsa, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1).CreateSelfSigned(Now, Now.AddDays(1));
+        using var ofRsa = new CertificateRequest(
+            "CN=replica 0",
+            rsa,
+            HashAlgorithmName.SHA256,
+            RSASignaturePadding.Pkcs1
+        ).CreateSelfSigned(Now, Now.AddDays(1));
 
         foreach (var certificate in new[] { pretends, ofOtherCurve, ofRsa })
         {
-            Assert.Equal(CertificateProblem.WrongKey, ReplicaCertificate.FindProblem(certificate, _keys.PublicKey, Now));
-            var said = ReplicaCertificate.Describe(CertificateProblem.WrongKey, certificate, "replica 0", _keys.PublicKey);
+            Assert.Equal(
+                CertificateProblem.WrongKey,
+                ReplicaCertificate.FindProblem(certificate, _keys.PublicKey, Now)
+            );
+            var said = ReplicaCertificate.Describe(
+                CertificateProblem.WrongKey,
+                certificate,
+                "replica 0",
+                _keys.PublicKey
+            );
             Assert.Contains(_keys.PublicKey.Fingerprint, said, StringComparison.Ordinal);
         }
     }
@@ -72,7 +104,10 @@ public sealed class ReplicaCertificateTests : IDisposable
 
         using var loaded = ReplicaCertificate.Load(path);
         Assert.Equal(renewed.Thumbprint, loaded.Thumbprint);
-        Assert.Equal(CertificateProblem.None, ReplicaCertificate.FindProblem(loaded, _keys.PublicKey, Now.AddDays(200)));
+        Assert.Equal(
+            CertificateProblem.None,
+            ReplicaCertificate.FindProblem(loaded, _keys.PublicKey, Now.AddDays(200))
+        );
         Assert.Equal([path], Directory.GetFiles(_directory));
     }
 
@@ -84,7 +119,11 @@ public sealed class ReplicaCertificateTests : IDisposable
             var path = Path.Combine(_directory, "bad.pem");
             File.WriteAllText(path, content);
 
-            Assert.Contains(path, Assert.Throws<CryptographicException>(() => ReplicaCertificate.Load(path)).Message, StringComparison.Ordinal);
+            Assert.Contains(
+                path,
+                Assert.Throws<CryptographicException>(() => ReplicaCertificate.Load(path)).Message,
+                StringComparison.Ordinal
+            );
         }
     }
 
@@ -95,5 +134,6 @@ public sealed class ReplicaCertificateTests : IDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
-    private X509Certificate2 Make() => ReplicaCertificate.Create(_keys, new(0), _cluster.Membership.Id, Now.AddDays(-1), Now.AddDays(30));
+    private X509Certificate2 Make() =>
+        ReplicaCertificate.Create(_keys, new(0), _cluster.Membership.Id, Now.AddDays(-1), Now.AddDays(30));
 }

@@ -26,16 +26,32 @@ public sealed class RoundTripTests : IDisposable
     public void A_checkpoint_and_a_status_open_as_they_were_sealed()
     {
         var checkpoint = new Checkpoint(new(128), Digest.Of("state"u8), R1);
-        var status = new Status(new(2), false, new(128), new(140), R1) { ViewsGivenUp = 3, HighestPrepared = new(151), HighestOpen = new(153), Incarnation = 5, Echo = 6, Vouches = true };
+        var status = new Status(new(2), false, new(128), new(140), R1)
+        {
+            ViewsGivenUp = 3,
+            HighestPrepared = new(151),
+            HighestOpen = new(153),
+            Incarnation = 5,
+            Echo = 6,
+            Vouches = true,
+        };
 
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(checkpoint), out var first));
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(status), out var second));
 
         Assert.Equal(checkpoint, first.Checkpoint);
         Assert.Equal(status, second.Status);
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(status with { IsActive = true }), out var third));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(status with { IsActive = true }), out var third)
+        );
         Assert.Equal(status with { IsActive = true }, third.Status);
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(status with { Incarnations = [3, 0, 6, 4] }), out var fourth));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster
+                .Opener()
+                .TryOpen(_cluster.Sealer(R1).Seal(status with { Incarnations = [3, 0, 6, 4] }), out var fourth)
+        );
         Assert.Equal([3, 0, 6, 4], fourth.Status.Incarnations);
     }
 
@@ -64,21 +80,32 @@ public sealed class RoundTripTests : IDisposable
         var opened = input.NewView;
         Assert.Equal((newView.View, newView.Decision, R1), (opened.View, opened.Decision, opened.Sender));
         Assert.Equal(envelope, opened.Envelope.ToArray());
-        Assert.Equal(newView.ViewChanges.Select(static one => one.Envelope.ToArray()), opened.ViewChanges.Select(static one => one.Envelope.ToArray()));
-        for (var i = 0; i < opened.ViewChanges.Length; i++) Assert.True(opened.ViewChanges[i].SaysTheSame(newView.ViewChanges[i]));
+        Assert.Equal(
+            newView.ViewChanges.Select(static one => one.Envelope.ToArray()),
+            opened.ViewChanges.Select(static one => one.Envelope.ToArray())
+        );
+        for (var i = 0; i < opened.ViewChanges.Length; i++)
+            Assert.True(opened.ViewChanges[i].SaysTheSame(newView.ViewChanges[i]));
     }
 
     [Fact]
     public void A_new_primary_seals_its_own_view_change_within_its_new_view()
     {
         var others = PeerMessages.NewView(_cluster, R1);
-        var newView = new NewView(others.View, others.ViewChanges.SetItem(1, PeerMessages.ViewChange(_cluster, R1)), others.Decision, R1);
+        var newView = new NewView(
+            others.View,
+            others.ViewChanges.SetItem(1, PeerMessages.ViewChange(_cluster, R1)),
+            others.Decision,
+            R1
+        );
 
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(newView), out var input));
 
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(input.NewView.ViewChanges[1].Envelope, out var own));
         Assert.True(own.ViewChange.SaysTheSame(PeerMessages.ViewChange(_cluster, R1)));
-        Assert.Throws<ArgumentException>(() => _cluster.Sealer(new(2)).Seal(new NewView(newView.View, newView.ViewChanges, newView.Decision, new(2))));
+        Assert.Throws<ArgumentException>(() =>
+            _cluster.Sealer(new(2)).Seal(new NewView(newView.View, newView.ViewChanges, newView.Decision, new(2)))
+        );
     }
 
     [Fact]
@@ -88,13 +115,17 @@ public sealed class RoundTripTests : IDisposable
         var fetch = new FetchBatch(new(5), batch.Digest, R1);
 
         Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(fetch), out var first));
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(new FetchedBatch(new(5), batch, R1)), out var second));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(new FetchedBatch(new(5), batch, R1)), out var second)
+        );
 
         Assert.Equal(fetch, first.FetchBatch);
         var opened = second.Batch;
         Assert.Equal((new SequenceNumber(5), batch.Digest, R1), (opened.Sequence, opened.Batch.Digest, opened.Sender));
         Assert.Equal(batch.Encoding.ToArray(), opened.Batch.Encoding.ToArray());
-        for (var i = 0; i < 2; i++) AssertSameRequest(batch.Requests[i], opened.Batch.Requests[i]);
+        for (var i = 0; i < 2; i++)
+            AssertSameRequest(batch.Requests[i], opened.Batch.Requests[i]);
     }
 
     [Fact]
@@ -110,7 +141,10 @@ public sealed class RoundTripTests : IDisposable
         Assert.Equal((new SequenceNumber(256), R1), (first.FetchChunks.Sequence, first.FetchChunks.Sender));
         Assert.Equal(ids, first.FetchChunks.Ids);
         Assert.Equal((new SequenceNumber(256), R1), (second.Chunks.Sequence, second.Chunks.Sender));
-        Assert.Equal(chunks.Items.Select(static c => (c.Id, Convert.ToHexString(c.Bytes.Span))), second.Chunks.Items.Select(static c => (c.Id, Convert.ToHexString(c.Bytes.Span))));
+        Assert.Equal(
+            chunks.Items.Select(static c => (c.Id, Convert.ToHexString(c.Bytes.Span))),
+            second.Chunks.Items.Select(static c => (c.Id, Convert.ToHexString(c.Bytes.Span)))
+        );
     }
 
     [Fact]
@@ -140,9 +174,15 @@ public sealed class RoundTripTests : IDisposable
     public void A_replica_signs_its_own_checkpoint_within_a_certificate_and_leaves_the_others_as_they_are()
     {
         var signed = PeerMessages.Certificate(_cluster);
-        var certificate = new CheckpointCertificate(signed.Id, signed.Checkpoints.SetItem(1, signed.Checkpoints[1] with { Envelope = default }));
+        var certificate = new CheckpointCertificate(
+            signed.Id,
+            signed.Checkpoints.SetItem(1, signed.Checkpoints[1] with { Envelope = default })
+        );
 
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(new StableCheckpoint(certificate, R1)), out var input));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(new StableCheckpoint(certificate, R1)), out var input)
+        );
 
         var opened = input.StableCheckpoint.Certificate;
         Assert.Equal((signed.Id, R1), (opened.Id, input.StableCheckpoint.Sender));
@@ -162,12 +202,16 @@ public sealed class RoundTripTests : IDisposable
 
         Assert.Equal(RejectReason.None, reason);
         var opened = input.PrePrepare;
-        Assert.Equal((proposal.View, proposal.Sequence, proposal.Digest, R0), (opened.View, opened.Sequence, opened.Digest, opened.Sender));
+        Assert.Equal(
+            (proposal.View, proposal.Sequence, proposal.Digest, R0),
+            (opened.View, opened.Sequence, opened.Digest, opened.Sender)
+        );
         Assert.Equal(proposal.Batch.Timestamp, opened.Batch.Timestamp);
         Assert.Equal(proposal.Batch.Encoding.ToArray(), opened.Batch.Encoding.ToArray());
         Assert.Equal(envelope, opened.Envelope.ToArray());
         Assert.Equal(3, opened.Batch.Requests.Length);
-        for (var i = 0; i < 3; i++) AssertSameRequest(proposal.Batch.Requests[i], opened.Batch.Requests[i]);
+        for (var i = 0; i < 3; i++)
+            AssertSameRequest(proposal.Batch.Requests[i], opened.Batch.Requests[i]);
     }
 
     [Fact]
@@ -191,7 +235,10 @@ public sealed class RoundTripTests : IDisposable
     [InlineData(100)]
     public void Replies_sealed_together_open_one_by_one(int count)
     {
-        var replies = Enumerable.Range(1, count).Select(i => _cluster.Reply(number: i, results: i, sender: R1)).ToArray();
+        var replies = Enumerable
+            .Range(1, count)
+            .Select(i => _cluster.Reply(number: i, results: i, sender: R1))
+            .ToArray();
 
         var envelopes = _cluster.Sealer(R1).SealReplies(replies);
 
@@ -202,7 +249,8 @@ public sealed class RoundTripTests : IDisposable
             var (expected, opened) = (replies[i], input.Reply);
             Assert.Equal(
                 (expected.View, expected.Request, expected.Sequence, expected.Status, R1),
-                (opened.View, opened.Request, opened.Sequence, opened.Status, opened.Sender));
+                (opened.View, opened.Request, opened.Sequence, opened.Status, opened.Sender)
+            );
             Assert.Equal(expected.Results.ToArray(), opened.Results.ToArray());
         }
     }
@@ -217,11 +265,14 @@ public sealed class RoundTripTests : IDisposable
         Assert.Equal(InputKind.Read, input.Kind);
         var read = input.Read;
         Assert.Equal((sealedRead.Client, long.MaxValue), (read.Client, read.Number));
-        Assert.Equal(sealedRead.Operations.Select(static o => o.ToArray()), read.Operations.Select(static o => o.ToArray()));
+        Assert.Equal(
+            sealedRead.Operations.Select(static o => o.ToArray()),
+            read.Operations.Select(static o => o.ToArray())
+        );
         Assert.Equal(sealedRead.Envelope.ToArray(), read.Envelope.ToArray());
         Assert.Throws<ArgumentException>(() => _cluster.Client.SealRead(0, [Bytes("get a")]));
         Assert.Throws<ArgumentException>(() => _cluster.Client.SealRead(1, []));
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealRead(1, [new byte[Options.RequestBytesMax]]));
+        Assert.Throws<ArgumentException>(() => _cluster.Client.SealRead(1, [new byte[Options.MaxRequestBytes]]));
     }
 
     [Theory]
@@ -231,8 +282,14 @@ public sealed class RoundTripTests : IDisposable
     [InlineData(3, 5)]
     public void Replies_to_reads_are_sealed_with_the_other_replies(int replyCount, int readCount)
     {
-        var replies = Enumerable.Range(1, replyCount).Select(i => _cluster.Reply(number: i, results: i, sender: R1)).ToArray();
-        var reads = Enumerable.Range(1, readCount).Select(i => _cluster.ReadReply(number: i, results: i, sender: R1)).ToArray();
+        var replies = Enumerable
+            .Range(1, replyCount)
+            .Select(i => _cluster.Reply(number: i, results: i, sender: R1))
+            .ToArray();
+        var reads = Enumerable
+            .Range(1, readCount)
+            .Select(i => _cluster.ReadReply(number: i, results: i, sender: R1))
+            .ToArray();
 
         var envelopes = _cluster.Sealer(R1).SealReplies(replies, reads);
 
@@ -248,8 +305,25 @@ public sealed class RoundTripTests : IDisposable
 
             var (expected, opened) = (reads[i - replyCount], input.ReadReply);
             Assert.Equal(
-                (expected.View, expected.Client, expected.Number, expected.Executed, expected.Prepared, expected.Status, R1),
-                (opened.View, opened.Client, opened.Number, opened.Executed, opened.Prepared, opened.Status, opened.Sender));
+                (
+                    expected.View,
+                    expected.Client,
+                    expected.Number,
+                    expected.Executed,
+                    expected.Prepared,
+                    expected.Status,
+                    R1
+                ),
+                (
+                    opened.View,
+                    opened.Client,
+                    opened.Number,
+                    opened.Executed,
+                    opened.Prepared,
+                    opened.Status,
+                    opened.Sender
+                )
+            );
             Assert.Equal(expected.Results.ToArray(), opened.Results.ToArray());
         }
     }
@@ -258,7 +332,7 @@ public sealed class RoundTripTests : IDisposable
     public void More_replies_than_one_signature_covers_are_sealed_under_several()
     {
         var reply = _cluster.Reply(sender: R1);
-        var replies = Enumerable.Repeat(reply, EnvelopeEncoding.BatchSealLeavesMax + 1).ToArray();
+        var replies = Enumerable.Repeat(reply, EnvelopeEncoding.MaxBatchSealLeaves + 1).ToArray();
 
         var envelopes = _cluster.Sealer(R1).SealReplies(replies);
 
@@ -272,7 +346,9 @@ public sealed class RoundTripTests : IDisposable
     [Fact]
     public void A_replica_refuses_to_seal_another_replicas_message_or_a_missing_one()
     {
-        Assert.Throws<ArgumentException>(() => _cluster.Sealer(R1).Seal(new Vote(VotePhase.Prepare, default, new(1), default, R0)));
+        Assert.Throws<ArgumentException>(() =>
+            _cluster.Sealer(R1).Seal(new Vote(VotePhase.Prepare, default, new(1), default, R0))
+        );
         Assert.Throws<ArgumentException>(() => _cluster.Sealer(R1).Seal(new Suspect(new(1), R0)));
         Assert.Throws<ArgumentNullException>(() => _cluster.Sealer(R1).Seal(default(Effect)));
     }

@@ -14,7 +14,8 @@ public sealed class SessionKeyTests
         {
             for (var to = 0; to < 4; to++)
             {
-                if (from == to) continue;
+                if (from == to)
+                    continue;
                 var envelope = cluster.Seal(from, to, MacCluster.StatusOf(from));
                 Assert.Equal(SealType.Mac, Frame(envelope).SealType);
                 Assert.Equal(RejectReason.None, cluster.Replicas[to].Receive(envelope));
@@ -32,8 +33,14 @@ public sealed class SessionKeyTests
         first.Flush();
 
         var sent = cluster.Log.TakeLast(2).ToArray();
-        Assert.Equal([MessageKind.SessionKey, MessageKind.Status], sent.Select(static one => one.Kind).Order().Reverse());
-        Assert.Equal(SealType.Signature, Frame(sent.Single(static one => one.Kind == MessageKind.Status).Envelope).SealType);
+        Assert.Equal(
+            [MessageKind.SessionKey, MessageKind.Status],
+            sent.Select(static one => one.Kind).Order().Reverse()
+        );
+        Assert.Equal(
+            SealType.Signature,
+            Frame(sent.Single(static one => one.Kind == MessageKind.Status).Envelope).SealType
+        );
         cluster.Deliver();
         Assert.Equal(SealType.Mac, Frame(cluster.Seal(0, 1, MacCluster.StatusOf(0))).SealType);
     }
@@ -71,14 +78,19 @@ public sealed class SessionKeyTests
     public void A_replayed_old_key_announcement_does_not_replace_the_newer_key()
     {
         using var cluster = new MacCluster();
-        var old = cluster.Log.First(static sent => sent.Kind == MessageKind.SessionKey && sent.From == SessionParty.Of(new ReplicaId(1))).Envelope;
+        var old = cluster
+            .Log.First(static sent =>
+                sent.Kind == MessageKind.SessionKey && sent.From == SessionParty.Of(new ReplicaId(1))
+            )
+            .Envelope;
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
         cluster.Replicas[1].Restart();
         cluster.Deliver();
         cluster.Time.Advance(TimeSpan.FromMinutes(2)); // the key in the old announcement has expired too
 
         var before = cluster.Seal(0, 1, MacCluster.StatusOf(0));
-        for (var i = 0; i < 3; i++) cluster.Replicas[0].Receive(old);
+        for (var i = 0; i < 3; i++)
+            cluster.Replicas[0].Receive(old);
         var after = cluster.Seal(0, 1, MacCluster.StatusOf(0));
 
         Assert.Equal(Frame(before).ReceiverEpoch, Frame(after).ReceiverEpoch);
@@ -101,8 +113,14 @@ public sealed class SessionKeyTests
         Assert.True(cluster.Replicas[1].Sessions.Epoch > before);
         foreach (var other in new[] { 0, 2, 3 })
         {
-            Assert.Equal(RejectReason.None, cluster.Replicas[other].Receive(cluster.Seal(1, other, MacCluster.StatusOf(1))));
-            Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(cluster.Seal(other, 1, MacCluster.StatusOf(other))));
+            Assert.Equal(
+                RejectReason.None,
+                cluster.Replicas[other].Receive(cluster.Seal(1, other, MacCluster.StatusOf(1)))
+            );
+            Assert.Equal(
+                RejectReason.None,
+                cluster.Replicas[1].Receive(cluster.Seal(other, 1, MacCluster.StatusOf(other)))
+            );
         }
     }
 
@@ -111,7 +129,7 @@ public sealed class SessionKeyTests
     {
         using var cluster = new MacCluster();
         var epoch = cluster.Replicas[1].Sessions.Epoch;
-        var forged = Announce(cluster, sender: 1, key: 2, epoch: WireLimits.NumberMax);
+        var forged = Announce(cluster, sender: 1, key: 2, epoch: WireLimits.MaxNumber);
 
         Assert.Equal(RejectReason.BadSignature, cluster.Replicas[1].Receive(forged));
         Assert.Equal(RejectReason.BadSignature, cluster.Replicas[0].Receive(forged));
@@ -122,12 +140,14 @@ public sealed class SessionKeyTests
     public void Keys_are_replaced_without_losing_messages_and_old_keys_expire()
     {
         using var cluster = new MacCluster();
-        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Seal(1, 0, MacCluster.StatusOf(1)))); // replica 1 shows that it knows replica 0's key
+        // Replica 1 shows that it knows replica 0's key.
+        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Seal(1, 0, MacCluster.StatusOf(1))));
         var old = cluster.Seal(0, 1, MacCluster.StatusOf(0));
         cluster.Time.Advance(TimeSpan.FromMinutes(61));
 
         var epoch = cluster.Replicas[0].Sessions.Epoch;
-        Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(cluster.Seal(0, 1, MacCluster.StatusOf(0)))); // both replace their keys here, and the announcements are lost
+        // Both replace their keys here, and the announcements are lost.
+        Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(cluster.Seal(0, 1, MacCluster.StatusOf(0))));
         Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(old));
         Assert.True(cluster.Replicas[0].Sessions.Epoch > epoch);
         Assert.Contains(cluster.Log.TakeLast(8), static sent => sent.Kind == MessageKind.SessionKey);
@@ -142,7 +162,8 @@ public sealed class SessionKeyTests
     public void A_replica_uses_its_old_key_until_its_peer_knows_the_new_one()
     {
         using var cluster = new MacCluster();
-        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Seal(1, 0, MacCluster.StatusOf(1)))); // replica 1 shows that it knows replica 0's key
+        // Replica 1 shows that it knows replica 0's key.
+        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Seal(1, 0, MacCluster.StatusOf(1))));
         var epoch = cluster.Replicas[0].Sessions.Epoch;
         cluster.Time.Advance(TimeSpan.FromMinutes(61));
 
@@ -182,15 +203,24 @@ public sealed class SessionKeyTests
     {
         using var cluster = new MacCluster();
         var replica = cluster.Replicas[1];
-        var reasons = Enumerable.Range(1, 100).Select(i => replica.Receive(Announce(cluster, sender: 0, key: 0, epoch: 5_000_000_000_000_000 + i))).ToArray();
+        var reasons = Enumerable
+            .Range(1, 100)
+            .Select(i => replica.Receive(Announce(cluster, sender: 0, key: 0, epoch: 5_000_000_000_000_000 + i)))
+            .ToArray();
 
         Assert.InRange(reasons.Count(static reason => reason == RejectReason.None), 1, 10);
         Assert.Equal(RejectReason.TooManySessionKeys, reasons[^1]);
         cluster.Time.Advance(TimeSpan.FromSeconds(2));
-        Assert.Equal(RejectReason.None, replica.Receive(Announce(cluster, sender: 0, key: 0, epoch: 6_000_000_000_000_000)));
+        Assert.Equal(
+            RejectReason.None,
+            replica.Receive(Announce(cluster, sender: 0, key: 0, epoch: 6_000_000_000_000_000))
+        );
     }
 
-    /// <summary>A client that is shown a newer key of its own makes a still newer one. Replica 0 shows each of two programs with one key the other's.</summary>
+    /// <summary>
+    /// A client that is shown a newer key of its own makes a still newer one. Replica 0 shows each of two programs with
+    /// one key the other's.
+    /// </summary>
     [Fact]
     public void Two_programs_with_one_client_key_do_not_make_new_session_keys_forever()
     {
@@ -206,16 +236,18 @@ public sealed class SessionKeyTests
             cluster.Deliver();
         }
 
-        Assert.InRange(Announcements().Count() - before, 1, 2 * 4 * 4); // four keys of each program, sent to four replicas
+        // Four keys of each program, sent to four replicas.
+        Assert.InRange(Announcements().Count() - before, 1, 2 * 4 * 4);
         Assert.Equal(RejectReason.TooManySessionKeys, cluster.Client.Rejected.Concat(other.Rejected).Last());
 
-        IEnumerable<MacCluster.Sent> Announcements() => cluster.Log.Where(static sent => sent.From.IsClient && sent.Kind == MessageKind.SessionKey);
+        IEnumerable<MacCluster.Sent> Announcements() =>
+            cluster.Log.Where(static sent => sent.From.IsClient && sent.Kind == MessageKind.SessionKey);
     }
 
     [Fact]
     public void Keys_of_clients_are_bounded_in_number_and_rate()
     {
-        using var cluster = new MacCluster(new() { ClientsMax = 8, ClientKeysEachSecond = 4 });
+        using var cluster = new MacCluster(new() { MaxClients = 8, ClientKeysEachSecond = 4 });
         var replica = cluster.Replicas[1];
         var reasons = new List<RejectReason>();
         for (var i = 0; i < 60; i++)
@@ -228,7 +260,8 @@ public sealed class SessionKeyTests
             reasons.Add(replica.Receive(sink.Envelopes[1]));
         }
 
-        Assert.Equal(20, reasons.Count(static reason => reason == RejectReason.None)); // a burst may be five times the rate
+        // A burst may be five times the rate.
+        Assert.Equal(20, reasons.Count(static reason => reason == RejectReason.None));
         Assert.Equal(40, reasons.Count(static reason => reason == RejectReason.TooManySessionKeys));
         Assert.InRange(replica.Sessions.Clients, 1, 8);
     }
@@ -258,10 +291,18 @@ public sealed class SessionKeyTests
     {
         using var cluster = new MacCluster();
         using var keyPair = KeyPair.Create();
-        using var secret = System.Security.Cryptography.ECDiffieHellman.Create(System.Security.Cryptography.ECCurve.NamedCurves.nistP256);
+        using var secret = System.Security.Cryptography.ECDiffieHellman.Create(
+            System.Security.Cryptography.ECCurve.NamedCurves.nistP256
+        );
         var own = new OwnSessionKey(7, secret, madeAt: 0);
         var party = SessionParty.Of(new ReplicaId(1));
-        var pair = new PairKeys(cluster.Membership.Id, SessionParty.Of(new ReplicaId(0)), own, party, new(9, keyPair.PublicKey, []));
+        var pair = new PairKeys(
+            cluster.Membership.Id,
+            SessionParty.Of(new ReplicaId(0)),
+            own,
+            party,
+            new(9, keyPair.PublicKey, [])
+        );
         own.Keep(party, 9, pair);
         Assert.True(pair.Sending.Bytes.ContainsAnyExcept((byte)0));
         Assert.True(pair.Receiving.Bytes.ContainsAnyExcept((byte)0));
@@ -276,14 +317,23 @@ public sealed class SessionKeyTests
 
         Assert.False(pair.Sending.Bytes.ContainsAnyExcept((byte)0));
         Assert.False(pair.Receiving.Bytes.ContainsAnyExcept((byte)0));
-        Assert.Equal($"session keys of r0, epoch {cluster.Replicas[0].Sessions.Epoch}", cluster.Replicas[0].Sessions.ToString());
+        Assert.Equal(
+            $"session keys of r0, epoch {cluster.Replicas[0].Sessions.Epoch}",
+            cluster.Replicas[0].Sessions.ToString()
+        );
     }
 
     [Fact]
     public void A_session_key_that_is_not_on_the_curve_is_refused()
     {
         using var cluster = new MacCluster();
-        var envelope = Announce(cluster, sender: 0, key: 0, epoch: 5_000_000_000_000_000, point: new(new byte[PublicKey.Bytes]));
+        var envelope = Announce(
+            cluster,
+            sender: 0,
+            key: 0,
+            epoch: 5_000_000_000_000_000,
+            point: new(new byte[PublicKey.Bytes])
+        );
 
         Assert.Equal(RejectReason.BadKey, cluster.Replicas[1].Receive(envelope));
     }
@@ -296,7 +346,10 @@ public sealed class SessionKeyTests
     {
         using var cluster = new MacCluster();
 
-        Assert.Equal(RejectReason.Malformed, cluster.Replicas[1].Receive(Announce(cluster, sender: 0, key: 0, epoch, asks: asks)));
+        Assert.Equal(
+            RejectReason.Malformed,
+            cluster.Replicas[1].Receive(Announce(cluster, sender: 0, key: 0, epoch, asks: asks))
+        );
     }
 
     [Fact]
@@ -305,26 +358,50 @@ public sealed class SessionKeyTests
         using var cluster = new MacCluster();
         var opener = cluster.Keys.Opener();
 
-        Assert.Equal(RejectReason.WrongMode, opener.TryOpen(Announce(cluster, sender: 0, key: 0, epoch: 1), new List<Input>()));
-        Assert.Equal(RejectReason.WrongMode, opener.TryOpen(cluster.Seal(0, 1, MacCluster.StatusOf(0)), new List<Input>()));
-        Assert.Equal(RejectReason.WrongMode, opener.TryOpen(cluster.Client.Client.SealRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope, new List<Input>()));
-        Assert.Equal(RejectReason.WrongMode, opener.TryOpenOfClient(Announce(cluster, sender: 0, key: 0, epoch: 1), out _, out _));
+        Assert.Equal(
+            RejectReason.WrongMode,
+            opener.TryOpen(Announce(cluster, sender: 0, key: 0, epoch: 1), new List<Input>())
+        );
+        Assert.Equal(
+            RejectReason.WrongMode,
+            opener.TryOpen(cluster.Seal(0, 1, MacCluster.StatusOf(0)), new List<Input>())
+        );
+        Assert.Equal(
+            RejectReason.WrongMode,
+            opener.TryOpen(
+                cluster.Client.Client.SealRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope,
+                new List<Input>()
+            )
+        );
+        Assert.Equal(
+            RejectReason.WrongMode,
+            opener.TryOpenOfClient(Announce(cluster, sender: 0, key: 0, epoch: 1), out _, out _)
+        );
     }
 
     private static EnvelopeFrame Frame(ReadOnlyMemory<byte> envelope) => Forge.Frame(envelope.ToArray());
 
-    private static byte[] Announce(MacCluster cluster, int sender, int key, long epoch, PublicKey? point = null, byte asks = 0)
+    private static byte[] Announce(
+        MacCluster cluster,
+        int sender,
+        int key,
+        long epoch,
+        PublicKey? point = null,
+        byte asks = 0
+    )
     {
         using var pair = KeyPair.Create();
-        var body = Forge.Body((ref WireWriter writer) =>
-        {
-            Span<byte> bytes = stackalloc byte[PublicKey.Bytes];
-            (point ?? pair.PublicKey).CopyTo(bytes);
-            writer.WriteInt64(epoch);
-            writer.WriteBytes(bytes);
-            writer.WriteIdentifier(default);
-            writer.WriteByte(asks);
-        });
+        var body = Forge.Body(
+            (ref WireWriter writer) =>
+            {
+                Span<byte> bytes = stackalloc byte[PublicKey.Bytes];
+                (point ?? pair.PublicKey).CopyTo(bytes);
+                writer.WriteInt64(epoch);
+                writer.WriteBytes(bytes);
+                writer.WriteIdentifier(default);
+                writer.WriteByte(asks);
+            }
+        );
         return Forge.ByReplica(cluster.Keys, MessageKind.SessionKey, body, new(sender), cluster.Keys.Keys[key]);
     }
 
@@ -332,8 +409,10 @@ public sealed class SessionKeyTests
     {
         public List<byte[]> Envelopes { get; } = [];
 
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => Envelopes.Add(envelope.ToArray());
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+            Envelopes.Add(envelope.ToArray());
 
-        public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) => throw new InvalidOperationException("A client says nothing to clients.");
+        public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>
+            throw new InvalidOperationException("A client says nothing to clients.");
     }
 }

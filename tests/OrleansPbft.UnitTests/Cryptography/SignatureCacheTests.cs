@@ -62,8 +62,14 @@ public sealed class SignatureCacheTests : IDisposable
     {
         var verifier = new SignatureVerifier(new());
 
-        Assert.Equal(RejectReason.BadSignature, verifier.Verify(Digest.Of("a"u8), _cluster.Keys[0].PublicKey, Signature(1)));
-        Assert.Equal(RejectReason.BadSignature, verifier.Verify(Digest.Of("a"u8), _cluster.Keys[0].PublicKey, new byte[64]));
+        Assert.Equal(
+            RejectReason.BadSignature,
+            verifier.Verify(Digest.Of("a"u8), _cluster.Keys[0].PublicKey, Signature(1))
+        );
+        Assert.Equal(
+            RejectReason.BadSignature,
+            verifier.Verify(Digest.Of("a"u8), _cluster.Keys[0].PublicKey, new byte[64])
+        );
         Assert.Equal(RejectReason.BadKey, verifier.Verify(Digest.Of("a"u8), default, Signature(1)));
 
         Assert.Equal(0, verifier.Signatures.Count);
@@ -73,7 +79,7 @@ public sealed class SignatureCacheTests : IDisposable
     [Fact]
     public void A_verifier_keeps_a_limited_number_of_keys()
     {
-        var verifier = new SignatureVerifier(new(), keysMax: 8);
+        var verifier = new SignatureVerifier(new(), maxKeys: 8);
         var signature = new byte[64];
 
         for (var secret = 1; secret <= 40; secret++)
@@ -87,13 +93,14 @@ public sealed class SignatureCacheTests : IDisposable
 
         using var first = KeyOf(1);
         first.Sign(Digest.Of("b"u8), signature);
-        Assert.Equal(RejectReason.None, verifier.Verify(Digest.Of("b"u8), first.PublicKey, signature)); // the key was forgotten and is imported again
+        // The key was forgotten and is imported again.
+        Assert.Equal(RejectReason.None, verifier.Verify(Digest.Of("b"u8), first.PublicKey, signature));
     }
 
     [Fact]
     public void Threads_can_share_a_verifier_while_its_keys_are_replaced()
     {
-        var verifier = new SignatureVerifier(new(capacity: 64), keysMax: 4);
+        var verifier = new SignatureVerifier(new(capacity: 64), maxKeys: 4);
         var keys = Enumerable.Range(1, 8).Select(KeyOf).ToArray();
         var wrong = 0;
 
@@ -103,14 +110,17 @@ public sealed class SignatureCacheTests : IDisposable
             var hash = Digest.Of(BitConverter.GetBytes(i / 4));
             var key = keys[i % 8];
             key.Sign(hash, signature);
-            if (verifier.Verify(hash, key.PublicKey, signature) != RejectReason.None) Interlocked.Increment(ref wrong);
-            if (verifier.Verify(hash, keys[(i + 1) % 8].PublicKey, signature) != RejectReason.BadSignature) Interlocked.Increment(ref wrong);
+            if (verifier.Verify(hash, key.PublicKey, signature) != RejectReason.None)
+                Interlocked.Increment(ref wrong);
+            if (verifier.Verify(hash, keys[(i + 1) % 8].PublicKey, signature) != RejectReason.BadSignature)
+                Interlocked.Increment(ref wrong);
         });
 
         Assert.Equal(0, wrong);
         Assert.True(verifier.KeyCount <= 4);
         Assert.True(verifier.Signatures.Count <= 64);
-        foreach (var key in keys) key.Dispose();
+        foreach (var key in keys)
+            key.Dispose();
     }
 
     [Fact]
@@ -119,7 +129,8 @@ public sealed class SignatureCacheTests : IDisposable
         var dropped = new List<string>();
         var map = new GenerationalMap<int, string>(4, dropped.Add);
 
-        for (var i = 0; i < 6; i++) map.Set(i, $"v{i}");
+        for (var i = 0; i < 6; i++)
+            map.Set(i, $"v{i}");
         map.Set(5, "new");
 
         Assert.Equal(["v0", "v1", "v5"], dropped);

@@ -3,7 +3,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Four replicas whose secrets are 1, 2, 3 ..., and a client. These are the keys of docs/reference/wire-format.md.</summary>
+/// <summary>
+/// Four replicas whose secrets are 1, 2, 3 ..., and a client. These are the keys of docs/reference/wire-format.md.
+/// </summary>
 internal sealed class TestCluster : IDisposable
 {
     public const int ClientSecret = 101;
@@ -20,15 +22,16 @@ internal sealed class TestCluster : IDisposable
         Client = new(Membership.Id, ClientKey, Limits);
     }
 
-    public static ProtocolOptions Options { get; } = new()
-    {
-        Cluster = new(4),
-        BatchMax = 8,
-        BatchBytesMax = 8192,
-        OperationsMax = 16,
-        RequestBytesMax = 4096,
-        ResultBytesMax = 2048,
-    };
+    public static ProtocolOptions Options { get; } =
+        new()
+        {
+            Cluster = new(4),
+            MaxBatchSize = 8,
+            MaxBatchBytes = 8192,
+            MaxOperationsPerRequest = 16,
+            MaxRequestBytes = 4096,
+            MaxResultBytes = 2048,
+        };
 
     public static WireLimits Limits { get; } = new(Options);
 
@@ -48,27 +51,40 @@ internal sealed class TestCluster : IDisposable
     }
 
     /// <summary>An opener with an empty cache, so that every signature is really verified.</summary>
-    public EnvelopeOpener Opener(ClientAccess? access = null) => new(Membership, Options, new SignatureVerifier(new()), access);
+    public EnvelopeOpener Opener(ClientAccess? access = null) =>
+        new(Membership, Options, new SignatureVerifier(new()), access);
 
-    public ReplicaSealer Sealer(ReplicaId replica, int? key = null) => new(Membership.Id, replica, Keys[key ?? replica.Index]);
+    public ReplicaSealer Sealer(ReplicaId replica, int? key = null) =>
+        new(Membership.Id, replica, Keys[key ?? replica.Index]);
 
     public Request Request(long number = 3, params string[] operations) =>
-        Client.SealRequest(OpenSession, number, [.. (operations.Length == 0 ? ["put a 1", ""] : operations).Select(Bytes)]);
+        Client.SealRequest(
+            OpenSession,
+            number,
+            [.. (operations.Length == 0 ? ["put a 1", ""] : operations).Select(Bytes)]
+        );
 
     public static PrePrepare Proposal(params Request[] requests) =>
         new(new(0), new(5), BatchEncoding.Encode(new(1_700_000_000_000_000), [.. requests]), R0);
 
     public Reply Reply(long number = 3, int results = 9, ReplicaId sender = default, long keyEpoch = 0) =>
-        new(new(2), new(Client.Client, OpenSession, number), new(5), ReplyStatus.Executed, new byte[results], sender) { KeyEpoch = keyEpoch };
+        new(new(2), new(Client.Client, OpenSession, number), new(5), ReplyStatus.Executed, new byte[results], sender)
+        {
+            KeyEpoch = keyEpoch,
+        };
 
     public ReadReply ReadReply(long number = 3, int results = 9, ReplicaId sender = default, long keyEpoch = 0) =>
-        new(new(2), Client.Client, number, new(5), new(6), ReadStatus.Answered, new byte[results], sender) { KeyEpoch = keyEpoch };
+        new(new(2), Client.Client, number, new(5), new(6), ReadStatus.Answered, new byte[results], sender)
+        {
+            KeyEpoch = keyEpoch,
+        };
 
     public static ReadOnlyMemory<byte> Bytes(string text) => System.Text.Encoding.UTF8.GetBytes(text);
 
     public void Dispose()
     {
-        foreach (var key in Keys) key.Dispose();
+        foreach (var key in Keys)
+            key.Dispose();
         ClientKey.Dispose();
     }
 }

@@ -33,13 +33,20 @@ public sealed class WireFormatVectorTests : IDisposable
     [Fact]
     public void Every_message_kind_and_seal_type_has_a_test_vector()
     {
-        var frames = Blocks("vector").Concat(Blocks("mac-vector")).Where(vector => vector.ContainsKey("opens as"))
-            .Select(vector => Forge.Frame(Convert.FromHexString(vector["envelope"]))).ToArray();
+        var frames = Blocks("vector")
+            .Concat(Blocks("mac-vector"))
+            .Where(vector => vector.ContainsKey("opens as"))
+            .Select(vector => Forge.Frame(Convert.FromHexString(vector["envelope"])))
+            .ToArray();
 
         Assert.Equal(
             Enum.GetValues<MessageKind>().Where(kind => kind != MessageKind.None),
-            frames.Select(frame => frame.Kind).Distinct().Order());
-        Assert.Equal([SealType.Signature, SealType.BatchSignature, SealType.Mac, SealType.SignatureAndMacs], frames.Select(frame => frame.SealType).Distinct().Order());
+            frames.Select(frame => frame.Kind).Distinct().Order()
+        );
+        Assert.Equal(
+            [SealType.Signature, SealType.BatchSignature, SealType.Mac, SealType.SignatureAndMacs],
+            frames.Select(frame => frame.SealType).Distinct().Order()
+        );
         Assert.Equal(12, Blocks("vector").Count(vector => vector.ContainsKey("rejected as")));
     }
 
@@ -48,7 +55,8 @@ public sealed class WireFormatVectorTests : IDisposable
     {
         var values = Assert.Single(Blocks("values"));
 
-        for (var i = 0; i < 4; i++) Assert.Equal(values[$"replica {i}"], _cluster.Membership.Replicas[i].ToString());
+        for (var i = 0; i < 4; i++)
+            Assert.Equal(values[$"replica {i}"], _cluster.Membership.Replicas[i].ToString());
         Assert.Equal(values["client"], _cluster.ClientKey.PublicKey.ToString());
         Assert.Equal(values["cluster id"], _cluster.Membership.Id.ToString());
         Assert.Equal(values["client id"], _cluster.Client.Client.ToString());
@@ -84,19 +92,26 @@ public sealed class WireFormatVectorTests : IDisposable
         var root = MerkleTree.RootOf(leaf, frame.LeafIndex, frame.LeafCount, frame.Path.Span);
         Assert.Equal(vector["leaf hash"], leaf.ToHex());
         Assert.Equal(vector["root"], root.ToHex());
-        Assert.Equal(vector["signing hash"], SigningHash.OfBatch(frame.Cluster, frame.Replica, frame.LeafCount, root).ToHex());
+        Assert.Equal(
+            vector["signing hash"],
+            SigningHash.OfBatch(frame.Cluster, frame.Replica, frame.LeafCount, root).ToHex()
+        );
     }
 
-    /// <summary>The fenced blocks of one language: lines "name: value", and after "envelope:" only hexadecimal.</summary>
+    /// <summary>
+    /// The fenced blocks of one language: lines "name: value", and after "envelope:" only hexadecimal.
+    /// </summary>
     internal static IEnumerable<Dictionary<string, string>> Blocks(string language)
     {
         for (var i = 0; i < Page.Length; i++)
         {
-            if (Page[i] != $"```{language}") continue;
+            if (Page[i] != $"```{language}")
+                continue;
             var block = new Dictionary<string, string>();
             for (i++; Page[i] != "```"; i++)
             {
-                if (Page[i].StartsWith(' ')) block["envelope"] += Page[i].Trim();
+                if (Page[i].StartsWith(' '))
+                    block["envelope"] += Page[i].Trim();
                 else
                 {
                     var colon = Page[i].IndexOf(": ", StringComparison.Ordinal);
@@ -113,7 +128,8 @@ public sealed class WireFormatVectorTests : IDisposable
         var directory = new DirectoryInfo(AppContext.BaseDirectory);
         while (!File.Exists(Path.Combine(directory.FullName, "OrleansPbft.sln")))
         {
-            directory = directory.Parent ?? throw new InvalidOperationException("The tests run outside the repository.");
+            directory = directory.Parent
+                ?? throw new InvalidOperationException("The tests run outside the repository.");
         }
 
         return Path.Combine(directory.FullName, "docs", "reference", "wire-format.md");

@@ -3,7 +3,9 @@ using OrleansPbft.Faults.Tests.Support;
 
 namespace OrleansPbft.Faults.Tests;
 
-/// <summary>How each mode changes what the correct machine inside wants to send. Replica 1 is a backup of four.</summary>
+/// <summary>
+/// How each mode changes what the correct machine inside wants to send. Replica 1 is a backup of four.
+/// </summary>
 public sealed class BehaviourTests
 {
     private static readonly int[] Peers = [0, 2, 3];
@@ -15,10 +17,14 @@ public sealed class BehaviourTests
         replica.WithFirstBatch();
         var proposal = replica.Execute(2, replica.Put(1, "a"));
 
-        Assert.All(Peers, peer => Assert.Equal(
-            [1L, 2L], replica.VotesTo(peer, VotePhase.Commit).Select(static vote => vote.Sequence.Value)));
+        Assert.All(Peers, peer =>
+            Assert.Equal([1L, 2L], replica.VotesTo(peer, VotePhase.Commit).Select(static vote => vote.Sequence.Value))
+        );
         Assert.All(Peers, peer => Assert.Equal(proposal.Digest, replica.VotesTo(peer, VotePhase.Prepare)[1].Digest));
-        Assert.Equal(replica.Meant.Select(static reply => reply.Results.ToArray()), replica.Replies().Select(static reply => reply.Results.ToArray()));
+        Assert.Equal(
+            replica.Meant.Select(static reply => reply.Results.ToArray()),
+            replica.Replies().Select(static reply => reply.Results.ToArray())
+        );
         Assert.Equal(0, replica.Behaviour.Acts);
         Assert.Equal(0, replica.CountRefused());
     }
@@ -43,18 +49,29 @@ public sealed class BehaviourTests
     public void A_stuck_replica_repeats_its_first_vote_and_its_first_result_forever()
     {
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Stuck)).WithFirstBatch();
-        for (var number = 1; number <= 3; number++) replica.Execute(1 + number, replica.Put(number, $"{number}"));
+        for (var number = 1; number <= 3; number++)
+            replica.Execute(1 + number, replica.Put(number, $"{number}"));
 
         foreach (var peer in Peers)
         {
-            Assert.Equal([1L, 1L, 1L, 1L], replica.VotesTo(peer, VotePhase.Prepare).Select(static vote => vote.Sequence.Value));
-            Assert.Equal([1L, 1L, 1L, 1L], replica.VotesTo(peer, VotePhase.Commit).Select(static vote => vote.Sequence.Value));
-            Assert.Equal([1L, 1L, 1L, 1L], replica.CheckpointsTo(peer).Select(static checkpoint => checkpoint.Sequence.Value));
+            Assert.Equal(
+                [1L, 1L, 1L, 1L],
+                replica.VotesTo(peer, VotePhase.Prepare).Select(static vote => vote.Sequence.Value)
+            );
+            Assert.Equal(
+                [1L, 1L, 1L, 1L],
+                replica.VotesTo(peer, VotePhase.Commit).Select(static vote => vote.Sequence.Value)
+            );
+            Assert.Equal(
+                [1L, 1L, 1L, 1L],
+                replica.CheckpointsTo(peer).Select(static checkpoint => checkpoint.Sequence.Value)
+            );
         }
 
         var replies = replica.Replies()[1..];
         Assert.Equal([1L, 2L, 3L], replies.Select(static reply => reply.Request.Number)); // it answers each request,
-        Assert.All(replies, reply => Assert.Equal(replica.Meant[0].Results.ToArray(), reply.Results.ToArray())); // but always with its first result
+        // But always with its first result.
+        Assert.All(replies, reply => Assert.Equal(replica.Meant[0].Results.ToArray(), reply.Results.ToArray()));
         Assert.NotEqual(replica.Meant[0].Results.ToArray(), replica.Meant[1].Results.ToArray());
     }
 
@@ -75,7 +92,9 @@ public sealed class BehaviourTests
         {
             Assert.Equal(proposals, replica.VotesTo(peer, VotePhase.Commit)[1..].Select(static vote => vote.Digest));
             Assert.Equal(correct.CheckpointsTo(peer).Length, replica.CheckpointsTo(peer).Length);
-            Assert.All(replica.CheckpointsTo(peer).Zip(correct.CheckpointsTo(peer)), static pair => Assert.NotEqual(pair.Second.Digest, pair.First.Digest));
+            Assert.All(replica.CheckpointsTo(peer).Zip(correct.CheckpointsTo(peer)), static pair =>
+                Assert.NotEqual(pair.Second.Digest, pair.First.Digest)
+            );
         }
 
         Assert.Equal(replica.Meant.Count, replica.Answered.Count);
@@ -88,21 +107,32 @@ public sealed class BehaviourTests
     {
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Lie)).WithFirstBatch();
         var truths = new List<Digest>();
-        for (var number = 1; number <= 6; number++) truths.Add(replica.Execute(1 + number, replica.Put(number, "a")).Digest);
+        for (var number = 1; number <= 6; number++)
+            truths.Add(replica.Execute(1 + number, replica.Put(number, "a")).Digest);
 
-        var told = Peers.Select(peer => replica.VotesTo(peer, VotePhase.Commit).Where(static vote => vote.Sequence.Value > 1)
-            .GroupBy(static vote => vote.Sequence)
-            .Select(votes => votes.Select(static vote => vote.Digest).ToHashSet()).ToArray()).ToArray();
+        var told = Peers
+            .Select(peer =>
+                replica
+                    .VotesTo(peer, VotePhase.Commit)
+                    .Where(static vote => vote.Sequence.Value > 1)
+                    .GroupBy(static vote => vote.Sequence)
+                    .Select(votes => votes.Select(static vote => vote.Digest).ToHashSet())
+                    .ToArray()
+            )
+            .ToArray();
         for (var i = 0; i < truths.Count; i++)
         {
             var lies = told.SelectMany(peer => peer[i]).Where(digest => digest != truths[i]).ToArray();
-            Assert.Equal(2, lies.Distinct().Count()); // it lies to two of the three peers, with a different lie for each
+            // It lies to two of the three peers, with a different lie for each.
+            Assert.Equal(2, lies.Distinct().Count());
             Assert.Equal(2, told.Count(peer => peer[i].Contains(truths[i])));
             Assert.Single(told, peer => peer[i].Count == 2); // one of them gets both the lie and the truth
         }
 
         Assert.All(replica.Meant.Zip(replica.Replies()), static pair => Assert.False(IsSame(pair.First, pair.Second)));
-        Assert.Contains(Peers, peer => replica.CheckpointsTo(peer).GroupBy(static c => c.Sequence).Any(static group => group.Count() > 1));
+        Assert.Contains(Peers, peer =>
+            replica.CheckpointsTo(peer).GroupBy(static c => c.Sequence).Any(static group => group.Count() > 1)
+        );
     }
 
     [Fact]
@@ -110,22 +140,39 @@ public sealed class BehaviourTests
     {
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Lie), self: 3).WithFirstBatch();
         var digest = replica.Execute(2, replica.Put(1, "a")).Digest;
-        foreach (var sender in (int[])[1, 2]) replica.Step(Input.Of(new Suspect(new(0), new(sender)) { IsFinal = true }));
+        foreach (var sender in (int[])[1, 2])
+            replica.Step(Input.Of(new Suspect(new(0), new(sender)) { IsFinal = true }));
 
-        var told = new[] { 0, 1, 2 }.Select(peer => replica.ViewChangesTo(peer)).ToArray(); // each can be opened, because it is well formed
-        var truths = told.SelectMany(static all => all).Where(viewChange => viewChange.PreparedAt(new(2))?.Digest == digest).ToArray();
+        // Each can be opened, because it is well formed.
+        var told = new[] { 0, 1, 2 }.Select(peer => replica.ViewChangesTo(peer)).ToArray();
+        var truths = told.SelectMany(static all => all)
+            .Where(viewChange => viewChange.PreparedAt(new(2))?.Digest == digest)
+            .ToArray();
         Assert.Equal(2, truths.Length);
         Assert.Single(told, static all => all.Length == 2);
         var lies = told.SelectMany(static all => all).Except(truths).ToArray();
         Assert.Equal(2, lies.Length);
-        Assert.Equal(3, told.SelectMany(static all => all).Select(static v => string.Join(',', v.Prepared.Concat(v.PrePrepared))).Distinct().Count());
+        Assert.Equal(
+            3,
+            told.SelectMany(static all => all)
+                .Select(static v => string.Join(',', v.Prepared.Concat(v.PrePrepared)))
+                .Distinct()
+                .Count()
+        );
     }
 
     [Fact]
     public void A_lying_replica_tells_different_clients_different_results()
     {
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Lie));
-        replica.Execute(1, [.. new[] { replica.Client, replica.OtherClient }.Select(static client => client.SealRequest(FaultyReplica.Session(1), 1, [new byte[] { 200 }]))]);
+        replica.Execute(
+            1,
+            [
+                .. new[] { replica.Client, replica.OtherClient }.Select(static client =>
+                    client.SealRequest(FaultyReplica.Session(1), 1, [new byte[] { 200 }])
+                ),
+            ]
+        );
 
         var (meant, told) = (replica.Meant, replica.Replies());
         Assert.Equal(meant[0].Results.ToArray(), meant[1].Results.ToArray());
@@ -139,13 +186,19 @@ public sealed class BehaviourTests
     {
         using var replica = new FaultyReplica(Fault.Of(mode)).WithFirstBatch();
         replica.Execute(2, replica.Put(1, "a"));
-        for (var number = 1; number <= 8; number++) replica.Read(number);
+        for (var number = 1; number <= 8; number++)
+            replica.Read(number);
 
         var told = replica.AnsweredToReaders.Select(answer => replica.Open(answer.Bytes)!.Value.ReadReply).ToArray();
         Assert.Equal(8, told.Length);
-        Assert.All(replica.MeantToReaders.Zip(told), static pair => Assert.False(
-            pair.First.Executed == pair.Second.Executed && pair.First.Prepared == pair.Second.Prepared && pair.First.Status == pair.Second.Status
-                && pair.First.Results.Span.SequenceEqual(pair.Second.Results.Span)));
+        Assert.All(replica.MeantToReaders.Zip(told), static pair =>
+            Assert.False(
+                pair.First.Executed == pair.Second.Executed
+                    && pair.First.Prepared == pair.Second.Prepared
+                    && pair.First.Status == pair.Second.Status
+                    && pair.First.Results.Span.SequenceEqual(pair.Second.Results.Span)
+            )
+        );
     }
 
     [Fact]
@@ -180,10 +233,14 @@ public sealed class BehaviourTests
         Assert.Equal(own.Digest, Assert.Single(replica.ProposalsTo(2)).Digest);
         foreach (var peer in (int[])[1, 3])
         {
-            var other = Assert.Single(replica.ProposalsTo(peer)); // a peer can open it, because its requests are authentic
+            // A peer can open it, because its requests are authentic.
+            var other = Assert.Single(replica.ProposalsTo(peer));
             Assert.Equal((own.View, own.Sequence), (other.View, other.Sequence));
             Assert.NotEqual(own.Digest, other.Digest);
-            Assert.Equal(own.Batch.Requests.Select(static request => request.Id), other.Batch.Requests.Select(static request => request.Id));
+            Assert.Equal(
+                own.Batch.Requests.Select(static request => request.Id),
+                other.Batch.Requests.Select(static request => request.Id)
+            );
         }
 
         Assert.Equal(replica.ProposalsTo(1)[0].Digest, replica.ProposalsTo(3)[0].Digest);
@@ -200,7 +257,8 @@ public sealed class BehaviourTests
             replica.Propose(FaultyReplica.Ping(replica.Client));
             var own = replica.ProposalsTo(0)[0];
             replica.Step(Input.Of(own));
-            for (var i = 1; i < 4; i++) replica.Step(Input.Of(new Vote(VotePhase.Prepare, own.View, own.Sequence, own.Digest, new(i))));
+            for (var i = 1; i < 4; i++)
+                replica.Step(Input.Of(new Vote(VotePhase.Prepare, own.View, own.Sequence, own.Digest, new(i))));
 
             Assert.Equal(own.Digest, Assert.Single(replica.VotesTo(2, VotePhase.Commit)).Digest);
             var told = Assert.Single(replica.VotesTo(1, VotePhase.Commit)).Digest;
@@ -230,7 +288,10 @@ public sealed class BehaviourTests
         backup.Step(Input.Of(FaultyReplica.Ping(backup.Client)));
         backup.Step(Input.Of(FaultyReplica.Ping(backup.OtherClient)));
         var relayed = Assert.Single(backup.Sent); // the other client's request
-        Assert.Equal((0, backup.OtherClient.Client), (relayed.To.Index, backup.Open(relayed.Bytes)!.Value.Request.Id.Client));
+        Assert.Equal(
+            (0, backup.OtherClient.Client),
+            (relayed.To.Index, backup.Open(relayed.Bytes)!.Value.Request.Id.Client)
+        );
 
         using var primary = new FaultyReplica(Fault.Censor(censored.Client.Client), self: 0);
         primary.Propose(FaultyReplica.Ping(primary.Client), FaultyReplica.Ping(primary.OtherClient));
@@ -243,13 +304,17 @@ public sealed class BehaviourTests
     public void Messages_forged_in_the_name_of_others_are_always_refused()
     {
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Forge)).WithFirstBatch();
-        for (var number = 1; number <= 6; number++) replica.Execute(1 + number, replica.Put(number, "a"));
+        for (var number = 1; number <= 6; number++)
+            replica.Execute(1 + number, replica.Put(number, "a"));
 
         Assert.True(replica.Behaviour.Acts > 0);
         Assert.Equal(replica.Behaviour.Acts, replica.CountRefused());
         Assert.All(replica.Replies(), static reply => Assert.Equal(1, reply.Sender.Index));
-        Assert.All(Peers, peer => Assert.All(replica.VotesTo(peer, VotePhase.Commit), static vote => Assert.Equal(1, vote.Sender.Index)));
-        Assert.Equal(2 * replica.Meant.Count, replica.Answered.Count); // for each reply of its own, one in another replica's name
+        Assert.All(Peers, peer =>
+            Assert.All(replica.VotesTo(peer, VotePhase.Commit), static vote => Assert.Equal(1, vote.Sender.Index))
+        );
+        // For each reply of its own, one in another replica's name.
+        Assert.Equal(2 * replica.Meant.Count, replica.Answered.Count);
     }
 
     [Fact]
@@ -258,9 +323,12 @@ public sealed class BehaviourTests
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Replay)).WithFirstBatch();
         var foreign = replica.Put(99, "of a client").Envelope;
         replica.Behaviour.OnReceived(foreign);
-        for (var number = 1; number <= 8; number++) replica.Execute(1 + number, replica.Put(number, "a"));
+        for (var number = 1; number <= 8; number++)
+            replica.Execute(1 + number, replica.Put(number, "a"));
 
-        var old = replica.Sent.GroupBy(static envelope => (envelope.To, Convert.ToHexString(envelope.Bytes.Span))).Where(static group => group.Count() > 1);
+        var old = replica
+            .Sent.GroupBy(static envelope => (envelope.To, Convert.ToHexString(envelope.Bytes.Span)))
+            .Where(static group => group.Count() > 1);
         Assert.NotEmpty(old);
         Assert.Contains(replica.Sent, envelope => envelope.Bytes.Span.SequenceEqual(foreign.Span));
         Assert.True(replica.Answered.Count > replica.Meant.Count);
@@ -272,7 +340,8 @@ public sealed class BehaviourTests
     {
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Replay));
         var large = new byte[1 << 20];
-        for (var i = 0; i < 10_000; i++) replica.Behaviour.OnReceived(large);
+        for (var i = 0; i < 10_000; i++)
+            replica.Behaviour.OnReceived(large);
         replica.WithFirstBatch();
 
         Assert.DoesNotContain(replica.Sent, envelope => envelope.Bytes.Length == large.Length);
@@ -284,7 +353,8 @@ public sealed class BehaviourTests
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Corrupt)).WithFirstBatch();
         var request = replica.Put(1, "a");
         var before = request.Envelope.ToArray();
-        for (var i = 0; i < 20; i++) replica.Behaviour.Relay(new(0), request.Envelope, replica.Sent);
+        for (var i = 0; i < 20; i++)
+            replica.Behaviour.Relay(new(0), request.Envelope, replica.Sent);
 
         Assert.Equal(before, request.Envelope.ToArray());
         var damaged = replica.Sent.Count(envelope => replica.Open(envelope.Bytes) is null);
@@ -299,7 +369,8 @@ public sealed class BehaviourTests
     public void A_lossy_replica_drops_messages_at_the_configured_rate(double rate, int min, int max)
     {
         using var replica = new FaultyReplica(Fault.Drop(rate));
-        for (var i = 0; i < 1000; i++) replica.Behaviour.Relay(new(0), new byte[1], replica.Sent);
+        for (var i = 0; i < 1000; i++)
+            replica.Behaviour.Relay(new(0), new byte[1], replica.Sent);
 
         Assert.InRange(1000 - replica.Sent.Count, min, max);
         Assert.Equal(1000 - replica.Sent.Count, replica.Behaviour.Acts);
@@ -314,7 +385,8 @@ public sealed class BehaviourTests
     internal void A_faulty_replica_still_sends_itself_the_truth(FaultMode mode)
     {
         using var replica = new FaultyReplica(Fault.Of(mode), self: 0);
-        for (var number = 1; number <= 3; number++) replica.Propose(replica.Put(number, "a"));
+        for (var number = 1; number <= 3; number++)
+            replica.Propose(replica.Put(number, "a"));
 
         Assert.Equal([1L], replica.ProposalsTo(0).Select(static proposal => proposal.Sequence.Value));
     }
@@ -328,14 +400,18 @@ public sealed class BehaviourTests
         static string[] Told(ulong seed)
         {
             using var replica = new FaultyReplica(Fault.Drop(0.5), seed: seed).WithFirstBatch();
-            for (var number = 1; number <= 5; number++) replica.Execute(1 + number, replica.Put(number, "a"));
-            return [.. replica.Sent.Select(envelope => $"{envelope.To} {replica.Open(envelope.Bytes)!.Value.Kind}")]; // signatures differ from run to run
+            for (var number = 1; number <= 5; number++)
+                replica.Execute(1 + number, replica.Put(number, "a"));
+            // Signatures differ from run to run.
+            return [.. replica.Sent.Select(envelope => $"{envelope.To} {replica.Open(envelope.Bytes)!.Value.Kind}")];
         }
     }
 
     private static bool IsSame(Reply meant, Reply told) =>
-        meant.View == told.View && meant.Sequence == told.Sequence && meant.Status == told.Status
-            && meant.Results.Span.SequenceEqual(told.Results.Span);
+        meant.View == told.View
+        && meant.Sequence == told.Sequence
+        && meant.Status == told.Status
+        && meant.Results.Span.SequenceEqual(told.Results.Span);
 
     private sealed class Correct(BehaviourContext context) : Behaviour(context);
 }

@@ -53,7 +53,10 @@ public sealed class FaultTests
     [InlineData("equivicate", "Did you mean equivocate?")]
     [InlineData("stuk", "Did you mean stuck?")]
     [InlineData("liar", "The modes are silent, stuck, wrong, lie")]
-    [InlineData("nonsense", "The modes are silent, stuck, wrong, lie, equivocate, slow, censor:<client>, forge, replay, corrupt, drop:<rate>, crash.")]
+    [InlineData(
+        "nonsense",
+        "The modes are silent, stuck, wrong, lie, equivocate, slow, censor:<client>, forge, replay, corrupt, drop:<rate>, crash."
+    )]
     [InlineData("", "The modes are")]
     [InlineData(null, "The modes are")]
     [InlineData("none", "The modes are")]

@@ -9,7 +9,10 @@ public sealed class PrngTests
     {
         var random = new Prng(1);
 
-        Assert.Equal([0xB3F2AF6D0FC710C5UL, 0x853B559647364CEAUL, 0x92F89756082A4514UL], new[] { random.Next(), random.Next(), random.Next() });
+        Assert.Equal(
+            [0xB3F2AF6D0FC710C5UL, 0x853B559647364CEAUL, 0x92F89756082A4514UL],
+            new[] { random.Next(), random.Next(), random.Next() }
+        );
     }
 
     [Fact]

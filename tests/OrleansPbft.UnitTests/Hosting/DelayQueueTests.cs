@@ -60,16 +60,18 @@ public sealed class DelayQueueTests : IEnvelopeSink
     [Fact]
     public void Waiting_messages_are_limited_in_number_and_in_bytes()
     {
-        for (var i = 0; i < DelayQueue.CountMax; i++) Assert.True(_queue.TryAdd(new ReplicaId(0), Envelope(1)));
+        for (var i = 0; i < DelayQueue.MaxCount; i++)
+            Assert.True(_queue.TryAdd(new ReplicaId(0), Envelope(1)));
         Assert.False(_queue.TryAdd(new ReplicaId(0), Envelope(1)));
         _time.Advance(Delay);
-        Assert.Equal(DelayQueue.CountMax, _sent.Count);
+        Assert.Equal(DelayQueue.MaxCount, _sent.Count);
 
-        Assert.True(_queue.TryAdd(new ReplicaId(0), new byte[DelayQueue.BytesMax])); // there is room again
+        Assert.True(_queue.TryAdd(new ReplicaId(0), new byte[DelayQueue.MaxBytes])); // there is room again
         Assert.False(_queue.TryAdd(new ReplicaId(0), Envelope(1)));
     }
 
-    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => _sent.Add(envelope.Span[0]);
+    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        _sent.Add(envelope.Span[0]);
 
     void IEnvelopeSink.ToClient(ClientId to, ReadOnlyMemory<byte> envelope) => _sent.Add(envelope.Span[0]);
 

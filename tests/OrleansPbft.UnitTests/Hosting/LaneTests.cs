@@ -33,7 +33,9 @@ public sealed class LaneTests : IDisposable
         Assert.Equal(1, Fill(lane, client: 1, count: 1));
     }
 
-    /// <summary>Clients take turns, and each client's messages stay in order. A client without waiting messages is skipped.</summary>
+    /// <summary>
+    /// Clients take turns, and each client's messages stay in order. A client without waiting messages is skipped.
+    /// </summary>
     [Fact]
     public void Clients_take_turns_in_the_lane()
     {
@@ -42,7 +44,8 @@ public sealed class LaneTests : IDisposable
         Fill(lane, client: 1, count: 2);
 
         var taken = new List<string>();
-        while (lane.TryTake(out var envelope)) taken.Add(Name(envelope));
+        while (lane.TryTake(out var envelope))
+            taken.Add(Name(envelope));
 
         Assert.Equal(["0/1", "1/1", "0/2", "1/2", "0/3", "0/4"], taken);
         Assert.Equal(0, lane.Count);
@@ -54,7 +57,8 @@ public sealed class LaneTests : IDisposable
     public void Bytes_that_are_not_a_request_count_as_one_more_client()
     {
         var lane = new ClientLane(new(100, 1 << 20), new(Options));
-        for (var i = 0; i < 10; i++) Assert.True(lane.TryAdd(new(new byte[i], IncomingEnvelope.FromClients)));
+        for (var i = 0; i < 10; i++)
+            Assert.True(lane.TryAdd(new(new byte[i], IncomingEnvelope.FromClients)));
         Fill(lane, client: 0, count: 1);
 
         Assert.True(lane.TryTake(out _));
@@ -62,7 +66,9 @@ public sealed class LaneTests : IDisposable
         Assert.Equal("0/1", Name(second));
     }
 
-    /// <summary>The messages of a flooding peer are opened at a limited rate, which is higher if the others send more.</summary>
+    /// <summary>
+    /// The messages of a flooding peer are opened at a limited rate, which is higher if the others send more.
+    /// </summary>
     [Theory]
     [InlineData(4, 500)]
     [InlineData(10, 100)]
@@ -92,38 +98,52 @@ public sealed class LaneTests : IDisposable
         }
     }
 
-    /// <summary>A faulty backup could send as much as all requests in the proposals cost. That doubled the work of the one backup that it chose.</summary>
+    /// <summary>
+    /// A faulty backup could send as much as all requests in the proposals cost. That doubled the work of the one
+    /// backup that it chose.
+    /// </summary>
     [Theory]
     [InlineData(1, 1)]
     [InlineData(100, 25)]
     public void A_quarter_of_the_signatures_from_the_primary_count_for_the_others(int verifications, int counted) =>
-        Assert.Equal(counted * PeerLane.Verification, PeerLane.SurchargeOf(bytes: 100, verifications, [], isOfPrimary: true));
+        Assert.Equal(
+            counted * PeerLane.Verification,
+            PeerLane.SurchargeOf(bytes: 100, verifications, [], isOfPrimary: true)
+        );
 
-    /// <summary>A peer pays for the work that it causes. If this replica must verify more for a peer, it opens fewer of its envelopes.</summary>
+    /// <summary>
+    /// A peer pays for the work that it causes. If this replica must verify more for a peer, it opens fewer of its
+    /// envelopes.
+    /// </summary>
     [Fact]
     public void A_peer_that_causes_more_work_has_fewer_messages_opened()
     {
         var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
         var opened = 0;
-        for (; lane.MayOpen(Noon, PeerLane.Verification * opened); opened++) lane.OnOpened(PeerLane.Verification);
+        for (; lane.MayOpen(Noon, PeerLane.Verification * opened); opened++)
+            lane.OnOpened(PeerLane.Verification);
 
         Assert.Equal(1 + (PeerLane.Burst / PeerLane.Verification), opened); // the last one on credit
         Assert.False(lane.MayOpen(Noon.Plus(TimeSpan.FromMilliseconds(1)), PeerLane.Verification * opened));
         Assert.True(lane.MayOpen(Noon.Plus(TimeSpan.FromMilliseconds(2)), PeerLane.Verification * opened));
     }
 
-    /// <summary>Clients can have a peer forward as much as they like. What it says itself is opened all the same.</summary>
+    /// <summary>
+    /// Clients can have a peer forward as much as they like. What it says itself is opened all the same.
+    /// </summary>
     [Fact]
     public void Requests_that_a_peer_forwards_leave_room_for_its_votes()
     {
         var votes = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
         var requests = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4), votes);
         var opened = 0;
-        for (; requests.MayOpen(Noon, opened); opened++) requests.OnOpened(1);
+        for (; requests.MayOpen(Noon, opened); opened++)
+            requests.OnOpened(1);
 
         Assert.Equal((true, false), (requests.IsHeld, votes.IsHeld));
         var before = opened;
-        for (; votes.MayOpen(Noon, opened); opened++) votes.OnOpened(1);
+        for (; votes.MayOpen(Noon, opened); opened++)
+            votes.OnOpened(1);
         Assert.Equal(PeerLane.Reserve - 1, opened - before);
         Assert.Equal(PeerLane.Burst, opened); // together as much as any peer
     }
@@ -140,13 +160,20 @@ public sealed class LaneTests : IDisposable
 
     public void Dispose()
     {
-        foreach (var key in _clients) key.Dispose();
+        foreach (var key in _clients)
+            key.Dispose();
     }
 
-    private int Fill(ClientLane lane, int client, int count) => Enumerable.Range(1, count).Count(i => lane.TryAdd(RequestOf(client, i)));
+    private int Fill(ClientLane lane, int client, int count) =>
+        Enumerable.Range(1, count).Count(i => lane.TryAdd(RequestOf(client, i)));
 
     private IncomingEnvelope RequestOf(int client, long number) =>
-        new(new ClientSealer(new(7), _clients[client], new(Options)).SealRequest(new(1), number, [new byte[1]]).Envelope, IncomingEnvelope.FromClients);
+        new(
+            new ClientSealer(new(7), _clients[client], new(Options))
+                .SealRequest(new(1), number, [new byte[1]])
+                .Envelope,
+            IncomingEnvelope.FromClients
+        );
 
     private string Name(in IncomingEnvelope envelope)
     {

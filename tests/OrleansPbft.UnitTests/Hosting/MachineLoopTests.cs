@@ -7,7 +7,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Hosting.Tests;
 
-/// <summary>What a host does for a machine, here for a leader: when effects are performed, and what the machine is told.</summary>
+/// <summary>
+/// What a host does for a machine, here for a leader: when effects are performed, and what the machine is told.
+/// </summary>
 public sealed class MachineLoopTests
 {
     private readonly ManualTime _time = new();
@@ -22,7 +24,9 @@ public sealed class MachineLoopTests
     {
         _faults = new(new(0), new Nowhere(), _time);
         _loop = new(
-            new(new(0), new() { Cluster = new(4) }), Loops.MakeContext(_watch, new RequestOpener(), _time, _journal, _sent, _faults, _wakeUps.Add));
+            new(new(0), new() { Cluster = new(4) }),
+            Loops.MakeContext(_watch, new RequestOpener(), _time, _journal, _sent, _faults, _wakeUps.Add)
+        );
         Assert.Equal(LoopWait.Input, _loop.Advance());
     }
 
@@ -48,7 +52,13 @@ public sealed class MachineLoopTests
     {
         var pool = new Queue<IThreadPoolWorkItem>();
         var leader = new Leader(new(0), new() { Cluster = new(4) });
-        var loop = new LeaderLoop(leader, Loops.MakeContext(_watch, new RequestOpener(), _time) with { Run = pool.Enqueue });
+        var loop = new LeaderLoop(
+            leader,
+            Loops.MakeContext(_watch, new RequestOpener(), _time) with
+            {
+                Run = pool.Enqueue,
+            }
+        );
         var request = new Request(new(new(1), new(1), 1), [], new byte[1]);
         var leads = new LeaderUpdate(View.Initial, true, new(1), default, default);
 
@@ -56,10 +66,14 @@ public sealed class MachineLoopTests
         loop.Update(leads with { NextSequence = new(100_000) }); // beyond the window, so requests wait
         loop.Deliver(new(request.Envelope, 0, Opened: request));
         loop.Update(leads with { Evicted = [request.Id] });
-        while (pool.TryDequeue(out var work)) work.Execute();
+        while (pool.TryDequeue(out var work))
+            work.Execute();
         loop.Advance();
 
-        Assert.Equal((1, 0, 0), (_watch.Steps.Count(static step => step.Input.Kind == InputKind.Request), leader.Queued, leader.Outstanding));
+        Assert.Equal(
+            (1, 0, 0),
+            (_watch.Steps.Count(static step => step.Input.Kind == InputKind.Request), leader.Queued, leader.Outstanding)
+        );
     }
 
     /// <summary>A client sent slow reads, and the primary said nothing until it had answered 64 of them.</summary>
@@ -68,7 +82,8 @@ public sealed class MachineLoopTests
     {
         _watch.Steps.Clear();
         _watch.DuringStep = () => _time.Advance(TimeSpan.FromMilliseconds(10));
-        for (var i = 0; i < 10; i++) _loop.Tick();
+        for (var i = 0; i < 10; i++)
+            _loop.Tick();
 
         Assert.Equal(LoopWait.Turn, _loop.Advance());
 
@@ -113,7 +128,10 @@ public sealed class MachineLoopTests
         Assert.Equal("IOException: The disk is gone.", _loop.Halted);
     }
 
-    /// <summary>If a host's clock is set while it runs, it must propose the new time. Otherwise clients see the old time for as long as it leads.</summary>
+    /// <summary>
+    /// If a host's clock is set while it runs, it must propose the new time. Otherwise clients see the old time for as
+    /// long as it leads.
+    /// </summary>
     [Fact]
     public void The_machine_is_told_when_the_wall_clock_was_set()
     {
@@ -134,7 +152,8 @@ public sealed class MachineLoopTests
     [Fact]
     public void One_drain_takes_a_limited_number_of_inputs()
     {
-        for (var i = 0; i < 100; i++) _loop.Tick();
+        for (var i = 0; i < 100; i++)
+            _loop.Tick();
         _watch.Steps.Clear();
 
         Assert.Equal(LoopWait.Turn, _loop.Advance());
@@ -147,7 +166,8 @@ public sealed class MachineLoopTests
     [Fact]
     public void A_fenced_loop_takes_no_further_input()
     {
-        for (var i = 0; i < 100; i++) _loop.Tick();
+        for (var i = 0; i < 100; i++)
+            _loop.Tick();
         _watch.Steps.Clear();
 
         _loop.Advance(() => _watch.Steps.Count == 3);
@@ -155,7 +175,10 @@ public sealed class MachineLoopTests
         Assert.Equal(3, _watch.Steps.Count);
     }
 
-    /// <summary>A fault may lose messages, but not the inputs of the host itself. These come only once, so a replica would still wait for them after the fault.</summary>
+    /// <summary>
+    /// A fault may lose messages, but not the inputs of the host itself. These come only once, so a replica would still
+    /// wait for them after the fault.
+    /// </summary>
     [Fact]
     public void Injected_faults_never_drop_the_hosts_own_inputs()
     {
@@ -181,7 +204,10 @@ public sealed class MachineLoopTests
         Assert.Same(request, Assert.Single(_watch.Steps).Input.Request);
     }
 
-    /// <summary>The machine asks for a wake-up again after each tick. If the host believed that the old wake-up was still set, it would never tick again.</summary>
+    /// <summary>
+    /// The machine asks for a wake-up again after each tick. If the host believed that the old wake-up was still set,
+    /// it would never tick again.
+    /// </summary>
     [Fact]
     public async Task A_wake_up_is_set_again_after_the_tick()
     {
@@ -200,23 +226,25 @@ public sealed class MachineLoopTests
 
     private void Propose(byte number = 1)
     {
-        if (number == 1) _loop.Update(new(View.Initial, IsPrimary: true, new(1), default, default));
+        if (number == 1)
+            _loop.Update(new(View.Initial, IsPrimary: true, new(1), default, default));
         _loop.Deliver(new(new[] { number }, 0));
     }
 
     private Instant WallNow => new((_time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
 
-    private Instant[] WallClocksTold() => [.. _watch.Steps.Where(static step => step.Input.Kind == InputKind.WallClock).Select(static step => step.Input.WallTime)];
+    private Instant[] WallClocksTold() =>
+        [
+            .. _watch
+                .Steps.Where(static step => step.Input.Kind == InputKind.WallClock)
+                .Select(static step => step.Input.WallTime),
+        ];
 
     private sealed class Nowhere : IEnvelopeSink
     {
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
-        {
-        }
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) { }
 
-        public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope)
-        {
-        }
+        public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) { }
     }
 
     private sealed class Deaf(BehaviourContext context) : Behaviour(context)

@@ -7,11 +7,15 @@ namespace OrleansPbft.Hosting.Tests;
 
 public sealed class OutboundPipelineTests
 {
-    /// <summary>A few large results can take too much memory. So the machine also waits if too many bytes wait for their seals, not only if too many effects do.</summary>
+    /// <summary>
+    /// A few large results can take too much memory. So the machine also waits if too many bytes wait for their seals,
+    /// not only if too many effects do.
+    /// </summary>
     [Fact]
     public void Large_results_that_wait_hold_up_the_machine()
     {
-        var context = Loops.MakeContext(new(), new RequestOpener(), new ManualTime()) with { Run = static _ => { } }; // nothing is sealed
+        // Nothing is sealed.
+        var context = Loops.MakeContext(new(), new RequestOpener(), new ManualTime()) with { Run = static _ => { } };
         var pipeline = new OutboundPipeline(context, static failure => throw failure);
         var answer = LargeAnswer();
 
@@ -23,15 +27,22 @@ public sealed class OutboundPipelineTests
         Assert.False(pipeline.HasRoom);
     }
 
-    /// <summary>A batch can have 64 MiB of results. The backups would hear nothing until all of them were sealed.</summary>
+    /// <summary>
+    /// A batch can have 64 MiB of results. The backups would hear nothing until all of them were sealed.
+    /// </summary>
     [Fact]
     public void A_heartbeat_waits_only_for_a_slice_of_large_results()
     {
         var (pool, sent) = (new Queue<IThreadPoolWorkItem>(), new SentMessages());
-        var context = Loops.MakeContext(new(), new RequestOpener(), new ManualTime()) with { Run = pool.Enqueue, Outgoing = sent };
+        var context = Loops.MakeContext(new(), new RequestOpener(), new ManualTime()) with
+        {
+            Run = pool.Enqueue,
+            Outgoing = sent,
+        };
         var pipeline = new OutboundPipeline(context, static failure => throw failure);
         var reply = new Reply(default, default, default, ReplyStatus.Executed, new byte[1 << 20], default);
-        for (var i = 0; i < 100; i++) pipeline.Add(Effect.Answer(reply));
+        for (var i = 0; i < 100; i++)
+            pipeline.Add(Effect.Answer(reply));
         pipeline.Flush();
         var room = pipeline.WhenRoomAsync();
         pool.Dequeue().Execute();
@@ -41,13 +52,19 @@ public sealed class OutboundPipelineTests
         pool.Dequeue().Execute();
 
         Assert.Equal((1, 8, false), (sent.Messages.Count, sent.Replies, room.IsCompleted));
-        while (pool.TryDequeue(out var work)) work.Execute();
+        while (pool.TryDequeue(out var work))
+            work.Execute();
         Assert.Equal((100, true), (sent.Replies, room.IsCompleted));
     }
 
     private static Effect LargeAnswer()
     {
-        var options = new ProtocolOptions { Cluster = new(1), ResultBytesMax = 40 << 20, SessionReplyBytesMax = 40 << 20 };
+        var options = new ProtocolOptions
+        {
+            Cluster = new(1),
+            MaxResultBytes = 40 << 20,
+            MaxSessionReplyBytes = 40 << 20,
+        };
         var outbox = new Outbox();
         var replica = new Replica(new(0), options, new(options, new(42), new LargeResults()));
         replica.Start(new(1), outbox);
@@ -61,7 +78,8 @@ public sealed class OutboundPipelineTests
 
         public StateTree State { get; } = new();
 
-        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) => Query(operation, result);
+        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
+            Query(operation, result);
 
         public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
         {

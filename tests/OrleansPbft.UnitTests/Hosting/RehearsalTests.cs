@@ -5,5 +5,7 @@ public sealed class RehearsalTests
 {
     [Fact]
     public void All_replicas_execute_a_request_in_the_next_view() =>
-        Assert.All(Rehearsal.Run(), static replica => Assert.Equal((1, 2, 0), (replica.View.Number, replica.LastExecuted.Value, replica.Pending)));
+        Assert.All(Rehearsal.Run(), static replica =>
+            Assert.Equal((1, 2, 0), (replica.View.Number, replica.LastExecuted.Value, replica.Pending))
+        );
 }

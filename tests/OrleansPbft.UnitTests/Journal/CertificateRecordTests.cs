@@ -13,21 +13,38 @@ public sealed class CertificateRecordTests
     {
         using var keys = new Cryptography.Tests.TestCluster();
         var signed = PeerMessages.Certificate(keys);
-        var certificate = new CheckpointCertificate(signed.Id, signed.Checkpoints.SetItem(0, signed.Checkpoints[0] with { Envelope = default }));
+        var certificate = new CheckpointCertificate(
+            signed.Id,
+            signed.Checkpoints.SetItem(0, signed.Checkpoints[0] with { Envelope = default })
+        );
         var viewChange = new ViewChange(new(4), certificate, [], [], new(0));
         var newView = new NewView(new(4), [viewChange], new(certificate.Id, []), new(0));
         var storage = new SimulatedStorage();
-        Open(storage).Journal.Save(
-            new(JournalRecordKind.Certificate, View.Initial, certificate.Sequence, certificate.Digest, new StableCheckpoint(certificate, new(0))),
-            new(JournalRecordKind.ViewLeft, new(4), certificate.Sequence, default, viewChange),
-            new(JournalRecordKind.ViewEntered, new(4), certificate.Sequence, certificate.Digest, newView));
+        Open(storage)
+            .Journal.Save(
+                new(
+                    JournalRecordKind.Certificate,
+                    View.Initial,
+                    certificate.Sequence,
+                    certificate.Digest,
+                    new StableCheckpoint(certificate, new(0))
+                ),
+                new(JournalRecordKind.ViewLeft, new(4), certificate.Sequence, default, viewChange),
+                new(JournalRecordKind.ViewEntered, new(4), certificate.Sequence, certificate.Digest, newView)
+            );
 
         var read = Open(storage.AfterKill()).Records.Select(static one => (IPeerMessage)one.Subject!).ToArray();
 
-        Assert.Equal([MessageKind.StableCheckpoint, MessageKind.ViewChange, MessageKind.NewView], read.Select(static one => one.Kind));
-        Assert.All(read, message => Assert.Equal(RejectReason.None, keys.Opener().TryOpen(keys.Sealer(new(0)).Seal(message), out _)));
+        Assert.Equal(
+            [MessageKind.StableCheckpoint, MessageKind.ViewChange, MessageKind.NewView],
+            read.Select(static one => one.Kind)
+        );
+        Assert.All(read, message =>
+            Assert.Equal(RejectReason.None, keys.Opener().TryOpen(keys.Sealer(new(0)).Seal(message), out _))
+        );
 
-        RecoveredJournal Open(SimulatedStorage disk) => JournalDirectory.Acquire(disk, keys.Membership.Id, new(0), Disk.Options()).Open();
+        RecoveredJournal Open(SimulatedStorage disk) =>
+            JournalDirectory.Acquire(disk, keys.Membership.Id, new(0), Disk.Options()).Open();
     }
 
     [Fact]
@@ -38,17 +55,28 @@ public sealed class CertificateRecordTests
         var certified = records.Single(static one => one.Kind == JournalRecordKind.Certificate);
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1 << 20)).Journal;
-        journal.Save([.. records.Where(static one => one.Kind != JournalRecordKind.StableState), .. Enumerable.Range(0, 200).Select(static _ => Make.Prepared(1))]);
+        journal.Save([
+            .. records.Where(static one => one.Kind != JournalRecordKind.StableState),
+            .. Enumerable.Range(0, 200).Select(static _ => Make.Prepared(1)),
+        ]);
 
         journal.SaveEach([records.Single(static one => one.Kind == JournalRecordKind.StableState), Make.Prepared(1)]);
 
         Assert.DoesNotContain("0000000001.segment", storage.List());
         var read = Disk.Reread(ref storage);
-        Assert.Equal(Make.Describe(certified), Make.Describe(Assert.Single(read, static one => one.Kind == JournalRecordKind.Certificate)));
-        Assert.Equal(cluster.Members[0].Replica.Snapshot(), TestMember.From(0, cluster.Options, read).Replica.Snapshot());
+        Assert.Equal(
+            Make.Describe(certified),
+            Make.Describe(Assert.Single(read, static one => one.Kind == JournalRecordKind.Certificate))
+        );
+        Assert.Equal(
+            cluster.Members[0].Replica.Snapshot(),
+            TestMember.From(0, cluster.Options, read).Replica.Snapshot()
+        );
     }
 
-    /// <summary>A view starts at a checkpoint that the replica has not reached, and a later view at an earlier one.</summary>
+    /// <summary>
+    /// A view starts at a checkpoint that the replica has not reached, and a later view at an earlier one.
+    /// </summary>
     [Fact]
     public void The_window_never_goes_back()
     {
@@ -63,18 +91,32 @@ public sealed class CertificateRecordTests
         Assert.Equal(8, Restart(NewView(view: 2, 4, 4, 4)));
         Assert.Equal(8, Restart());
 
-        var fetched = records.First(static one => one.Sequence.Value == 8 && one.Subject is StateSnapshot) with { Kind = JournalRecordKind.StateFetched };
+        var fetched = records.First(static one => one.Sequence.Value == 8 && one.Subject is StateSnapshot) with
+        {
+            Kind = JournalRecordKind.StateFetched,
+        };
         journal.Save(fetched, Make.Prepared(16, view: 2));
         Assert.Equal(8, Restart());
 
         NewView NewView(int view, params long[] stable)
         {
-            ViewChange[] set = [.. stable.Select((n, i) => (ViewChange)Make.Sealed(new ViewChange(new(view), CertificateOf(i, n), [], [], new(i))))];
-            return (NewView)Make.Sealed(new NewView(new(view), [.. set], ViewChangeDecision.Decide(new(4), set)!, new(view)));
+            ViewChange[] set =
+            [
+                .. stable.Select(
+                    (n, i) => (ViewChange)Make.Sealed(new ViewChange(new(view), CertificateOf(i, n), [], [], new(i)))
+                ),
+            ];
+            return (NewView)
+                Make.Sealed(new NewView(new(view), [.. set], ViewChangeDecision.Decide(new(4), set)!, new(view)));
         }
 
         CheckpointCertificate CertificateOf(int replica, long n) =>
-            cluster.Records[replica].Select(static one => one.Subject).OfType<StableCheckpoint>().Single(one => one.Certificate.Sequence.Value == n).Certificate;
+            cluster
+                .Records[replica]
+                .Select(static one => one.Subject)
+                .OfType<StableCheckpoint>()
+                .Single(one => one.Certificate.Sequence.Value == n)
+                .Certificate;
 
         long Restart(NewView? received = null)
         {
@@ -83,11 +125,13 @@ public sealed class CertificateRecordTests
             journal = recovered.Journal;
             var outbox = new Outbox();
             var replica = new TestMember(3, cluster.Options, [.. recovered.Records], outbox, Make.Noon).Replica;
-            if (received is not null) replica.Step(Make.Noon, received.AsInput(), outbox);
+            if (received is not null)
+                replica.Step(Make.Noon, received.AsInput(), outbox);
             Assert.Equal(received?.View ?? new(2), replica.View);
             foreach (ref readonly var effect in outbox.Effects)
             {
-                if (effect.Kind == EffectKind.Persist) journal.Save(effect.Record);
+                if (effect.Kind == EffectKind.Persist)
+                    journal.Save(effect.Record);
             }
 
             return replica.StableCheckpoint.Value;
@@ -97,7 +141,8 @@ public sealed class CertificateRecordTests
     private static TestCluster Run(int batches)
     {
         var cluster = new TestCluster().Start();
-        for (var i = 1; i <= batches; i++) cluster.Submit(Make.Put(i, $"key {i % 6}"));
+        for (var i = 1; i <= batches; i++)
+            cluster.Submit(Make.Put(i, $"key {i % 6}"));
         return cluster;
     }
 }

@@ -4,15 +4,21 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>The power fails before every single operation of a run with appends, flushes, new segments, snapshots and deletions. A seed decides whether unflushed
-/// data is lost, kept or torn. Afterwards everything confirmed is there, in order, and nothing else, and the journal continues.</summary>
+/// <summary>
+/// The power fails before every single operation of a run with appends, flushes, new segments, snapshots and deletions.
+/// A seed decides whether unflushed data is lost, kept or torn. Afterwards everything confirmed is there, in order, and
+/// nothing else, and the journal continues.
+/// </summary>
 public sealed class CrashTests
 {
     private const int SeedsOfEach = 4;
 
     private static readonly JournalRecord[] Script = Records(requests: 34);
 
-    private static readonly (SequenceNumber Sequence, string Text)[] Described = [.. Script.Select(static one => (one.Sequence, Make.Describe(WithoutState(one))))];
+    private static readonly (SequenceNumber Sequence, string Text)[] Described =
+    [
+        .. Script.Select(static one => (one.Sequence, Make.Describe(WithoutState(one)))),
+    ];
 
     [Theory]
     [Trait("Category", "Long")]
@@ -23,7 +29,8 @@ public sealed class CrashTests
         var whole = new SimulatedStorage();
         Assert.Equal(Script.Length, Run(whole, inlineSnapshotBytes, epoch: 1));
         Assert.DoesNotContain("0000000001.segment", whole.List()); // old segments were deleted,
-        Assert.Single(whole.List(), static name => name.EndsWith(".snapshot", StringComparison.Ordinal)); // and old snapshots too
+        // And old snapshots too.
+        Assert.Single(whole.List(), static name => name.EndsWith(".snapshot", StringComparison.Ordinal));
         Assert.InRange(whole.Operations, 150, 2000);
 
         var (torn, unconfirmed, snapshots) = (0, 0, 0);
@@ -38,15 +45,22 @@ public sealed class CrashTests
                 var recovered = Disk.Open(storage, Disk.Options(seed: 2, inlineSnapshotBytes: inlineSnapshotBytes));
                 JournalRecord[] read = [.. recovered.Records];
                 var length = RequirePrefix(read, confirmed, $"crash at {crashAt}, seed {seed}");
-                if (recovered.Torn is not null) torn++;
-                if (length > confirmed) unconfirmed++;
-                if (read is [{ Subject: StateSnapshot }, ..]) snapshots++;
+                if (recovered.Torn is not null)
+                    torn++;
+                if (length > confirmed)
+                    unconfirmed++;
+                if (read is [{ Subject: StateSnapshot }, ..])
+                    snapshots++;
                 RequireState(read, length);
                 GoOn(storage, recovered.Journal, length, inlineSnapshotBytes);
             }
         }
 
-        Assert.True(torn > 50 && unconfirmed > 5 && snapshots > 200, $"{torn} torn, {unconfirmed} unconfirmed, {snapshots} with a snapshot"); // enough cases of each kind
+        // Enough cases of each kind.
+        Assert.True(
+            torn > 50 && unconfirmed > 5 && snapshots > 200,
+            $"{torn} torn, {unconfirmed} unconfirmed, {snapshots} with a snapshot"
+        );
     }
 
     /// <summary>The machine crashes again while it restarts, any number of times.</summary>
@@ -65,7 +79,12 @@ public sealed class CrashTests
                 try
                 {
                     var read = Disk.Open(storage, Disk.Options(seed: (ulong)openCrashAt)).Records;
-                    confirmed = RequirePrefix([.. read], confirmed, $"crash at {crashAt}, and at {openCrashAt} of the opening"); // records that were read once count as confirmed
+                    // Records that were read once count as confirmed.
+                    confirmed = RequirePrefix(
+                        [.. read],
+                        confirmed,
+                        $"crash at {crashAt}, and at {openCrashAt} of the opening"
+                    );
                     break;
                 }
                 catch (SimulatedCrashException)
@@ -83,7 +102,10 @@ public sealed class CrashTests
         var confirmed = 0;
         try
         {
-            var journal = Disk.Open(storage, Disk.Options(seed: epoch, inlineSnapshotBytes: inlineSnapshotBytes)).Journal;
+            var journal = Disk.Open(
+                storage,
+                Disk.Options(seed: epoch, inlineSnapshotBytes: inlineSnapshotBytes)
+            ).Journal;
             confirmed = Append(journal, from: 0, Script.Length);
         }
         catch (SimulatedCrashException crash) when (crash.Data["confirmed"] is int before)
@@ -106,7 +128,8 @@ public sealed class CrashTests
             for (var i = from; i < to; i++)
             {
                 journal.Append(Script[i]);
-                if (i % 3 != 0 && i % 7 != 0 && i != to - 1) continue;
+                if (i % 3 != 0 && i % 7 != 0 && i != to - 1)
+                    continue;
                 journal.Flush();
                 confirmed = i + 1;
             }
@@ -127,22 +150,42 @@ public sealed class CrashTests
         var confirmed = Append(journal, length, to);
         Assert.Equal(to, confirmed);
         storage = storage.AfterCrash(new((ulong)length));
-        RequirePrefix([.. Disk.Open(storage, Disk.Options(seed: 3, inlineSnapshotBytes: inlineSnapshotBytes)).Records], confirmed, "after it went on");
+        RequirePrefix(
+            [.. Disk.Open(storage, Disk.Options(seed: 3, inlineSnapshotBytes: inlineSnapshotBytes)).Records],
+            confirmed,
+            "after it went on"
+        );
     }
 
-    /// <summary>The records must be a prefix of the script that includes everything confirmed, without the records that the snapshot covers.</summary>
+    /// <summary>
+    /// The records must be a prefix of the script that includes everything confirmed, without the records that the
+    /// snapshot covers.
+    /// </summary>
     private static int RequirePrefix(JournalRecord[] read, int confirmed, string when)
     {
         var snapshot = read is [{ Subject: StateSnapshot state }, ..] ? state.Sequence : SequenceNumber.Zero;
-        var (certified, after) = (read.LastOrDefault(static one => one.Kind == JournalRecordKind.Certificate), read.Skip(snapshot > SequenceNumber.Zero ? 1 : 0));
+        var (certified, after) = (
+            read.LastOrDefault(static one => one.Kind == JournalRecordKind.Certificate),
+            read.Skip(snapshot > SequenceNumber.Zero ? 1 : 0)
+        );
         Assert.True(certified.Sequence >= snapshot, $"{when}: the state at {snapshot} has no certificate.");
-        var described = after.Where(one => one.Kind != JournalRecordKind.Certificate || one.Sequence > snapshot).Described().ToArray();
+        var described = after
+            .Where(one => one.Kind != JournalRecordKind.Certificate || one.Sequence > snapshot)
+            .Described()
+            .ToArray();
         for (var length = Script.Length; length >= confirmed; length--)
         {
-            if (described.SequenceEqual(Described.Take(length).Where(one => one.Sequence > snapshot).Select(static one => one.Text))) return length;
+            if (
+                described.SequenceEqual(
+                    Described.Take(length).Where(one => one.Sequence > snapshot).Select(static one => one.Text)
+                )
+            )
+                return length;
         }
 
-        Assert.Fail($"{when}: {described.Length} records behind {snapshot} are no prefix of the script of at least {confirmed}.");
+        Assert.Fail(
+            $"{when}: {described.Length} records behind {snapshot} are no prefix of the script of at least {confirmed}."
+        );
         return 0;
     }
 
@@ -153,7 +196,8 @@ public sealed class CrashTests
         Assert.Equal(expected.Replica.Snapshot(), actual.Replica.Snapshot());
     }
 
-    private static JournalRecord WithoutState(JournalRecord record) => record.Kind == JournalRecordKind.StableState ? record with { Subject = null } : record;
+    private static JournalRecord WithoutState(JournalRecord record) =>
+        record.Kind == JournalRecordKind.StableState ? record with { Subject = null } : record;
 
     private static ProtocolOptions Options => new TestCluster(replicas: 1).Options;
 
@@ -162,7 +206,8 @@ public sealed class CrashTests
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= requests; i++) cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: i * 97 % 900));
+        for (var i = 1; i <= requests; i++)
+            cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: i * 97 % 900));
         Assert.Equal(requests + 1, cluster.Members[0].Replica.LastExecuted.Value);
         return [.. cluster.Records[0]];
     }

@@ -3,32 +3,53 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>A torn tail is cut off. Damage stops the replica, with a message that names file and offset. Nothing is skipped silently.</summary>
+/// <summary>
+/// A torn tail is cut off. Damage stops the replica, with a message that names file and offset. Nothing is skipped
+/// silently.
+/// </summary>
 public sealed class DamageTests
 {
     private const string First = "0000000001.segment";
     private const string Second = "0000000002.segment";
 
-    /// <summary>The offset of the first record, and the size of a record without a message: its head, view, sequence number and digest.</summary>
+    /// <summary>
+    /// The offset of the first record, and the size of a record without a message: its head, view, sequence number and
+    /// digest.
+    /// </summary>
     private const int HeadBytes = 4096;
     private const int RecordBytes = 40 + 48;
 
-    /// <summary>Flips a bit in every byte of a journal with a snapshot. Either the damage is found, or the records are read as they were written.</summary>
+    /// <summary>
+    /// Flips a bit in every byte of a journal with a snapshot. Either the damage is found, or the records are read as
+    /// they were written.
+    /// </summary>
     [Fact]
     public void A_flipped_bit_anywhere_is_found_or_harmless()
     {
         var storage = WithSnapshot(out var appended);
         var intact = Disk.Open(storage.Copy()).Records.Described().ToList();
         Assert.Contains("StableState", intact[0], StringComparison.Ordinal);
-        var used = new JournalInspector(storage).Inspect().Segments.ToDictionary(static one => one.File, static one => one.UsedBytes);
+        var used = new JournalInspector(storage)
+            .Inspect()
+            .Segments.ToDictionary(static one => one.File, static one => one.UsedBytes);
         var (found, cut, harmless) = (0, 0, 0);
-        foreach (var name in storage.List().Where(static name => name.EndsWith(".segment", StringComparison.Ordinal) || name.EndsWith(".snapshot", StringComparison.Ordinal)))
+        foreach (
+            var name in storage
+                .List()
+                .Where(static name =>
+                    name.EndsWith(".segment", StringComparison.Ordinal)
+                    || name.EndsWith(".snapshot", StringComparison.Ordinal)
+                )
+        )
         {
             var bytes = storage.Contents(name);
             for (var at = 0; at < bytes.Length; at++)
             {
-                if (at > 100 && at < 4090 && at % 50 != 0) continue; // the unused bytes of a head all behave alike
-                if (at > HeadBytes && IsBlank(bytes, at) && at % 50 != 0) continue; // and so do bytes that were never used
+                if (at > 100 && at < 4090 && at % 50 != 0)
+                    continue; // the unused bytes of a head all behave alike
+                // And so do bytes that were never used.
+                if (at > HeadBytes && IsBlank(bytes, at) && at % 50 != 0)
+                    continue;
                 var copy = storage.Copy();
                 copy.Damage(name, Flip(at, bit: at % 8));
                 try
@@ -38,7 +59,8 @@ public sealed class DamageTests
                     Assert.Equal(intact, read); // everything was durable, and the journal knows it
                     if (recovered.Torn is null)
                     {
-                        Assert.True(at >= used[name] && name != used.Keys.Last(), $"{name} at {at}"); // behind the last record of a segment that is not the last
+                        // Behind the last record of a segment that is not the last.
+                        Assert.True(at >= used[name] && name != used.Keys.Last(), $"{name} at {at}");
                         harmless++;
                     }
                     else
@@ -71,7 +93,8 @@ public sealed class DamageTests
         var journal = Disk.Open(storage).Journal;
         journal.Save(Make.Prepared(1));
         storage.CrashAt = storage.Operations + 1; // before the flush
-        foreach (var n in new[] { 2, 3, 4 }) journal.Append(Make.Prepared(n));
+        foreach (var n in new[] { 2, 3, 4 })
+            journal.Append(Make.Prepared(n));
         Assert.Throws<SimulatedCrashException>(journal.Flush);
         storage = storage.AfterKill();
         var bad = HeadBytes + RecordBytes + 40; // behind the first record and its mark
@@ -88,7 +111,10 @@ public sealed class DamageTests
         Assert.Equal(JournalHealth.Sound, new JournalInspector(storage).Inspect().Health);
     }
 
-    /// <summary>The same bytes, but the flush had ended and another one had begun. So the journal knows that the record was durable.</summary>
+    /// <summary>
+    /// The same bytes, but the flush had ended and another one had begun. So the journal knows that the record was
+    /// durable.
+    /// </summary>
     [Fact]
     public void A_damaged_record_that_was_confirmed_is_reported_and_not_cut_off()
     {
@@ -102,8 +128,13 @@ public sealed class DamageTests
         var damage = Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill()));
 
         Assert.Equal((Path.Combine("disk", First), bad), (damage.File, damage.Offset));
-        Assert.Contains($"disk{Path.DirectorySeparatorChar}{First} at byte {bad}", damage.Message, StringComparison.Ordinal);
-        Assert.Contains("fetches the state from the others", damage.Message, StringComparison.Ordinal); // the message says what to do
+        Assert.Contains(
+            $"disk{Path.DirectorySeparatorChar}{First} at byte {bad}",
+            damage.Message,
+            StringComparison.Ordinal
+        );
+        // The message says what to do.
+        Assert.Contains("fetches the state from the others", damage.Message, StringComparison.Ordinal);
     }
 
     /// <summary>This is the very last record. Only the mark behind it shows that it was confirmed.</summary>
@@ -114,10 +145,15 @@ public sealed class DamageTests
         Disk.Open(storage).Journal.Save(Make.Prepared(1), Make.Prepared(2));
         storage.Damage(First, Flip(HeadBytes + RecordBytes + 60, bit: 0));
 
-        Assert.Equal(HeadBytes + RecordBytes, Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill())).Offset);
+        Assert.Equal(
+            HeadBytes + RecordBytes,
+            Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill())).Offset
+        );
     }
 
-    /// <summary>There is always a mark behind the last record, however little room that leaves in its segment.</summary>
+    /// <summary>
+    /// There is always a mark behind the last record, however little room that leaves in its segment.
+    /// </summary>
     [Fact]
     public void The_last_record_of_a_full_segment_is_not_cut_off_when_it_is_damaged()
     {
@@ -130,11 +166,15 @@ public sealed class DamageTests
             segments.Add((int)(8192 - record.Offset - record.Bytes));
             storage.Damage(record.File, Flip((int)record.Offset + 100, bit: 0));
 
-            Assert.Equal(record.Offset, Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill())).Offset);
+            Assert.Equal(
+                record.Offset,
+                Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill())).Offset
+            );
         }
 
         Assert.Contains(40, segments); // exactly enough room for the mark was left,
-        Assert.Contains(segments, static left => left < 40); // and records that would have left less got a larger segment
+        // And records that would have left less got a larger segment.
+        Assert.Contains(segments, static left => left < 40);
     }
 
     [Theory]
@@ -149,7 +189,11 @@ public sealed class DamageTests
         Disk.Open(storage).Journal.Save(Make.Prepared(1), Make.Prepared(2));
         storage.Damage(First, bytes => bytes[..length]);
 
-        Assert.EndsWith(First, Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill())).File, StringComparison.Ordinal);
+        Assert.EndsWith(
+            First,
+            Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill())).File,
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
@@ -160,7 +204,9 @@ public sealed class DamageTests
         var storage = Segments(count: 4);
         storage.Delete(missing);
 
-        var damage = Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill(), Disk.Options(snapshotLogBytes: long.MaxValue)));
+        var damage = Assert.Throws<JournalDamagedException>(() =>
+            Disk.Open(storage.AfterKill(), Disk.Options(snapshotLogBytes: long.MaxValue))
+        );
 
         Assert.EndsWith(missing, damage.File, StringComparison.Ordinal);
     }
@@ -172,23 +218,35 @@ public sealed class DamageTests
         var snapshot = storage.List().Single(static name => name.EndsWith(".snapshot", StringComparison.Ordinal));
         storage.Delete(snapshot);
 
-        Assert.EndsWith(snapshot, Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill())).File, StringComparison.Ordinal);
+        Assert.EndsWith(
+            snapshot,
+            Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill())).File,
+            StringComparison.Ordinal
+        );
     }
 
-    /// <summary>A record in an older segment is damaged. Whatever follows it there, the head of the next segment shows that it was durable.</summary>
+    /// <summary>
+    /// A record in an older segment is damaged. Whatever follows it there, the head of the next segment shows that it
+    /// was durable.
+    /// </summary>
     [Fact]
     public void A_bad_record_before_the_last_segment_is_damage()
     {
         var storage = Segments(count: 3);
         storage.Damage(Second, static bytes => [.. bytes[..5000], .. new byte[bytes.Length - 5000]]);
 
-        var damage = Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill(), Disk.Options(snapshotLogBytes: long.MaxValue)));
+        var damage = Assert.Throws<JournalDamagedException>(() =>
+            Disk.Open(storage.AfterKill(), Disk.Options(snapshotLogBytes: long.MaxValue))
+        );
 
         Assert.EndsWith(Second, damage.File, StringComparison.Ordinal);
         Assert.InRange(damage.Offset, 4900, 5000);
     }
 
-    /// <summary>A client's message contains bytes that look like a record. They are not read as a record, and do not make a torn tail look like damage.</summary>
+    /// <summary>
+    /// A client's message contains bytes that look like a record. They are not read as a record, and do not make a torn
+    /// tail look like damage.
+    /// </summary>
     [Fact]
     public void Journal_bytes_inside_a_message_are_not_read_as_records()
     {
@@ -209,12 +267,18 @@ public sealed class DamageTests
         Assert.Equal(2, recovered.Torn!.Record);
     }
 
-    /// <summary>The record that names the snapshot shows that older segments are not needed. If it is damaged, they seem to be missing. The message must name the damage.</summary>
+    /// <summary>
+    /// The record that names the snapshot shows that older segments are not needed. If it is damaged, they seem to be
+    /// missing. The message must name the damage.
+    /// </summary>
     [Fact]
     public void The_error_names_the_damaged_file_and_not_one_that_only_seems_missing()
     {
         var storage = WithSnapshot(out _, requests: 60);
-        var segments = storage.List().Where(static name => name.EndsWith(".segment", StringComparison.Ordinal)).ToList();
+        var segments = storage
+            .List()
+            .Where(static name => name.EndsWith(".segment", StringComparison.Ordinal))
+            .ToList();
         Assert.DoesNotContain(First, segments);
         var found = 0;
         foreach (var name in segments)
@@ -245,9 +309,15 @@ public sealed class DamageTests
         Disk.Open(storage).Journal.Save(Make.Prepared(1));
         storage = storage.AfterKill();
 
-        Assert.Contains("of r0, and this is r1", Assert.Throws<JournalMismatchException>(() => Disk.Open(storage, replica: 1)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "of r0, and this is r1",
+            Assert.Throws<JournalMismatchException>(() => Disk.Open(storage, replica: 1)).Message,
+            StringComparison.Ordinal
+        );
         storage = storage.AfterKill();
-        var refusal = Assert.Throws<JournalMismatchException>(() => JournalDirectory.Acquire(storage, new(43), new(0), Disk.Options()).Open());
+        var refusal = Assert.Throws<JournalMismatchException>(() =>
+            JournalDirectory.Acquire(storage, new(43), new(0), Disk.Options()).Open()
+        );
         Assert.Contains("of cluster", refusal.Message, StringComparison.Ordinal);
     }
 
@@ -256,16 +326,27 @@ public sealed class DamageTests
     {
         var storage = JournalOfVersion(5);
 
-        Assert.Contains("version 5", Assert.Throws<JournalDamagedException>(() => Disk.Open(storage)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "version 5",
+            Assert.Throws<JournalDamagedException>(() => Disk.Open(storage)).Message,
+            StringComparison.Ordinal
+        );
     }
 
-    /// <summary>ADR 0020: this journal is not damaged. Moving it away at every replica, as after damage, would lose the data of the cluster.</summary>
+    /// <summary>
+    /// ADR 0020: this journal is not damaged. Moving it away at every replica, as after damage, would lose the data of
+    /// the cluster.
+    /// </summary>
     [Fact]
     public void A_journal_of_the_first_format_is_refused_and_the_message_says_what_to_do()
     {
         var storage = JournalOfVersion(1);
 
-        Assert.Contains("copy the data there with a client", Assert.Throws<JournalMismatchException>(() => Disk.Open(storage)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "copy the data there with a client",
+            Assert.Throws<JournalMismatchException>(() => Disk.Open(storage)).Message,
+            StringComparison.Ordinal
+        );
     }
 
     private static SimulatedStorage JournalOfVersion(byte version)
@@ -281,17 +362,23 @@ public sealed class DamageTests
         return storage.AfterKill();
     }
 
-    private static Func<byte[], byte[]> Flip(int at, int bit) => bytes =>
-    {
-        bytes[at] ^= (byte)(1 << bit);
-        return bytes;
-    };
+    private static Func<byte[], byte[]> Flip(int at, int bit) =>
+        bytes =>
+        {
+            bytes[at] ^= (byte)(1 << bit);
+            return bytes;
+        };
 
     private static SimulatedStorage Segments(int count)
     {
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue)).Journal;
-        for (var n = 1; storage.List().Count(static name => name.EndsWith(".segment", StringComparison.Ordinal)) < count; n++) journal.Save(Make.Prepared(n));
+        for (
+            var n = 1;
+            storage.List().Count(static name => name.EndsWith(".segment", StringComparison.Ordinal)) < count;
+            n++
+        )
+            journal.Save(Make.Prepared(n));
         return storage;
     }
 
@@ -300,10 +387,12 @@ public sealed class DamageTests
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= requests; i++) cluster.Submit(Make.Put(i, $"key {i % 3}"));
+        for (var i = 1; i <= requests; i++)
+            cluster.Submit(Make.Put(i, $"key {i % 3}"));
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1 << 20)).Journal;
-        foreach (var record in cluster.Records[0]) journal.Save(record);
+        foreach (var record in cluster.Records[0])
+            journal.Save(record);
         appended = cluster.Records[0].Count;
         return storage;
     }

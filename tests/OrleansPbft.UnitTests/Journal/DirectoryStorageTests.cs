@@ -17,8 +17,9 @@ public sealed class DirectoryStorageTests : IDisposable
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 100; i++) cluster.Submit(Make.Put(i, $"key {i % 20}", valueBytes: 300));
-        var options = new JournalOptions { SegmentBytes = 32 << 10, SnapshotLogBytesMin = 64 << 10 };
+        for (var i = 1; i <= 100; i++)
+            cluster.Submit(Make.Put(i, $"key {i % 20}", valueBytes: 300));
+        var options = new JournalOptions { SegmentBytes = 32 << 10, MinSnapshotLogBytes = 64 << 10 };
         var from = 0;
         for (var start = 1; start <= 3; start++)
         {
@@ -26,13 +27,17 @@ public sealed class DirectoryStorageTests : IDisposable
             var recovered = directory.Open();
             Assert.Equal((start == 1, start), (recovered.IsNew, recovered.Journal.Epoch));
             var actual = TestMember.From(0, cluster.Options, recovered.Records);
-            Assert.Equal(TestMember.From(0, cluster.Options, cluster.Records[0].Take(from)).Replica.Snapshot(), actual.Replica.Snapshot());
+            Assert.Equal(
+                TestMember.From(0, cluster.Options, cluster.Records[0].Take(from)).Replica.Snapshot(),
+                actual.Replica.Snapshot()
+            );
 
             var to = cluster.Records[0].Count * start / 3;
             for (; from < to; from++)
             {
                 recovered.Journal.Append(cluster.Records[0][from]);
-                if (from % 5 == 0) await recovered.Journal.FlushAsync(TestContext.Current.CancellationToken);
+                if (from % 5 == 0)
+                    await recovered.Journal.FlushAsync(TestContext.Current.CancellationToken);
             }
 
             await recovered.Journal.DisposeAsync();
@@ -41,12 +46,17 @@ public sealed class DirectoryStorageTests : IDisposable
         var report = new JournalInspector(Path).Inspect();
         Assert.Equal((JournalHealth.Sound, (string?)null, 3L), (report.Health, report.Problem, report.Epoch));
         Assert.NotNull(report.Snapshot);
-        var others = Directory.EnumerateFiles(Path).Select(System.IO.Path.GetFileName).Where(static name => !name!.Contains('.', StringComparison.Ordinal));
+        var others = Directory
+            .EnumerateFiles(Path)
+            .Select(System.IO.Path.GetFileName)
+            .Where(static name => !name!.Contains('.', StringComparison.Ordinal));
         Assert.Equal(["lock", "owner"], others.Order());
         Assert.Empty(report.Leftovers);
     }
 
-    /// <summary>Linux cannot flush the null device. The base library's own flush does not report that, nor any other failure.</summary>
+    /// <summary>
+    /// Linux cannot flush the null device. The base library's own flush does not report that, nor any other failure.
+    /// </summary>
     [Fact]
     public void A_flush_that_the_operating_system_fails_is_reported()
     {
@@ -65,17 +75,25 @@ public sealed class DirectoryStorageTests : IDisposable
 
         var refusal = Assert.Throws<JournalInUseException>(() => JournalDirectory.Acquire(Path, Make.Cluster, new(0)));
 
-        Assert.Contains($"process {Environment.ProcessId} on {Environment.MachineName}", refusal.Holder, StringComparison.Ordinal);
+        Assert.Contains(
+            $"process {Environment.ProcessId} on {Environment.MachineName}",
+            refusal.Holder,
+            StringComparison.Ordinal
+        );
         Assert.Contains(Path, refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]
     public void Other_users_cannot_read_the_journal_directory()
     {
-        if (OperatingSystem.IsWindows()) return;
+        if (OperatingSystem.IsWindows())
+            return;
         JournalDirectory.Acquire(Path, Make.Cluster, new(0)).Dispose();
 
-        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute, File.GetUnixFileMode(Path));
+        Assert.Equal(
+            UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute,
+            File.GetUnixFileMode(Path)
+        );
     }
 
     [Fact]
@@ -109,14 +127,17 @@ public sealed class DirectoryStorageTests : IDisposable
         storage.Delete("a");
         Assert.Equal(["c"], storage.List());
         Assert.ThrowsAny<IOException>(() => storage.Open("a"));
-        Assert.ThrowsAny<IOException>(() => new DirectoryStorage(System.IO.Path.Combine(Path, "none")).FlushDirectory());
+        Assert.ThrowsAny<IOException>(() =>
+            new DirectoryStorage(System.IO.Path.Combine(Path, "none")).FlushDirectory()
+        );
     }
 
     /// <summary>Uses a device that is always full, if the machine has one.</summary>
     [Fact]
     public void A_full_disk_is_recognized_as_full()
     {
-        if (!File.Exists("/dev/full")) return;
+        if (!File.Exists("/dev/full"))
+            return;
         using var file = new DirectoryStorage("/dev").Create("full");
 
         Assert.Throws<StorageFullException>(() => file.Write(0, [1]));

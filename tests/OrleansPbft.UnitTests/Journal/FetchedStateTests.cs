@@ -4,15 +4,23 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>A replica fetches the state at a certified checkpoint that its records do not lead to. It still remembers its votes above it. No message uses the state before it is saved.</summary>
+/// <summary>
+/// A replica fetches the state at a certified checkpoint that its records do not lead to. It still remembers its votes
+/// above it. No message uses the state before it is saved.
+/// </summary>
 public sealed class FetchedStateTests
 {
     private const int Fetched = 16;
 
-    /// <summary>Records with real states, from a single replica with a checkpoint every four sequence numbers.</summary>
+    /// <summary>
+    /// Records with real states, from a single replica with a checkpoint every four sequence numbers.
+    /// </summary>
     private static readonly JournalRecord[] Solo = RecordsOfSolo(batches: 24);
 
-    /// <summary>Fills several segments: votes; the certificate at n = 4; more votes; the certificate at n = 16, votes above it, and its state; then n = 20 is certified.</summary>
+    /// <summary>
+    /// Fills several segments: votes; the certificate at n = 4; more votes; the certificate at n = 16, votes above it,
+    /// and its state; then n = 20 is certified.
+    /// </summary>
     private static readonly JournalRecord[] Script =
     [
         .. Votes(from: 1, to: 4),
@@ -44,10 +52,17 @@ public sealed class FetchedStateTests
                 JournalRecord[] read = [.. Disk.Open(storage.AfterCrash(new((ulong)crashAt), outcome)).Records];
 
                 var state = read.FirstOrDefault(static one => one.Subject is StateSnapshot);
-                Assert.True(state.Sequence.Value >= kept, $"crash at {crashAt}: n = {kept} was said to be kept, and {state.Sequence} is");
-                Assert.True(state.Sequence <= StableIn(read), $"crash at {crashAt}: the state at {state.Sequence} has no certificate");
+                Assert.True(
+                    state.Sequence.Value >= kept,
+                    $"crash at {crashAt}: n = {kept} was said to be kept, and {state.Sequence} is"
+                );
+                Assert.True(
+                    state.Sequence <= StableIn(read),
+                    $"crash at {crashAt}: the state at {state.Sequence} has no certificate"
+                );
                 RequireVotes(read, confirmed, $"crash at {crashAt}, {outcome}");
-                if (kept == Fetched) withState++;
+                if (kept == Fetched)
+                    withState++;
             }
         }
 
@@ -67,12 +82,24 @@ public sealed class FetchedStateTests
         Assert.Equal([new(Fetched)], kept);
         var read = Disk.Reread(ref storage);
         Assert.Equal(
-            [(JournalRecordKind.StableState, 16), (JournalRecordKind.Certificate, 16), (JournalRecordKind.Prepared, 17)], // it covers the earlier vote
-            read.Select(static one => (one.Kind, one.Sequence.Value)));
-        Assert.Equal(Make.Describe(Fetch(Fetched) with { Kind = JournalRecordKind.StableState }), Make.Describe(read[0]));
+            // It covers the earlier vote.
+            [
+                (JournalRecordKind.StableState, 16),
+                (JournalRecordKind.Certificate, 16),
+                (JournalRecordKind.Prepared, 17),
+            ],
+            read.Select(static one => (one.Kind, one.Sequence.Value))
+        );
+        Assert.Equal(
+            Make.Describe(Fetch(Fetched) with { Kind = JournalRecordKind.StableState }),
+            Make.Describe(read[0])
+        );
     }
 
-    /// <summary>Until a fetched state is saved, the replica may be the only one that has the state at n = 4. So that is deleted only afterwards.</summary>
+    /// <summary>
+    /// Until a fetched state is saved, the replica may be the only one that has the state at n = 4. So that is deleted
+    /// only afterwards.
+    /// </summary>
     [Theory]
     [InlineData(0)] // the state at n = 4 is saved
     [InlineData(long.MaxValue)] // the records lead to it
@@ -81,13 +108,19 @@ public sealed class FetchedStateTests
         JournalRecord[] script =
         [
             .. Solo.Where(static one => one.Sequence.Value <= 6),
-            Certificate(8), Fetch(8), Certificate(12), Fetch(12),
+            Certificate(8),
+            Fetch(8),
+            Certificate(12),
+            Fetch(12),
             .. Solo.Where(static one => one.Sequence.Value is > 12 and < 16),
         ];
         var options = Disk.Options(snapshotLogBytes: snapshotLogBytes);
         var whole = new SimulatedStorage();
         Assert.Equal(15, Append(whole));
-        Assert.Equal(["0000000000000000012.snapshot"], whole.List().Where(static name => name.EndsWith(".snapshot", StringComparison.Ordinal)));
+        Assert.Equal(
+            ["0000000000000000012.snapshot"],
+            whole.List().Where(static name => name.EndsWith(".snapshot", StringComparison.Ordinal))
+        );
         for (var crashAt = 0L; crashAt <= whole.Operations; crashAt++)
         {
             var storage = new SimulatedStorage { CrashAt = crashAt };
@@ -95,7 +128,11 @@ public sealed class FetchedStateTests
 
             var records = Disk.Open(storage.AfterCrash(new((ulong)crashAt), CrashOutcome.Lost), options).Records;
 
-            Assert.InRange(TestMember.From(0, new TestCluster(replicas: 1).Options, records).Replica.LastExecuted.Value, confirmed, 15);
+            Assert.InRange(
+                TestMember.From(0, new TestCluster(replicas: 1).Options, records).Replica.LastExecuted.Value,
+                confirmed,
+                15
+            );
         }
 
         // Returns the last sequence number whose state the journal has confirmed.
@@ -109,7 +146,8 @@ public sealed class FetchedStateTests
                 foreach (var record in script)
                 {
                     journal.Save(record);
-                    if (record.Kind == JournalRecordKind.Committed) confirmed = record.Sequence.Value;
+                    if (record.Kind == JournalRecordKind.Committed)
+                        confirmed = record.Sequence.Value;
                 }
             }
             catch (SimulatedCrashException)
@@ -121,7 +159,10 @@ public sealed class FetchedStateTests
         }
     }
 
-    /// <summary>Without room, voting continues and the replica gets no report. When there is room, it gets the report without any later checkpoint.</summary>
+    /// <summary>
+    /// Without room, voting continues and the replica gets no report. When there is room, it gets the report without
+    /// any later checkpoint.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -131,7 +172,7 @@ public sealed class FetchedStateTests
         var journal = Disk.Open(storage, Disk.Options(segmentBytes: 64 << 10) with { Inline = isInline }).Journal;
         var kept = new TaskCompletionSource<SequenceNumber>(TaskCreationOptions.RunContinuationsAsynchronously);
         journal.OnStateSaved = kept.SetResult;
-        storage.BytesMax = storage.BytesUsed + 100;
+        storage.MaxBytes = storage.BytesUsed + 100;
 
         journal.Append(Fetch(Fetched));
         await journal.FlushAsync(TestContext.Current.CancellationToken);
@@ -139,20 +180,29 @@ public sealed class FetchedStateTests
         await journal.FlushAsync(TestContext.Current.CancellationToken);
         Assert.Equal((false, JournalState.Healthy), (kept.Task.IsCompleted, journal.State));
 
-        storage.BytesMax = long.MaxValue;
+        storage.MaxBytes = long.MaxValue;
         journal.Append(Make.Prepared(18));
         await journal.FlushAsync(TestContext.Current.CancellationToken);
         Assert.Equal(new(Fetched), await kept.Task.WaitAsync(TestContext.Current.CancellationToken));
         await journal.DisposeAsync();
     }
 
-    /// <summary>A batch can commit before its proposal is accepted here. Then only the commit's record contains it, and the journal still leads to the next checkpoint.</summary>
+    /// <summary>
+    /// A batch can commit before its proposal is accepted here. Then only the commit's record contains it, and the
+    /// journal still leads to the next checkpoint.
+    /// </summary>
     [Fact]
     public void A_batch_recorded_only_with_its_commit_is_recovered_without_a_snapshot()
     {
-        var proposals = Solo.Where(static one => one.Kind == JournalRecordKind.PrePrepared).ToDictionary(static one => one.Sequence, static one => one.Subject);
-        var records = Solo.Where(static one => one.Kind is JournalRecordKind.Committed or JournalRecordKind.StableState && one.Sequence.Value <= 8)
-            .Select(one => one.Kind == JournalRecordKind.Committed ? one with { Subject = proposals[one.Sequence] } : one).ToArray();
+        var proposals = Solo.Where(static one => one.Kind == JournalRecordKind.PrePrepared)
+            .ToDictionary(static one => one.Sequence, static one => one.Subject);
+        var records = Solo.Where(static one =>
+                one.Kind is JournalRecordKind.Committed or JournalRecordKind.StableState && one.Sequence.Value <= 8
+            )
+            .Select(one =>
+                one.Kind == JournalRecordKind.Committed ? one with { Subject = proposals[one.Sequence] } : one
+            )
+            .ToArray();
         var options = Disk.Options(segmentBytes: 64 << 10, snapshotLogBytes: long.MaxValue);
         var storage = new SimulatedStorage();
         Disk.Open(storage, options).Journal.Save(records.AsSpan(..^1));
@@ -163,10 +213,13 @@ public sealed class FetchedStateTests
 
         Assert.Equal(0, again.Journal.Statistics.SnapshotsWritten);
         Assert.DoesNotContain(storage.List(), static name => name.Contains("snapshot", StringComparison.Ordinal));
-        Assert.Contains(new JournalInspector(storage).Records(), static one => one.Detail.StartsWith("with its batch: 1 requests", StringComparison.Ordinal));
+        Assert.Contains(new JournalInspector(storage).Records(), static one =>
+            one.Detail.StartsWith("with its batch: 1 requests", StringComparison.Ordinal)
+        );
         Assert.Equal(
             records.Where(static one => one.Kind == JournalRecordKind.Committed).Described(),
-            Disk.Reread(ref storage, options).Where(static one => one.Kind == JournalRecordKind.Committed).Described());
+            Disk.Reread(ref storage, options).Where(static one => one.Kind == JournalRecordKind.Committed).Described()
+        );
     }
 
     /// <summary>Appends the script, with a flush for every eighth record.</summary>
@@ -181,7 +234,8 @@ public sealed class FetchedStateTests
             for (var i = 0; i < Script.Length; i++)
             {
                 journal.Append(Script[i]);
-                if (i % 8 != 0 && i != Script.Length - 1) continue;
+                if (i % 8 != 0 && i != Script.Length - 1)
+                    continue;
                 journal.Flush();
                 confirmed = i + 1;
             }
@@ -194,7 +248,10 @@ public sealed class FetchedStateTests
         return (confirmed, kept);
     }
 
-    /// <summary>The window must begin at the last stable checkpoint or later. Above it there must be all confirmed votes of the script, and no others.</summary>
+    /// <summary>
+    /// The window must begin at the last stable checkpoint or later. Above it there must be all confirmed votes of the
+    /// script, and no others.
+    /// </summary>
     private static void RequireVotes(JournalRecord[] read, int confirmed, string when)
     {
         var window = StableIn(read);
@@ -202,27 +259,46 @@ public sealed class FetchedStateTests
         var expected = VotesAbove(window, Script);
         var atLeast = VotesAbove(window, Script.Take(confirmed)).Count;
         Assert.True(window >= StableIn(Script.Take(confirmed)), $"{when}: the window is back at {window}");
-        Assert.True(votes.Count >= atLeast && votes.SequenceEqual(expected.Take(votes.Count)), $"{when}: {votes.Count} votes above {window}, {atLeast} were confirmed");
+        Assert.True(
+            votes.Count >= atLeast && votes.SequenceEqual(expected.Take(votes.Count)),
+            $"{when}: {votes.Count} votes above {window}, {atLeast} were confirmed"
+        );
     }
 
     private static SequenceNumber StableIn(IEnumerable<JournalRecord> records) =>
-        records.Where(static one => one.Kind == JournalRecordKind.Certificate).Select(static one => one.Sequence).DefaultIfEmpty().Max();
+        records
+            .Where(static one => one.Kind == JournalRecordKind.Certificate)
+            .Select(static one => one.Sequence)
+            .DefaultIfEmpty()
+            .Max();
 
     private static List<string> VotesAbove(SequenceNumber window, IEnumerable<JournalRecord> records) =>
-        [.. records.Where(one => one.Sequence > window && one.Kind is JournalRecordKind.Prepared or JournalRecordKind.PrePrepared).Described()];
+        [
+            .. records
+                .Where(one =>
+                    one.Sequence > window && one.Kind is JournalRecordKind.Prepared or JournalRecordKind.PrePrepared
+                )
+                .Described(),
+        ];
 
-    private static IEnumerable<JournalRecord> Votes(int from, int to) => Enumerable.Range(1, 60).Select(view => Make.Prepared(from + (view % (to - from + 1)), view));
+    private static IEnumerable<JournalRecord> Votes(int from, int to) =>
+        Enumerable.Range(1, 60).Select(view => Make.Prepared(from + (view % (to - from + 1)), view));
 
-    private static JournalRecord Certificate(int sequence) => Solo.First(one => one.Sequence.Value == sequence && one.Kind == JournalRecordKind.Certificate);
+    private static JournalRecord Certificate(int sequence) =>
+        Solo.First(one => one.Sequence.Value == sequence && one.Kind == JournalRecordKind.Certificate);
 
     private static JournalRecord Fetch(int sequence) =>
-        Solo.First(one => one.Sequence.Value == sequence && one.Subject is StateSnapshot) with { Kind = JournalRecordKind.StateFetched };
+        Solo.First(one => one.Sequence.Value == sequence && one.Subject is StateSnapshot) with
+        {
+            Kind = JournalRecordKind.StateFetched,
+        };
 
     private static JournalRecord[] RecordsOfSolo(int batches)
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
-        for (var i = 1; i < batches; i++) cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 100));
+        for (var i = 1; i < batches; i++)
+            cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 100));
         return [.. cluster.Records[0]];
     }
 }

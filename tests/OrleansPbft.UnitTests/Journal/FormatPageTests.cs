@@ -4,19 +4,31 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>docs/reference/journal-format.md shows exactly the bytes that are written, and these bytes are read as the page says.</summary>
+/// <summary>
+/// docs/reference/journal-format.md shows exactly the bytes that are written, and these bytes are read as the page
+/// says.
+/// </summary>
 public sealed class FormatPageTests
 {
     private static readonly string[] Page = File.ReadAllLines(FindPage());
 
-    /// <summary>The example on the page: an own proposal that is prepared and committed, a view that is left, then a state.</summary>
+    /// <summary>
+    /// The example on the page: an own proposal that is prepared and committed, a view that is left, then a state.
+    /// </summary>
     private static readonly Lazy<SimulatedStorage> Example = new(static () =>
     {
         var storage = new SimulatedStorage();
-        var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1 << 20) with { DrawNonce = Counted(0x1122334455667788) }).Journal;
+        var journal = Disk.Open(
+            storage,
+            Disk.Options(inlineSnapshotBytes: 1 << 20) with
+            {
+                DrawNonce = Counted(0x1122334455667788),
+            }
+        ).Journal;
         var cluster = new TestCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
         cluster.Submit(Make.Ping());
-        foreach (var record in cluster.Records[0]) journal.Append(record);
+        foreach (var record in cluster.Records[0])
+            journal.Append(record);
         journal.Flush();
         journal.Append(Make.Left(1, cluster.Records[0]));
         journal.Flush();
@@ -39,17 +51,29 @@ public sealed class FormatPageTests
         var storage = new SimulatedStorage();
         storage.Create("0000000001.segment").Write(0, Parse(Block("0000000001.segment"), length: 8192));
         var snapshot = Block("0000000000000000001.snapshot");
-        storage.Create("0000000000000000001.snapshot").Write(0, Parse(snapshot, Example.Value.Contents("0000000000000000001.snapshot").Length));
+        storage
+            .Create("0000000000000000001.snapshot")
+            .Write(0, Parse(snapshot, Example.Value.Contents("0000000000000000001.snapshot").Length));
 
         var inspector = new Inspection.JournalInspector(storage);
         var report = inspector.Inspect();
-        var lines = inspector.Records().Select(static one =>
-            string.Create(CultureInfo.InvariantCulture, $"{one.Number} at {one.Offset}: {one.Kind} {one.View} {one.Sequence} d:{one.Digest} {one.Detail}").TrimEnd());
+        var lines = inspector
+            .Records()
+            .Select(static one =>
+                string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{one.Number} at {one.Offset}: {one.Kind} {one.View} {one.Sequence} d:{one.Digest} {one.Detail}"
+                    )
+                    .TrimEnd()
+            );
 
         Assert.Equal((Inspection.JournalHealth.Sound, null), (report.Health, report.Problem));
         Assert.True(lines.SequenceEqual(Block("records")), string.Join('\n', lines));
         Assert.Equal(
-            [JournalRecordKind.StableState, JournalRecordKind.Certificate, JournalRecordKind.ViewLeft], Disk.Open(storage).Records.Select(static one => one.Kind)); // the state covers the other records
+            // The state covers the other records.
+            [JournalRecordKind.StableState, JournalRecordKind.Certificate, JournalRecordKind.ViewLeft],
+            Disk.Open(storage).Records.Select(static one => one.Kind)
+        );
     }
 
     [Fact]
@@ -63,7 +87,11 @@ public sealed class FormatPageTests
     public void Every_kind_of_record_is_documented()
     {
         var page = string.Join('\n', Page);
-        foreach (var kind in Enum.GetNames<JournalRecordKind>().Where(static name => name != nameof(JournalRecordKind.None)).Concat(["Snapshot", "Mark", "Chunk", "End"]))
+        foreach (
+            var kind in Enum.GetNames<JournalRecordKind>()
+                .Where(static name => name != nameof(JournalRecordKind.None))
+                .Concat(["Snapshot", "Mark", "Chunk", "End"])
+        )
         {
             Assert.Contains($"| {kind} |", page, StringComparison.Ordinal);
         }
@@ -78,7 +106,8 @@ public sealed class FormatPageTests
         for (var at = 0; at < bytes.Length; at += 32)
         {
             var line = bytes.AsSpan(at, Math.Min(32, bytes.Length - at));
-            if (line.ContainsAnyExcept((byte)0)) lines.Add($"{at:x4}: {Convert.ToHexStringLower(line)}");
+            if (line.ContainsAnyExcept((byte)0))
+                lines.Add($"{at:x4}: {Convert.ToHexStringLower(line)}");
         }
 
         return lines;
@@ -87,7 +116,10 @@ public sealed class FormatPageTests
     private static byte[] Parse(IEnumerable<string> lines, int length)
     {
         var bytes = new byte[length];
-        foreach (var line in lines) Convert.FromHexString(line[6..]).CopyTo(bytes, int.Parse(line[..4], NumberStyles.HexNumber, CultureInfo.InvariantCulture));
+        foreach (var line in lines)
+            Convert
+                .FromHexString(line[6..])
+                .CopyTo(bytes, int.Parse(line[..4], NumberStyles.HexNumber, CultureInfo.InvariantCulture));
         return bytes;
     }
 
@@ -103,7 +135,8 @@ public sealed class FormatPageTests
         var directory = new DirectoryInfo(AppContext.BaseDirectory);
         while (!File.Exists(Path.Combine(directory.FullName, "OrleansPbft.sln")))
         {
-            directory = directory.Parent ?? throw new InvalidOperationException("The tests run outside the repository.");
+            directory = directory.Parent
+                ?? throw new InvalidOperationException("The tests run outside the repository.");
         }
 
         return Path.Combine(directory.FullName, "docs", "reference", "journal-format.md");

@@ -5,33 +5,39 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>A fetched state is written, but there is no room for the record that names it. The replica waits for that record, and has nothing else to flush.</summary>
+/// <summary>
+/// A fetched state is written, but there is no room for the record that names it. The replica waits for that record,
+/// and has nothing else to flush.
+/// </summary>
 public sealed class FullDiskNameTests
 {
     [Fact]
     public async Task A_fetched_state_counts_as_saved_once_there_is_room_for_its_record()
     {
         var cancellation = TestContext.Current.CancellationToken;
-        var storage = new SimulatedStorage { BytesMax = (8 << 10) + 100 }; // no room for a second segment
+        var storage = new SimulatedStorage { MaxBytes = (8 << 10) + 100 }; // no room for a second segment
         var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue) with { Inline = false }).Journal;
         var kept = new TaskCompletionSource<SequenceNumber>(TaskCreationOptions.RunContinuationsAsynchronously);
         journal.OnStateSaved = kept.SetResult;
 
         // 1. The segment has too little room for that record. Everything that the replica itself appended is durable.
-        var records = ((8 << 10) - SegmentHead.Bytes - RecordHead.Bytes) / (RecordHead.FrameBytesOf(RecordCodec.HeadBytes));
-        for (var n = 1; n < records; n++) journal.Append(Make.Prepared(n));
+        var records =
+            ((8 << 10) - SegmentHead.Bytes - RecordHead.Bytes) / (RecordHead.FrameBytesOf(RecordCodec.HeadBytes));
+        for (var n = 1; n < records; n++)
+            journal.Append(Make.Prepared(n));
         journal.Append(Fetched());
         await journal.FlushAsync(cancellation);
         Assert.Equal(JournalState.Healthy, journal.State);
 
         // 2. There is room for the state, but not for another segment.
-        storage.BytesMax = storage.BytesUsed + 8000;
-        while (journal.State == JournalState.Healthy && !kept.Task.IsCompleted) await Task.Yield();
+        storage.MaxBytes = storage.BytesUsed + 8000;
+        while (journal.State == JournalState.Healthy && !kept.Task.IsCompleted)
+            await Task.Yield();
         Assert.Equal((JournalState.OutOfSpace, false), (journal.State, kept.Task.IsCompleted));
         Assert.Contains("0000000000000000016.snapshot", storage.List());
 
         // 3. The disk has room again. The replica has nothing to append, and waits for the report.
-        storage.BytesMax = long.MaxValue;
+        storage.MaxBytes = long.MaxValue;
         Assert.Equal(new(16), await kept.Task.InTime());
         await journal.DisposeAsync();
     }
@@ -40,7 +46,11 @@ public sealed class FullDiskNameTests
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
-        for (var i = 1; i < 24; i++) cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 100));
-        return cluster.Records[0].First(static one => one.Sequence.Value == 16 && one.Subject is StateSnapshot) with { Kind = JournalRecordKind.StateFetched };
+        for (var i = 1; i < 24; i++)
+            cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 100));
+        return cluster.Records[0].First(static one => one.Sequence.Value == 16 && one.Subject is StateSnapshot) with
+        {
+            Kind = JournalRecordKind.StateFetched,
+        };
     }
 }

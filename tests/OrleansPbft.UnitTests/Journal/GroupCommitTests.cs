@@ -6,7 +6,13 @@ namespace OrleansPbft.Journal.Tests;
 public sealed class GroupCommitTests
 {
     // One large segment, so that no new segment is created while a test counts flushes.
-    private static readonly JournalOptions Threaded = Disk.Options(segmentBytes: 256 << 10, snapshotLogBytes: long.MaxValue) with { Inline = false };
+    private static readonly JournalOptions Threaded = Disk.Options(
+        segmentBytes: 256 << 10,
+        snapshotLogBytes: long.MaxValue
+    ) with
+    {
+        Inline = false,
+    };
 
     [Fact]
     public async Task One_flush_serves_all_callers_that_asked_before_it_began()
@@ -25,7 +31,8 @@ public sealed class GroupCommitTests
             later.Add(Flush(journal));
         }
 
-        Assert.False(first.IsCompleted || later.Any(static one => one.IsCompleted)); // nothing is confirmed before it is durable
+        // Nothing is confirmed before it is durable.
+        Assert.False(first.IsCompleted || later.Any(static one => one.IsCompleted));
         storage.AllowOne();
         await first;
         await storage.Begun();
@@ -33,7 +40,10 @@ public sealed class GroupCommitTests
         storage.AllowOne();
         await Task.WhenAll(later);
 
-        Assert.Equal((20, 20, 2), (journal.Statistics.RecordsAppended, journal.Statistics.FlushesAsked, journal.Statistics.Flushes));
+        Assert.Equal(
+            (20, 20, 2),
+            (journal.Statistics.RecordsAppended, journal.Statistics.FlushesAsked, journal.Statistics.Flushes)
+        );
         storage.Open();
         await journal.DisposeAsync();
         Assert.Equal(20, Disk.Open(storage.Storage.AfterKill()).Records.Count());
@@ -79,7 +89,10 @@ public sealed class GroupCommitTests
         await journal.DisposeAsync();
     }
 
-    /// <summary>A flush is in progress when the journal is opened again. It ends first, and the records that it confirmed are read.</summary>
+    /// <summary>
+    /// A flush is in progress when the journal is opened again. It ends first, and the records that it confirmed are
+    /// read.
+    /// </summary>
     [Fact]
     public async Task Opening_a_journal_again_waits_for_the_current_flush()
     {
@@ -100,27 +113,38 @@ public sealed class GroupCommitTests
         await flush;
         var read = recovered.Records.Select(static one => one.Sequence.Value).ToArray();
         var refusal = await Record.ExceptionAsync(() => late);
-        if (refusal is null) Assert.Equal([1, 2], read); // it was confirmed, so it is read
-        else Assert.IsType<JournalFencedException>(refusal);
+        if (refusal is null)
+            Assert.Equal([1, 2], read); // it was confirmed, so it is read
+        else
+            Assert.IsType<JournalFencedException>(refusal);
         Assert.Equal(1, read[0]);
         await recovered.Journal.DisposeAsync();
     }
 
-    /// <summary>Two loops append and flush at the same time, as a replica and its leader do, over many segments and snapshots. Nothing is lost, and each order is kept.</summary>
+    /// <summary>
+    /// Two loops append and flush at the same time, as a replica and its leader do, over many segments and snapshots.
+    /// Nothing is lost, and each order is kept.
+    /// </summary>
     [Fact]
     public async Task Two_concurrent_writers_lose_no_record()
     {
         var storage = new GatedStorage();
         var options = Disk.Options(segmentBytes: 16 << 10, snapshotLogBytes: long.MaxValue) with { Inline = false };
         var journal = Disk.Open(storage, options).Journal;
-        await Task.WhenAll(Task.Run(() => AppendAll(0), TestContext.Current.CancellationToken), Task.Run(() => AppendAll(1), TestContext.Current.CancellationToken));
+        await Task.WhenAll(
+            Task.Run(() => AppendAll(0), TestContext.Current.CancellationToken),
+            Task.Run(() => AppendAll(1), TestContext.Current.CancellationToken)
+        );
         await journal.DisposeAsync();
 
         JournalRecord[] read = [.. Disk.Open(storage.Storage.AfterKill(), options).Records];
 
         for (var view = 0; view < 2; view++)
         {
-            Assert.Equal(Enumerable.Range(1, 1000).Select(static n => (long)n), read.Where(r => r.View.Number == view).Select(static r => r.Sequence.Value));
+            Assert.Equal(
+                Enumerable.Range(1, 1000).Select(static n => (long)n),
+                read.Where(r => r.View.Number == view).Select(static r => r.Sequence.Value)
+            );
         }
 
         Assert.True(journal.Statistics.Flushes < 2000);
@@ -130,7 +154,8 @@ public sealed class GroupCommitTests
             for (var n = 1; n <= 1000; n++)
             {
                 journal.Append(Make.Prepared(n, view));
-                if (n % 3 == 0) await Flush(journal);
+                if (n % 3 == 0)
+                    await Flush(journal);
             }
         }
     }
@@ -141,7 +166,8 @@ public sealed class GroupCommitTests
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 200; i++) cluster.Submit(Make.Put(i, $"key {i % 50}", valueBytes: 300));
+        for (var i = 1; i <= 200; i++)
+            cluster.Submit(Make.Put(i, $"key {i % 50}", valueBytes: 300));
         var storage = new GatedStorage();
         var options = Disk.Options(segmentBytes: 16 << 10) with { Inline = false };
         var journal = Disk.Open(storage, options).Journal;
@@ -156,8 +182,12 @@ public sealed class GroupCommitTests
         Assert.True(journal.Statistics.SnapshotsWritten > 0);
         Assert.DoesNotContain("0000000001.segment", storage.List());
         var actual = TestMember.From(0, cluster.Options, Disk.Open(storage.Storage.AfterKill(), options).Records);
-        Assert.Equal(TestMember.From(0, cluster.Options, cluster.Records[0]).Replica.Snapshot(), actual.Replica.Snapshot());
+        Assert.Equal(
+            TestMember.From(0, cluster.Options, cluster.Records[0]).Replica.Snapshot(),
+            actual.Replica.Snapshot()
+        );
     }
 
-    private static Task Flush(ReplicaJournal journal) => journal.FlushAsync(TestContext.Current.CancellationToken).AsTask();
+    private static Task Flush(ReplicaJournal journal) =>
+        journal.FlushAsync(TestContext.Current.CancellationToken).AsTask();
 }

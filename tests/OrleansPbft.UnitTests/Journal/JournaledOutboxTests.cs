@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>In the code that silos and simulations share: records come first. When they are durable, the other effects follow in the order of the machine.</summary>
+/// <summary>
+/// In the code that silos and simulations share: records come first. When they are durable, the other effects follow in
+/// the order of the machine.
+/// </summary>
 public sealed class JournaledOutboxTests
 {
     private readonly GatedJournal _journal = new();
@@ -17,7 +20,11 @@ public sealed class JournaledOutboxTests
     public async Task Effects_are_performed_only_after_the_records_are_durable()
     {
         Vote();
-        var asked = _leaving.Outbox.Effects.ToArray().Select(static one => one.Kind).Where(static kind => kind is not (EffectKind.Persist or EffectKind.WakeAt)).ToArray();
+        var asked = _leaving
+            .Outbox.Effects.ToArray()
+            .Select(static one => one.Kind)
+            .Where(static kind => kind is not (EffectKind.Persist or EffectKind.WakeAt))
+            .ToArray();
         Assert.Contains(EffectKind.Broadcast, asked);
 
         Assert.True(_leaving.Append());
@@ -59,7 +66,8 @@ public sealed class JournaledOutboxTests
         Assert.Null(Perform());
     }
 
-    private Instant? Perform() => _leaving.Perform(Make.Noon, (Instant _, in Effect effect) => _performed.Add(effect.Kind));
+    private Instant? Perform() =>
+        _leaving.Perform(Make.Noon, (Instant _, in Effect effect) => _performed.Add(effect.Kind));
 
     /// <summary>A backup receives a request, and votes for its proposal.</summary>
     private void Vote()

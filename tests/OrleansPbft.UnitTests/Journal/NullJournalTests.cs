@@ -9,7 +9,9 @@ public sealed class NullJournalTests
     private readonly IReplicaJournal _journal = new NullJournal();
 
     public static IEnumerable<TheoryDataRow> Kinds =>
-        Enum.GetValues<JournalRecordKind>().Where(static kind => kind != JournalRecordKind.None).Select(static kind => new TheoryDataRow(kind));
+        Enum.GetValues<JournalRecordKind>()
+            .Where(static kind => kind != JournalRecordKind.None)
+            .Select(static kind => new TheoryDataRow(kind));
 
     [Theory]
     [MemberData(nameof(Kinds))]
@@ -22,7 +24,10 @@ public sealed class NullJournalTests
         Assert.True(flush.IsCompletedSuccessfully);
     }
 
-    /// <summary>A replica that fetched a state waits for the report that it is saved. With this journal there is nothing to wait for.</summary>
+    /// <summary>
+    /// A replica that fetched a state waits for the report that it is saved. With this journal there is nothing to wait
+    /// for.
+    /// </summary>
     [Fact]
     public void A_state_counts_as_kept_at_once()
     {
@@ -31,7 +36,8 @@ public sealed class NullJournalTests
         var solo = new TestCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
         solo.Submit(Make.Ping());
 
-        foreach (var record in solo.Records[0]) _journal.Append(record);
+        foreach (var record in solo.Records[0])
+            _journal.Append(record);
 
         Assert.Equal([new(1)], kept);
     }
@@ -49,8 +55,7 @@ public sealed class NullJournalTests
     }
 
     [Fact]
-    public void An_empty_record_is_refused() =>
-        Assert.Throws<ArgumentException>(() => _journal.Append(default));
+    public void An_empty_record_is_refused() => Assert.Throws<ArgumentException>(() => _journal.Append(default));
 
     [Fact]
     public void A_flush_with_a_cancelled_token_is_cancelled() =>

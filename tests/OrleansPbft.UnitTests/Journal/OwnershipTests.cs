@@ -2,16 +2,28 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>A journal has one owner. After a later opening, an earlier one cannot append, so its replica cannot send.</summary>
+/// <summary>
+/// A journal has one owner. After a later opening, an earlier one cannot append, so its replica cannot send.
+/// </summary>
 public sealed class OwnershipTests
 {
     [Fact]
     public void A_second_owner_is_refused_and_told_who_the_first_is()
     {
         var storage = new SimulatedStorage();
-        using var first = JournalDirectory.Acquire(storage, Make.Cluster, new(0), Disk.Options() with { Owner = "process 17 on alpha" });
+        using var first = JournalDirectory.Acquire(
+            storage,
+            Make.Cluster,
+            new(0),
+            Disk.Options() with
+            {
+                Owner = "process 17 on alpha",
+            }
+        );
 
-        var refusal = Assert.Throws<JournalInUseException>(() => JournalDirectory.Acquire(storage, Make.Cluster, new(0), Disk.Options()));
+        var refusal = Assert.Throws<JournalInUseException>(() =>
+            JournalDirectory.Acquire(storage, Make.Cluster, new(0), Disk.Options())
+        );
 
         Assert.Equal("process 17 on alpha", refusal.Holder);
         Assert.Contains("process 17 on alpha", refusal.Message, StringComparison.Ordinal);
@@ -33,14 +45,21 @@ public sealed class OwnershipTests
 
         Assert.Equal((1, 2), (first.Epoch, second.Journal.Epoch));
         Assert.Equal([Make.Describe(Make.Prepared(1))], second.Records.Described());
-        Assert.Contains("epoch 1 is over, and 2 has begun", Assert.Throws<JournalFencedException>(() => first.Append(Make.Prepared(3))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "epoch 1 is over, and 2 has begun",
+            Assert.Throws<JournalFencedException>(() => first.Append(Make.Prepared(3))).Message,
+            StringComparison.Ordinal
+        );
         Assert.Throws<JournalFencedException>(first.Flush);
         Assert.Equal(JournalState.Fenced, first.State);
         second.Journal.Save(Make.Prepared(4));
         Assert.Equal(new[] { Make.Prepared(1), Make.Prepared(4) }.Described(), Disk.Reread(ref storage).Described());
     }
 
-    /// <summary>If locks do not work, two processes may open the same journal. Everything that the earlier one still writes is ignored.</summary>
+    /// <summary>
+    /// If locks do not work, two processes may open the same journal. Everything that the earlier one still writes is
+    /// ignored.
+    /// </summary>
     [Fact]
     public void Records_that_an_earlier_owner_writes_after_a_later_one_opened_are_ignored()
     {
@@ -64,7 +83,8 @@ public sealed class OwnershipTests
         {
             var journal = Disk.Open(storage).Journal;
             Assert.Equal(epoch, journal.Epoch);
-            if (epoch % 2 == 0) journal.Save(Make.Prepared(epoch));
+            if (epoch % 2 == 0)
+                journal.Save(Make.Prepared(epoch));
             storage = storage.AfterCrash(new((ulong)epoch));
         }
 

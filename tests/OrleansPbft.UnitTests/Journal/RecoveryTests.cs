@@ -3,16 +3,24 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>With deleted segments: a replica recovers the same from its journal as from all records that it ever wrote.</summary>
+/// <summary>
+/// With deleted segments: a replica recovers the same from its journal as from all records that it ever wrote.
+/// </summary>
 public sealed class RecoveryTests
 {
-    /// <summary>Compares after every step of every replica, through view changes and state transfers: view, window, state, P and Q, and the VIEW-CHANGE that was sent.</summary>
+    /// <summary>
+    /// Compares after every step of every replica, through view changes and state transfers: view, window, state, P and
+    /// Q, and the VIEW-CHANGE that was sent.
+    /// </summary>
     [Theory]
     [InlineData(0, 1 << 20)] // a snapshot at every checkpoint, written at once
     [InlineData(0, 600)] // written in parallel with the next records
     [InlineData(9_000, 600)]
     [InlineData(long.MaxValue, 600)] // only the snapshots that a state transfer needs
-    public void A_replica_recovers_the_same_from_its_journal_as_from_all_its_records(long snapshotLogBytes, int inlineSnapshotBytes)
+    public void A_replica_recovers_the_same_from_its_journal_as_from_all_its_records(
+        long snapshotLogBytes,
+        int inlineSnapshotBytes
+    )
     {
         var options = Disk.Options(snapshotLogBytes: snapshotLogBytes, inlineSnapshotBytes: inlineSnapshotBytes);
         var storages = Enumerable.Range(0, 4).Select(static i => new SimulatedStorage($"disk {i}")).ToArray();
@@ -28,57 +36,85 @@ public sealed class RecoveryTests
             };
             cluster.OnStepped = i =>
             {
-                if (!fresh[i]) return;
+                if (!fresh[i])
+                    return;
                 fresh[i] = false;
                 journals[i].Flush();
                 JournalRecord[] read = [.. Disk.Open(storages[i].Copy(), options, i).Records];
                 compared++;
-                if (!storages[i].List().Contains("0000000001.segment", StringComparer.Ordinal)) dropped++;
+                if (!storages[i].List().Contains("0000000001.segment", StringComparer.Ordinal))
+                    dropped++;
                 switch (AssertSame(i, cluster, read))
                 {
-                    case < 0: behind++; break;
-                    case > 0: replayed++; break;
+                    case < 0:
+                        behind++;
+                        break;
+                    case > 0:
+                        replayed++;
+                        break;
                 }
             };
         });
 
         Assert.True(compared > 300, $"{compared}");
-        if (snapshotLogBytes < long.MaxValue) Assert.True(dropped > 100, $"{dropped}");
+        if (snapshotLogBytes < long.MaxValue)
+            Assert.True(dropped > 100, $"{dropped}");
         Assert.True(replayed > 20, $"{replayed}"); // the last snapshot is not always at the start of the window
-        Assert.InRange(behind, 0, inlineSnapshotBytes > 1 << 19 ? 3 : 20); // the crash came before a fetched state was written completely
+        // The crash came before a fetched state was written completely.
+        Assert.InRange(behind, 0, inlineSnapshotBytes > 1 << 19 ? 3 : 20);
     }
 
-    /// <summary>1 if batches were executed again from a state before the window, -1 if nothing leads to the window.</summary>
+    /// <summary>
+    /// 1 if batches were executed again from a state before the window, -1 if nothing leads to the window.
+    /// </summary>
     private static int AssertSame(int self, TestCluster cluster, IReadOnlyList<JournalRecord> read)
     {
         var expected = TestMember.From(self, cluster.Options, cluster.Records[self]);
         var actual = TestMember.From(self, cluster.Options, read);
         var isBehind = actual.Replica.LastExecuted < expected.Replica.LastExecuted;
-        if (isBehind) Assert.True(actual.Replica.LastExecuted < actual.Replica.StableCheckpoint);
-        else Assert.Equal(expected.Replica.Snapshot(), actual.Replica.Snapshot());
+        if (isBehind)
+            Assert.True(actual.Replica.LastExecuted < actual.Replica.StableCheckpoint);
+        else
+            Assert.Equal(expected.Replica.Snapshot(), actual.Replica.Snapshot());
         Assert.Equal(
-            (expected.Replica.View, expected.Replica.IsActive, expected.Replica.StableCheckpoint, expected.Replica.IsRecovering),
-            (actual.Replica.View, actual.Replica.IsActive, actual.Replica.StableCheckpoint, actual.Replica.IsRecovering));
-        if (actual.Replica.IsRecovering) return 0; // a recovering replica sends nothing
+            (
+                expected.Replica.View,
+                expected.Replica.IsActive,
+                expected.Replica.StableCheckpoint,
+                expected.Replica.IsRecovering
+            ),
+            (actual.Replica.View, actual.Replica.IsActive, actual.Replica.StableCheckpoint, actual.Replica.IsRecovering)
+        );
+        if (actual.Replica.IsRecovering)
+            return 0; // a recovering replica sends nothing
         Assert.Equal(Leave(expected), Leave(actual));
         var snapshot = read.FirstOrDefault(static one => one.Subject is StateSnapshot).Sequence;
-        return isBehind ? -1 : snapshot < actual.Replica.StableCheckpoint && actual.Replica.LastExecuted >= actual.Replica.StableCheckpoint ? 1 : 0;
+        return isBehind ? -1
+            : snapshot < actual.Replica.StableCheckpoint
+            && actual.Replica.LastExecuted >= actual.Replica.StableCheckpoint
+                ? 1
+            : 0;
     }
 
-    /// <summary>What the replica reports about its log when it must leave its view, or repeats about the view that it left.</summary>
+    /// <summary>
+    /// What the replica reports about its log when it must leave its view, or repeats about the view that it left.
+    /// </summary>
     private static string Leave(TestMember member)
     {
         var outbox = new Outbox();
         var view = member.Replica.View;
         foreach (var i in Enumerable.Range(0, 4))
         {
-            if (member.Replica.IsActive) member.Replica.Step(Make.Noon, Input.Of(new Suspect(view, new(i)) { IsFinal = true }), outbox);
+            if (member.Replica.IsActive)
+                member.Replica.Step(Make.Noon, Input.Of(new Suspect(view, new(i)) { IsFinal = true }), outbox);
         }
 
-        for (var i = 0; i < 8; i++) member.Replica.Step(Make.Noon.Plus(TimeSpan.FromSeconds(i)), Input.Tick, outbox);
+        for (var i = 0; i < 8; i++)
+            member.Replica.Step(Make.Noon.Plus(TimeSpan.FromSeconds(i)), Input.Tick, outbox);
         foreach (ref readonly var effect in outbox.Effects)
         {
-            if (effect is not { Kind: EffectKind.Broadcast, IsVote: false, Message: ViewChange said }) continue;
+            if (effect is not { Kind: EffectKind.Broadcast, IsVote: false, Message: ViewChange said })
+                continue;
             return Make.Describe(new(JournalRecordKind.ViewLeft, said.View, default, default, said));
         }
 

@@ -5,7 +5,10 @@ namespace OrleansPbft.Journal.Tests;
 
 public sealed class ReplayTrackTests
 {
-    /// <summary>When a view ends, some of its proposals never commit. A replica that runs for years must not remember all of them.</summary>
+    /// <summary>
+    /// When a view ends, some of its proposals never commit. A replica that runs for years must not remember all of
+    /// them.
+    /// </summary>
     [Fact]
     public void Proposals_that_never_committed_are_forgotten_at_the_next_snapshot()
     {

@@ -26,8 +26,10 @@ public sealed class ReplicaJournalTests
         for (var start = 1; start <= 3; start++)
         {
             var recovered = Disk.Open(storage);
-            Assert.Equal((true, start), (recovered.IsNew, recovered.Journal.Epoch)); // a recovering replica that crashed is still recovering
-            Assert.Single(storage.List(), static name => name.EndsWith(".segment", StringComparison.Ordinal)); // and starting takes no additional room
+            // A recovering replica that crashed is still recovering.
+            Assert.Equal((true, start), (recovered.IsNew, recovered.Journal.Epoch));
+            // And starting takes no additional room.
+            Assert.Single(storage.List(), static name => name.EndsWith(".segment", StringComparison.Ordinal));
             storage = storage.AfterKill();
         }
 
@@ -35,14 +37,19 @@ public sealed class ReplicaJournalTests
         Assert.False(Disk.Open(storage.AfterKill()).IsNew);
     }
 
-    /// <summary>Every kind of record with its message, sealed and not sealed, through several view changes. States are in their own files.</summary>
+    /// <summary>
+    /// Every kind of record with its message, sealed and not sealed, through several view changes. States are in their
+    /// own files.
+    /// </summary>
     [Fact]
     public void Every_record_is_read_as_it_was_appended()
     {
         var cluster = ClusterRuns.ThroughViewChanges();
         foreach (var kind in Enum.GetValues<JournalRecordKind>())
         {
-            if (kind is JournalRecordKind.None or JournalRecordKind.StateFetched or JournalRecordKind.StateDiverged) continue; // rare
+            // Rare.
+            if (kind is JournalRecordKind.None or JournalRecordKind.StateFetched or JournalRecordKind.StateDiverged)
+                continue;
             Assert.Contains(cluster.Records.SelectMany(static one => one), one => one.Kind == kind);
         }
 
@@ -50,7 +57,11 @@ public sealed class ReplicaJournalTests
         {
             var storage = new SimulatedStorage();
             var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue), i).Journal;
-            var records = cluster.Records[i].Where(static one => one.Kind != JournalRecordKind.StateFetched).Select(WithoutState).ToList();
+            var records = cluster
+                .Records[i]
+                .Where(static one => one.Kind != JournalRecordKind.StateFetched)
+                .Select(WithoutState)
+                .ToList();
             journal.Save([.. records]);
 
             var read = Disk.Reread(ref storage, Disk.Options(snapshotLogBytes: long.MaxValue), i);
@@ -58,7 +69,8 @@ public sealed class ReplicaJournalTests
             Assert.Equal(records.Described(), read.Described());
         }
 
-        static JournalRecord WithoutState(JournalRecord record) => record.Kind == JournalRecordKind.StableState ? record with { Subject = null } : record;
+        static JournalRecord WithoutState(JournalRecord record) =>
+            record.Kind == JournalRecordKind.StableState ? record with { Subject = null } : record;
     }
 
     [Fact]
@@ -66,7 +78,12 @@ public sealed class ReplicaJournalTests
     {
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage).Journal;
-        JournalRecord[] records = [Make.Prepared(1), Make.PrePrepared(Make.PrePrepare(2, Make.Put(1, "large", 100_000))), Make.Prepared(2)];
+        JournalRecord[] records =
+        [
+            Make.Prepared(1),
+            Make.PrePrepared(Make.PrePrepare(2, Make.Put(1, "large", 100_000))),
+            Make.Prepared(2),
+        ];
 
         journal.Save(records);
         journal.Save(Make.Prepared(3));
@@ -74,57 +91,86 @@ public sealed class ReplicaJournalTests
         Assert.Equal([.. records.Described(), Make.Describe(Make.Prepared(3))], Disk.Reread(ref storage).Described());
     }
 
-    /// <summary>Views change for days while nothing is ordered. The old segments are deleted, and with them the records that show how the view was reached.</summary>
+    /// <summary>
+    /// Views change for days while nothing is ordered. The old segments are deleted, and with them the records that
+    /// show how the view was reached.
+    /// </summary>
     [Fact]
     public void The_current_view_is_recovered_after_old_segments_were_deleted()
     {
         var solo = new TestCluster(replicas: 1).Start();
         solo.Submit(Make.Ping());
-        for (var i = 1; i < 4; i++) solo.Submit(Make.Put(i, "key"));
-        var entered = ClusterRuns.ThroughViewChanges().Records[2].Last(static one => one.Kind == JournalRecordKind.ViewEntered);
+        for (var i = 1; i < 4; i++)
+            solo.Submit(Make.Put(i, "key"));
+        var entered = ClusterRuns
+            .ThroughViewChanges()
+            .Records[2]
+            .Last(static one => one.Kind == JournalRecordKind.ViewEntered);
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1)).Journal;
         Assert.Equal(JournalRecordKind.StableState, solo.Records[0][^1].Kind);
         var left = Enumerable.Range(3, 300).Select(v => Make.Left(v, solo.Records[0])).ToList();
 
-        journal.Save([.. solo.Records[0], entered, .. left.Take(200)]); // fills several segments before the state is written
-        foreach (var one in left.Skip(200)) journal.Save(one);
+        // Fills several segments before the state is written.
+        journal.Save([.. solo.Records[0], entered, .. left.Take(200)]);
+        foreach (var one in left.Skip(200))
+            journal.Save(one);
 
         Assert.DoesNotContain("0000000001.segment", storage.List());
-        Assert.Equal(["Certificate", "ViewEntered", "ViewLeft"], new JournalInspector(storage).Records().TakeWhile(static one => one.IsRepeated).Select(static one => one.Kind));
+        Assert.Equal(
+            ["Certificate", "ViewEntered", "ViewLeft"],
+            new JournalInspector(storage)
+                .Records()
+                .TakeWhile(static one => one.IsRepeated)
+                .Select(static one => one.Kind)
+        );
         JournalRecord[] read = [.. Disk.Reread(ref storage).Skip(2)]; // after the state and its certificate
         Assert.Equal(Make.Describe(entered), Make.Describe(read[0]));
         Assert.InRange(read.Length, 2, 290);
         Assert.Equal(left.TakeLast(read.Length - 1).Described(), read.Skip(1).Described());
     }
 
-    /// <summary>The latest known incarnations, and the views that were given up, are read again, whatever segments were deleted.</summary>
+    /// <summary>
+    /// The latest known incarnations, and the views that were given up, are read again, whatever segments were deleted.
+    /// </summary>
     [Fact]
     public void Known_incarnations_are_recovered_after_old_segments_were_deleted()
     {
         var solo = new TestCluster(replicas: 1).Start();
         solo.Submit(Make.Ping());
-        for (var i = 1; i < 4; i++) solo.Submit(Make.Put(i, "key"));
+        for (var i = 1; i < 4; i++)
+            solo.Submit(Make.Put(i, "key"));
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1)).Journal;
-        journal.Save(Incarnations(new(7, IncarnationStage.Recovering, [0])), Incarnations(new(7, IncarnationStage.Original, [9])));
+        journal.Save(
+            Incarnations(new(7, IncarnationStage.Recovering, [0])),
+            Incarnations(new(7, IncarnationStage.Original, [9]))
+        );
         journal.Save(new JournalRecord(JournalRecordKind.ViewsGivenUp, new(400), default, default, null));
         var left = Enumerable.Range(3, 300).Select(v => Make.Left(v, solo.Records[0])).ToList();
 
         journal.Save([.. solo.Records[0], .. left.Take(200)]);
-        foreach (var one in left.Skip(200)) journal.Save(one);
+        foreach (var one in left.Skip(200))
+            journal.Save(one);
 
         Assert.DoesNotContain("0000000001.segment", storage.List());
         var repeated = new JournalInspector(storage).Records().TakeWhile(static one => one.IsRepeated).ToArray();
-        Assert.Equal(["Incarnations", "Certificate", "ViewLeft", "ViewsGivenUp"], repeated.Select(static one => one.Kind));
+        Assert.Equal(
+            ["Incarnations", "Certificate", "ViewLeft", "ViewsGivenUp"],
+            repeated.Select(static one => one.Kind)
+        );
         Assert.Equal("incarnation 7, Original, 1 others known", repeated[0].Detail);
         var records = Disk.Reread(ref storage);
-        Assert.Equal(new View(400), Assert.Single(records, static one => one.Kind == JournalRecordKind.ViewsGivenUp).View);
+        Assert.Equal(
+            new View(400),
+            Assert.Single(records, static one => one.Kind == JournalRecordKind.ViewsGivenUp).View
+        );
         var read = Assert.Single(records, static one => one.Kind == JournalRecordKind.Incarnations);
         var known = (KnownIncarnations)read.Subject!;
         Assert.Equal((7, IncarnationStage.Original, 9), (known.Own, known.Stage, known.Known[0]));
 
-        static JournalRecord Incarnations(KnownIncarnations incarnations) => new(JournalRecordKind.Incarnations, View.Initial, SequenceNumber.Zero, Digest.Zero, incarnations);
+        static JournalRecord Incarnations(KnownIncarnations incarnations) =>
+            new(JournalRecordKind.Incarnations, View.Initial, SequenceNumber.Zero, Digest.Zero, incarnations);
     }
 
     [Fact]
@@ -147,7 +193,10 @@ public sealed class ReplicaJournalTests
         Assert.Equal(50, lost);
     }
 
-    /// <summary>A killed process may have written records without a flush. The next process reads them and relies on them, so it flushes them first.</summary>
+    /// <summary>
+    /// A killed process may have written records without a flush. The next process reads them and relies on them, so it
+    /// flushes them first.
+    /// </summary>
     [Fact]
     public void Records_read_when_a_journal_opens_survive_a_later_power_failure()
     {
@@ -158,7 +207,8 @@ public sealed class ReplicaJournalTests
             try
             {
                 var journal = Disk.Open(storage).Journal;
-                for (var n = 1; n < 20; n++) journal.Save(Make.Prepared(n));
+                for (var n = 1; n < 20; n++)
+                    journal.Save(Make.Prepared(n));
             }
             catch (SimulatedCrashException)
             {
@@ -202,9 +252,13 @@ public sealed class ReplicaJournalTests
     [Fact]
     public void Impossible_journal_options_are_refused()
     {
-        var segments = Assert.Throws<ArgumentException>(static () => Disk.Open(new SimulatedStorage(), Disk.Options(segmentBytes: 5000)));
+        var segments = Assert.Throws<ArgumentException>(static () =>
+            Disk.Open(new SimulatedStorage(), Disk.Options(segmentBytes: 5000))
+        );
         Assert.Contains("SegmentBytes (5000)", segments.Message, StringComparison.Ordinal);
-        var snapshots = Assert.Throws<ArgumentException>(static () => Disk.Open(new SimulatedStorage(), Disk.Options(snapshotLogBytes: -1)));
-        Assert.Contains("SnapshotLogBytesMin (-1)", snapshots.Message, StringComparison.Ordinal);
+        var snapshots = Assert.Throws<ArgumentException>(static () =>
+            Disk.Open(new SimulatedStorage(), Disk.Options(snapshotLogBytes: -1))
+        );
+        Assert.Contains("MinSnapshotLogBytes (-1)", snapshots.Message, StringComparison.Ordinal);
     }
 }

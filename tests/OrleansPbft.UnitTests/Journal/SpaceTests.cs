@@ -8,12 +8,13 @@ public sealed class SpaceTests
     [Fact]
     public void A_flush_reports_a_full_disk_and_succeeds_once_there_is_room()
     {
-        var storage = new SimulatedStorage { BytesMax = (2 * (8 << 10)) + 10 };
+        var storage = new SimulatedStorage { MaxBytes = (2 * (8 << 10)) + 10 };
         var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue)).Journal;
         var saved = 0;
         var full = Assert.Throws<JournalOutOfSpaceException>(() =>
         {
-            for (; saved < 1000; saved++) journal.Save(Make.Prepared(saved));
+            for (; saved < 1000; saved++)
+                journal.Save(Make.Prepared(saved));
         });
 
         Assert.InRange(saved, 40, 200);
@@ -21,28 +22,34 @@ public sealed class SpaceTests
         Assert.Equal((JournalState.OutOfSpace, full.Message), (journal.State, journal.Trouble));
         journal.Append(Make.Prepared(saved + 1)); // records that the leader appends meanwhile wait too
         Assert.Throws<JournalOutOfSpaceException>(journal.Flush);
-        Assert.DoesNotContain(storage.List(), static name => name.EndsWith(".new", StringComparison.Ordinal)); // no incomplete file remains
+        // No incomplete file remains.
+        Assert.DoesNotContain(storage.List(), static name => name.EndsWith(".new", StringComparison.Ordinal));
         var copy = storage.Copy();
-        copy.BytesMax = long.MaxValue;
+        copy.MaxBytes = long.MaxValue;
         Assert.Equal(saved, Disk.Open(copy).Records.Count());
 
-        storage.BytesMax = long.MaxValue;
+        storage.MaxBytes = long.MaxValue;
         journal.Flush();
 
         Assert.Equal((JournalState.Healthy, (string?)null), (journal.State, journal.Trouble));
         journal.Save(Make.Prepared(saved + 2));
-        Assert.Equal(Enumerable.Range(0, saved + 3).Select(static n => Make.Describe(Make.Prepared(n))), Disk.Reread(ref storage).Described());
+        Assert.Equal(
+            Enumerable.Range(0, saved + 3).Select(static n => Make.Describe(Make.Prepared(n))),
+            Disk.Reread(ref storage).Described()
+        );
     }
 
     [Fact]
     public async Task The_size_of_a_journal_does_not_depend_on_how_often_it_is_opened()
     {
-        var storage = new SimulatedStorage { BytesMax = (2 * (8 << 10)) + 10 }; // one segment, and its copy
+        var storage = new SimulatedStorage { MaxBytes = (2 * (8 << 10)) + 10 }; // one segment, and its copy
         for (var start = 1; start <= 200; start++)
         {
             var journal = Disk.Open(storage).Journal;
-            if (start % 10 == 0) journal.Save(Make.Prepared(start));
-            if (start % 2 == 0) await journal.DisposeAsync();
+            if (start % 10 == 0)
+                journal.Save(Make.Prepared(start));
+            if (start % 2 == 0)
+                await journal.DisposeAsync();
             storage = storage.AfterKill();
         }
 
@@ -53,7 +60,10 @@ public sealed class SpaceTests
     [Fact]
     public async Task A_failed_flush_of_the_next_segment_fails_the_journal()
     {
-        var storage = new SimulatedStorage { FailsFlushOf = static name => name.StartsWith("spare", StringComparison.Ordinal) };
+        var storage = new SimulatedStorage
+        {
+            FailsFlushOf = static name => name.StartsWith("spare", StringComparison.Ordinal),
+        };
         await using var journal = Disk.Open(storage, Disk.Options() with { Inline = false }).Journal;
 
         await Assert.ThrowsAsync<JournalFailedException>(async () =>
@@ -66,17 +76,21 @@ public sealed class SpaceTests
         });
     }
 
-    /// <summary>The disk may be full at any byte. All confirmed records are there, and when there is room again, all appended records are.</summary>
+    /// <summary>
+    /// The disk may be full at any byte. All confirmed records are there, and when there is room again, all appended
+    /// records are.
+    /// </summary>
     [Fact]
     public void A_disk_that_fills_up_at_any_byte_loses_no_record()
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 20; i++) cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: i * 97 % 900));
+        for (var i = 1; i <= 20; i++)
+            cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: i * 97 % 900));
         var refused = 0;
         for (var bytes = 9_000L; bytes < 60_000; bytes += 777)
         {
-            var storage = new SimulatedStorage { BytesMax = bytes };
+            var storage = new SimulatedStorage { MaxBytes = bytes };
             var journal = Disk.Open(storage).Journal;
             foreach (var record in cluster.Records[0])
             {
@@ -88,14 +102,17 @@ public sealed class SpaceTests
                 catch (JournalOutOfSpaceException)
                 {
                     refused++;
-                    storage.BytesMax += 5_000;
+                    storage.MaxBytes += 5_000;
                 }
             }
 
-            storage.BytesMax = long.MaxValue;
+            storage.MaxBytes = long.MaxValue;
             journal.Flush();
             var actual = TestMember.From(0, cluster.Options, Disk.Reread(ref storage));
-            Assert.Equal(TestMember.From(0, cluster.Options, cluster.Records[0]).Replica.Snapshot(), actual.Replica.Snapshot());
+            Assert.Equal(
+                TestMember.From(0, cluster.Options, cluster.Records[0]).Replica.Snapshot(),
+                actual.Replica.Snapshot()
+            );
         }
 
         Assert.True(refused > 50, $"{refused}");
@@ -104,15 +121,18 @@ public sealed class SpaceTests
     [Fact]
     public void Opening_a_journal_on_a_full_disk_reports_that_it_is_full()
     {
-        var storage = new SimulatedStorage { BytesMax = 5_000 };
+        var storage = new SimulatedStorage { MaxBytes = 5_000 };
 
         Assert.Throws<JournalOutOfSpaceException>(() => Disk.Open(storage));
 
-        storage.BytesMax = long.MaxValue;
+        storage.MaxBytes = long.MaxValue;
         Disk.Open(storage.AfterKill()).Journal.Save(Make.Prepared(1));
     }
 
-    /// <summary>The operating system drops data that it could not write, and reports success for the second flush. So the journal never tries again.</summary>
+    /// <summary>
+    /// The operating system drops data that it could not write, and reports success for the second flush. So the
+    /// journal never tries again.
+    /// </summary>
     [Fact]
     public void After_a_failed_flush_nothing_is_ever_confirmed_again()
     {
@@ -127,12 +147,19 @@ public sealed class SpaceTests
 
         var flushes = storage.Flushed.Count;
         Assert.Throws<JournalFailedException>(journal.Flush);
-        Assert.Contains("stopped voting", Assert.Throws<JournalFailedException>(() => journal.Append(Make.Prepared(3))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "stopped voting",
+            Assert.Throws<JournalFailedException>(() => journal.Append(Make.Prepared(3))).Message,
+            StringComparison.Ordinal
+        );
         Assert.Equal((JournalState.Failed, flushes), (journal.State, storage.Flushed.Count));
         Assert.Single(Disk.Open(storage.AfterCrash(new(1))).Records);
     }
 
-    /// <summary>Data that a failed flush lost can still be read after a restart, and Linux reports success for the next flush. The new process relies on this data.</summary>
+    /// <summary>
+    /// Data that a failed flush lost can still be read after a restart, and Linux reports success for the next flush.
+    /// The new process relies on this data.
+    /// </summary>
     [Fact]
     public void Records_read_after_a_failed_flush_and_a_restart_survive_a_power_failure()
     {
@@ -157,14 +184,18 @@ public sealed class SpaceTests
     {
         var storage = new SimulatedStorage();
         Disk.Open(storage).Journal.Save(Make.Prepared(1));
-        using (var unfinished = storage.Create("0000000000000000128.snapshot.new")) unfinished.Write(0, new byte[1 << 20]);
+        using (var unfinished = storage.Create("0000000000000000128.snapshot.new"))
+            unfinished.Write(0, new byte[1 << 20]);
         storage = storage.AfterKill();
-        storage.BytesMax = storage.BytesUsed;
+        storage.MaxBytes = storage.BytesUsed;
 
         Assert.Single(Disk.Open(storage).Records);
     }
 
-    /// <summary>A journal prepares its next segment in "spare.new", on its own thread. If an older file with that name were deleted later, the new one would be lost.</summary>
+    /// <summary>
+    /// A journal prepares its next segment in "spare.new", on its own thread. If an older file with that name were
+    /// deleted later, the new one would be lost.
+    /// </summary>
     [Fact]
     public void Files_left_unfinished_by_a_crash_are_deleted_before_a_segment_begins()
     {
@@ -182,22 +213,31 @@ public sealed class SpaceTests
         Assert.Equal([0], segments);
     }
 
-    /// <summary>The next segment is prepared while the current one is in use. If it does not fit, it must free its room for others.</summary>
+    /// <summary>
+    /// The next segment is prepared while the current one is in use. If it does not fit, it must free its room for
+    /// others.
+    /// </summary>
     [Fact]
     public async Task A_prepared_segment_that_does_not_fit_frees_its_room()
     {
-        var storage = new SimulatedStorage { BytesMax = (2 * (8 << 10)) - 100 };
+        var storage = new SimulatedStorage { MaxBytes = (2 * (8 << 10)) - 100 };
         var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue) with { Inline = false }).Journal;
-        for (var n = 0; n < 100; n++) journal.Append(Make.Prepared(n)); // more than fit
+        for (var n = 0; n < 100; n++)
+            journal.Append(Make.Prepared(n)); // more than fit
 
-        await Assert.ThrowsAsync<JournalOutOfSpaceException>(() => journal.FlushAsync(TestContext.Current.CancellationToken).AsTask());
+        await Assert.ThrowsAsync<JournalOutOfSpaceException>(() =>
+            journal.FlushAsync(TestContext.Current.CancellationToken).AsTask()
+        );
 
         Assert.DoesNotContain(storage.List(), static name => name.EndsWith(".new", StringComparison.Ordinal));
-        storage.BytesMax = long.MaxValue;
+        storage.MaxBytes = long.MaxValue;
         await journal.DisposeAsync();
     }
 
-    /// <summary>A large batch gets its own segment. If that also created another spare, two threads would fill one file, and the slower one could zero records.</summary>
+    /// <summary>
+    /// A large batch gets its own segment. If that also created another spare, two threads would fill one file, and the
+    /// slower one could zero records.
+    /// </summary>
     [Fact]
     public async Task A_large_record_leaves_the_prepared_segment_to_the_next()
     {
@@ -217,7 +257,8 @@ public sealed class SpaceTests
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 60; i++) cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 300));
+        for (var i = 1; i <= 60; i++)
+            cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 300));
         var storage = new SimulatedStorage { FailsDeleteOf = static _ => true };
         var journal = Disk.Open(storage).Journal;
 
@@ -238,23 +279,28 @@ public sealed class SpaceTests
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 30; i++) cluster.Submit(Make.Put(i, $"key {i}", valueBytes: 1000));
+        for (var i = 1; i <= 30; i++)
+            cluster.Submit(Make.Put(i, $"key {i}", valueBytes: 1000));
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(segmentBytes: 256 << 10)).Journal;
-        storage.BytesMax = storage.BytesUsed + 2000;
+        storage.MaxBytes = storage.BytesUsed + 2000;
 
         journal.SaveEach(cluster.Records[0]);
 
         Assert.Equal((JournalState.Healthy, 0), (journal.State, journal.Statistics.SnapshotsWritten));
         Assert.DoesNotContain(storage.List(), static name => name.Contains("snapshot", StringComparison.Ordinal));
-        storage.BytesMax = long.MaxValue;
-        for (var i = 31; i <= 40; i++) cluster.Submit(Make.Put(i, $"key {i}", valueBytes: 1000));
+        storage.MaxBytes = long.MaxValue;
+        for (var i = 31; i <= 40; i++)
+            cluster.Submit(Make.Put(i, $"key {i}", valueBytes: 1000));
         journal.SaveEach(cluster.Records[0].Where(static one => one.Sequence.Value > 31));
-        for (var i = 0; i < 60; i++) journal.Save(Make.Prepared(41));
+        for (var i = 0; i < 60; i++)
+            journal.Save(Make.Prepared(41));
         Assert.True(journal.Statistics.SnapshotsWritten > 0);
     }
 
-    /// <summary>A segment is durable before it gets its name, and the name is durable before a record is confirmed.</summary>
+    /// <summary>
+    /// A segment is durable before it gets its name, and the name is durable before a record is confirmed.
+    /// </summary>
     [Fact]
     public void A_segment_is_flushed_before_its_name_and_its_name_before_any_record()
     {
@@ -262,6 +308,7 @@ public sealed class SpaceTests
 
         Disk.Open(storage).Journal.Save(Make.Prepared(1));
 
-        Assert.Equal(["0000000001.segment.new", "", "0000000001.segment.new"], storage.Flushed); // the file stays open under its first handle
+        // The file stays open under its first handle.
+        Assert.Equal(["0000000001.segment.new", "", "0000000001.segment.new"], storage.Flushed);
     }
 }

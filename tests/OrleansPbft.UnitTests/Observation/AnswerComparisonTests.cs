@@ -11,7 +11,10 @@ public sealed class AnswerComparisonTests
     {
         var answers = new AnswerComparison();
 
-        var found = from replica in Enumerable.Range(0, 4) from client in Enumerable.Range(1, 512) select answers.Compare(Answer(replica, client));
+        var found =
+            from replica in Enumerable.Range(0, 4)
+            from client in Enumerable.Range(1, 512)
+            select answers.Compare(Answer(replica, client));
 
         Assert.Equal(3 * 512, found.Count(static one => one == (1, new ReplicaId(0))));
     }
@@ -19,6 +22,13 @@ public sealed class AnswerComparisonTests
     private static Reply Answer(int replica, int client)
     {
         byte[] results = [1, 0, 0, 0, 0, 1, 0, 0, 0, (byte)replica]; // one operation, done, one byte
-        return new(View.Initial, new(new((UInt128)client), new(client), 1), new(9), ReplyStatus.Executed, results, new(replica));
+        return new(
+            View.Initial,
+            new(new((UInt128)client), new(client), 1),
+            new(9),
+            ReplyStatus.Executed,
+            results,
+            new(replica)
+        );
     }
 }

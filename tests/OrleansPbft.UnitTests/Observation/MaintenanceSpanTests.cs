@@ -5,7 +5,9 @@ using OrleansPbft.Observation.Tracing;
 
 namespace OrleansPbft.Observation.Tests;
 
-/// <summary>The spans of a replica's rare events, such as view changes, event by event (docs/reference/telemetry.md).</summary>
+/// <summary>
+/// The spans of a replica's rare events, such as view changes, event by event (docs/reference/telemetry.md).
+/// </summary>
 [Collection(nameof(ObservedReplica))]
 public sealed class MaintenanceSpanTests : IDisposable
 {
@@ -33,8 +35,14 @@ public sealed class MaintenanceSpanTests : IDisposable
         _replica.Happen(ProtocolEventKind.TransferStarted, at: 300, sequence: 16);
         _replica.Happen(ProtocolEventKind.TransferCompleted, at: 400, sequence: 16, amount: 5000);
 
-        Assert.Equal(("state-transfer", 300, default), (Span.OperationName, (int)Span.Duration.TotalMicroseconds, Span.ParentSpanId));
-        Assert.Equal((2, 16L, 5000L, "Behind"), (Tag("pbft.replica"), Tag("pbft.sequence"), Tag("pbft.bytes"), Tag("pbft.cause")));
+        Assert.Equal(
+            ("state-transfer", 300, default),
+            (Span.OperationName, (int)Span.Duration.TotalMicroseconds, Span.ParentSpanId)
+        );
+        Assert.Equal(
+            (2, 16L, 5000L, "Behind"),
+            (Tag("pbft.replica"), Tag("pbft.sequence"), Tag("pbft.bytes"), Tag("pbft.cause"))
+        );
         Assert.Equal(["donor-dropped", "target-moved"], Span.Events.Select(static happened => happened.Name));
         Assert.Equal(Waiting, Assert.Single(Span.Links).Context.TraceId);
         Assert.Equal(ActivityStatusCode.Unset, Span.Status);
@@ -47,10 +55,15 @@ public sealed class MaintenanceSpanTests : IDisposable
         _replica.Happen(ProtocolEventKind.TransferStarted, at: 100, sequence: 8);
         _replica.Happen(ProtocolEventKind.TransferCompleted, at: 200, sequence: 8);
 
-        Assert.Equal((ActivityStatusCode.Error, "StateDiverged", "Diverged"), (Span.Status, Tag("error.type"), Tag("pbft.cause")));
+        Assert.Equal(
+            (ActivityStatusCode.Error, "StateDiverged", "Diverged"),
+            (Span.Status, Tag("error.type"), Tag("pbft.cause"))
+        );
     }
 
-    /// <summary>A view that did not begin is an error span with its own number. The next view change is another trace.</summary>
+    /// <summary>
+    /// A view that did not begin is an error span with its own number. The next view change is another trace.
+    /// </summary>
     [Fact]
     public void A_view_change_that_is_given_up_is_an_error_and_the_next_is_another_span()
     {
@@ -64,13 +77,30 @@ public sealed class MaintenanceSpanTests : IDisposable
         _replica.Happen(ProtocolEventKind.ViewEntered, at: 600, view: 7, about: 3);
 
         Assert.Equal(
-            [(1L, "Equivocation", "NoNewView"), (2L, "NewViewOverdue", null), (3L, "Joined", null), (7L, "Shown", null)],
-            _replica.Spans.Select(static span => ((long)span.GetTagItem("pbft.view")!, (string?)span.GetTagItem("pbft.cause"), (string?)span.GetTagItem("error.type"))));
-        Assert.All(_replica.Spans, static span => Assert.Equal(TraceIds.Of(Cluster, "view-change", (long)span.GetTagItem("pbft.view")!), span.TraceId));
+            [
+                (1L, "Equivocation", "NoNewView"),
+                (2L, "NewViewOverdue", null),
+                (3L, "Joined", null),
+                (7L, "Shown", null),
+            ],
+            _replica.Spans.Select(static span =>
+                (
+                    (long)span.GetTagItem("pbft.view")!,
+                    (string?)span.GetTagItem("pbft.cause"),
+                    (string?)span.GetTagItem("error.type")
+                )
+            )
+        );
+        Assert.All(_replica.Spans, static span =>
+            Assert.Equal(TraceIds.Of(Cluster, "view-change", (long)span.GetTagItem("pbft.view")!), span.TraceId)
+        );
         Assert.Equal([100, 100, 100, 0], _replica.Spans.Select(static span => (int)span.Duration.TotalMicroseconds));
     }
 
-    /// <summary>A suspicion may expire, and the replica may suspect the view again. The other replicas may already be beyond the next view.</summary>
+    /// <summary>
+    /// A suspicion may expire, and the replica may suspect the view again. The other replicas may already be beyond the
+    /// next view.
+    /// </summary>
     [Fact]
     public void A_view_change_span_names_the_last_suspicion_of_the_old_view()
     {
@@ -79,7 +109,10 @@ public sealed class MaintenanceSpanTests : IDisposable
         _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 100, view: 6);
         _replica.Happen(ProtocolEventKind.ViewEntered, at: 300, view: 6, about: 2);
 
-        Assert.Equal((6L, "Equivocation", 200), (Tag("pbft.view"), Tag("pbft.cause"), (int)Span.Duration.TotalMicroseconds));
+        Assert.Equal(
+            (6L, "Equivocation", 200),
+            (Tag("pbft.view"), Tag("pbft.cause"), (int)Span.Duration.TotalMicroseconds)
+        );
         var suspected = Assert.Single(Span.Events);
         Assert.Equal(("suspected", 4L), (suspected.Name, suspected.Tags.Single().Value));
     }
@@ -93,11 +126,15 @@ public sealed class MaintenanceSpanTests : IDisposable
 
         TraceSampling.Ratio = 1;
         _replica.Happen(ProtocolEventKind.Executed, at: 300, sequence: 15);
-        _replica.Happen(ProtocolEventKind.CheckpointStable, at: 350, sequence: 24); // stable before this replica executed it
+        // Stable before this replica executed it.
+        _replica.Happen(ProtocolEventKind.CheckpointStable, at: 350, sequence: 24);
         _replica.Happen(ProtocolEventKind.Executed, at: 400, sequence: 16);
         _replica.Happen(ProtocolEventKind.CheckpointStable, at: 500, sequence: 16);
 
-        Assert.Equal(("checkpoint", 16L, 100), (Span.OperationName, Tag("pbft.sequence"), (int)Span.Duration.TotalMicroseconds));
+        Assert.Equal(
+            ("checkpoint", 16L, 100),
+            (Span.OperationName, Tag("pbft.sequence"), (int)Span.Duration.TotalMicroseconds)
+        );
     }
 
     [Fact]
@@ -105,18 +142,35 @@ public sealed class MaintenanceSpanTests : IDisposable
     {
         _replica.Happen(ProtocolEventKind.RecoveryStarted, at: 100);
         _replica.Happen(ProtocolEventKind.RecoveryBounded, at: 200, sequence: 40, view: 2);
-        _replica.Happen(ProtocolEventKind.RecoveryCompleted, at: 300, sequence: 48, view: 2, amount: (long)IncarnationStage.Returned);
+        _replica.Happen(
+            ProtocolEventKind.RecoveryCompleted,
+            at: 300,
+            sequence: 48,
+            view: 2,
+            amount: (long)IncarnationStage.Returned
+        );
 
-        Assert.Equal(("recovery", "Recovering", 48L, 200), (Span.OperationName, Tag("pbft.cause"), Tag("pbft.sequence"), (int)Span.Duration.TotalMicroseconds));
+        Assert.Equal(
+            ("recovery", "Recovering", 48L, 200),
+            (Span.OperationName, Tag("pbft.cause"), Tag("pbft.sequence"), (int)Span.Duration.TotalMicroseconds)
+        );
         Assert.Equal("bounded", Assert.Single(Span.Events).Name);
     }
 
     [Fact]
     public void A_replica_that_recovers_from_its_journal_has_a_recovery_span()
     {
-        new MaintenanceSpans(_replica.Timelines, Cluster, _replica.Metrics, static _ => { }).OnRecovered(new(100), new(250), new(17), new(16));
+        new MaintenanceSpans(_replica.Timelines, Cluster, _replica.Metrics, static _ => { }).OnRecovered(
+            new(100),
+            new(250),
+            new(17),
+            new(16)
+        );
 
-        Assert.Equal(("recovery", 17L, 16L, 150), (Span.OperationName, Tag("pbft.sequence"), Tag("pbft.checkpoint"), (int)Span.Duration.TotalMicroseconds));
+        Assert.Equal(
+            ("recovery", 17L, 16L, 150),
+            (Span.OperationName, Tag("pbft.sequence"), Tag("pbft.checkpoint"), (int)Span.Duration.TotalMicroseconds)
+        );
     }
 
     /// <summary>All replicas compute the same id for a common trace, and different ids for different traces.</summary>
@@ -124,10 +178,18 @@ public sealed class MaintenanceSpanTests : IDisposable
     public void The_id_of_a_common_trace_follows_from_the_cluster_the_kind_and_the_number()
     {
         Assert.Equal(TraceIds.Of(Cluster, "view-change", 1), TraceIds.Of(new(0xCAFE), "view-change", 1));
-        Assert.Equal(4, new[]
-        {
-            TraceIds.Of(Cluster, "view-change", 1), TraceIds.Of(Cluster, "view-change", 2), TraceIds.Of(Cluster, "checkpoint", 1), TraceIds.Of(new(0xCAFF), "view-change", 1),
-        }.Distinct().Count());
+        Assert.Equal(
+            4,
+            new[]
+            {
+                TraceIds.Of(Cluster, "view-change", 1),
+                TraceIds.Of(Cluster, "view-change", 2),
+                TraceIds.Of(Cluster, "checkpoint", 1),
+                TraceIds.Of(new(0xCAFF), "view-change", 1),
+            }
+                .Distinct()
+                .Count()
+        );
     }
 
     private object? Tag(string name) => Span.GetTagItem(name);

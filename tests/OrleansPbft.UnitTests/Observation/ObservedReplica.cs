@@ -15,7 +15,9 @@ namespace OrleansPbft.Observation.Tests;
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Naming", "CA1711", Justification = "It is one.")]
 public sealed class ObservedReplicaCollection;
 
-/// <summary>The observer of replica 2 of four. The machine does nothing: a test reports the events, and reads the spans.</summary>
+/// <summary>
+/// The observer of replica 2 of four. The machine does nothing: a test reports the events, and reads the spans.
+/// </summary>
 internal sealed class ObservedReplica : ILogger, IDisposable
 {
     private readonly ActivityListener _listener;
@@ -25,7 +27,12 @@ internal sealed class ObservedReplica : ILogger, IDisposable
     {
         _listener = RecordedSpans.Listen(Spans.Add);
         TraceSampling.Ratio = 0; // records only the spans that are always recorded
-        var options = new ProtocolOptions { Cluster = new(4), CheckpointInterval = 8, LogWindow = 16 };
+        var options = new ProtocolOptions
+        {
+            Cluster = new(4),
+            CheckpointInterval = 8,
+            LogWindow = 16,
+        };
         History = new ProtocolHistory(options, [Id], keepsHistory, TimeProvider.System);
         var machine = new Replica(Id, options, new(options, Cluster, new Counter()));
         Timelines = History.TimelinesOf(Id);
@@ -54,16 +61,33 @@ internal sealed class ObservedReplica : ILogger, IDisposable
 
     public static string NewTraceParent(ActivityTraceId trace) => $"00-{trace}-{ActivitySpanId.CreateRandom()}-01";
 
-    public void Happen(ProtocolEventKind kind, long at, long sequence = 0, long view = 0, int about = 0, long amount = 0, Batch? batch = null) =>
-        Observer.OnReported(new(kind, new(view), new(sequence), default, new(about), amount, batch), new(at));
+    public void Happen(
+        ProtocolEventKind kind,
+        long at,
+        long sequence = 0,
+        long view = 0,
+        int about = 0,
+        long amount = 0,
+        Batch? batch = null
+    ) => Observer.OnReported(new(kind, new(view), new(sequence), default, new(about), amount, batch), new(at));
 
     /// <summary>Lets a proposal arrive while the replica is in the proposal's view.</summary>
     public void Propose(PrePrepare proposal, string? traceParent, long at) =>
-        Timelines.OnArrived(new Arrival(Input.Of(proposal), null, traceParent, new(at), proposal.Sender.Index), proposal.View, default);
+        Timelines.OnArrived(
+            new Arrival(Input.Of(proposal), null, traceParent, new(at), proposal.Sender.Index),
+            proposal.View,
+            default
+        );
 
     public bool IsEnabled(LogLevel logLevel) => true;
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) => Logged.Add(logLevel);
+    public void Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    ) => Logged.Add(logLevel);
 
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;

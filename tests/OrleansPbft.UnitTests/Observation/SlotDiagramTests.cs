@@ -5,7 +5,9 @@ using OrleansPbft.Observation.Timelines;
 
 namespace OrleansPbft.Observation.Tests;
 
-/// <summary>How the records of four replicas about one sequence number are joined if something unusual happened.</summary>
+/// <summary>
+/// How the records of four replicas about one sequence number are joined if something unusual happened.
+/// </summary>
 public sealed class SlotDiagramTests
 {
     private const long N = 5;
@@ -25,7 +27,10 @@ public sealed class SlotDiagramTests
         var late = Draw(slots, sentAt + DiagramScope.GraceUs + 1);
 
         Assert.Equal((null, null), Arrow(early, "prepare", 1, 2) is var one ? (one.Mark, one.ArrivedUs) : default);
-        Assert.Equal((TraceMessageDocument.Missing, null), Arrow(late, "prepare", 1, 2) is var other ? (other.Mark, other.ArrivedUs) : default);
+        Assert.Equal(
+            (TraceMessageDocument.Missing, null),
+            Arrow(late, "prepare", 1, 2) is var other ? (other.Mark, other.ArrivedUs) : default
+        );
     }
 
     [Fact]
@@ -37,7 +42,10 @@ public sealed class SlotDiagramTests
 
         var message = Arrow(Draw(slots), "commit", 1, 2);
 
-        Assert.Equal((TraceMessageDocument.Resent, 300_000L, 301_000L), (message.Mark, message.SentUs, message.ArrivedUs));
+        Assert.Equal(
+            (TraceMessageDocument.Resent, 300_000L, 301_000L),
+            (message.Mark, message.SentUs, message.ArrivedUs)
+        );
     }
 
     [Fact]
@@ -45,7 +53,9 @@ public sealed class SlotDiagramTests
     {
         var slots = Agreed();
         slots[3].Proposals.Peers[0].Content = B;
-        for (var i = 0; i < 3; i++) slots[i].Prepares.Peers[3].Content = B; // it votes for the proposal that it received
+        // It votes for the proposal that it received.
+        for (var i = 0; i < 3; i++)
+            slots[i].Prepares.Peers[3].Content = B;
 
         var trace = Draw(slots);
 
@@ -63,7 +73,10 @@ public sealed class SlotDiagramTests
 
         var message = Arrow(Draw(slots), "pre-prepare", 0, 2);
 
-        Assert.Equal((TraceMessageDocument.Lying, "made two proposals for one sequence number"), (message.Mark, message.Note));
+        Assert.Equal(
+            (TraceMessageDocument.Lying, "made two proposals for one sequence number"),
+            (message.Mark, message.Note)
+        );
     }
 
     [Fact]
@@ -88,7 +101,12 @@ public sealed class SlotDiagramTests
 
         var trace = Draw(slots);
 
-        Assert.Equal([2], trace.Messages.Where(static one => one is { Kind: "reply", Mark: TraceMessageDocument.Lying }).Select(static one => one.From));
+        Assert.Equal(
+            [2],
+            trace
+                .Messages.Where(static one => one is { Kind: "reply", Mark: TraceMessageDocument.Lying })
+                .Select(static one => one.From)
+        );
     }
 
     [Fact]
@@ -101,16 +119,27 @@ public sealed class SlotDiagramTests
             slots[i].Proposals.Clear();
             views[i] = new(4);
             views[i].Reuse(1);
-            if (i != 1) views[i].NewViews.Peers[1].OnArrived(T + 100, 0, 0, 1);
-            else views[i].NewViews.Own.OnSent(T, 0, 0);
+            if (i != 1)
+                views[i].NewViews.Peers[1].OnArrived(T + 100, 0, 0, 1);
+            else
+                views[i].NewViews.Own.OnSent(T, 0, 0);
         }
 
         var trace = SlotDiagram.Draw(Everybody(Now), N, slots, static (_, _) => default, _ => views).ToDocument([]);
 
         Assert.Equal((1L, 1), (trace.View, trace.Primary));
         Assert.DoesNotContain(trace.Messages, static one => one.Kind == "pre-prepare");
-        Assert.Equal([0, 2, 3], trace.Messages.Where(static one => one is { Kind: "new-view", From: 1, Mark: null }).Select(static one => one.To).Order());
-        Assert.Equal([0, 2, 3], trace.Messages.Where(static one => one is { Kind: "prepare", To: 1 }).Select(static one => one.From).Order());
+        Assert.Equal(
+            [0, 2, 3],
+            trace
+                .Messages.Where(static one => one is { Kind: "new-view", From: 1, Mark: null })
+                .Select(static one => one.To)
+                .Order()
+        );
+        Assert.Equal(
+            [0, 2, 3],
+            trace.Messages.Where(static one => one is { Kind: "prepare", To: 1 }).Select(static one => one.From).Order()
+        );
     }
 
     [Fact]
@@ -118,13 +147,34 @@ public sealed class SlotDiagramTests
     {
         var slots = Agreed();
         var id = slots[0].First.Id;
-        slots[0].First = new() { Id = id, ForwardedAt = T - 100, ForwardedBy = 1UL << 2 };
-        slots[2].First = new() { Id = id, FromClientAt = T - 300, PassedOnAt = T - 200, PassedOnTo = 0 };
+        slots[0].First = new()
+        {
+            Id = id,
+            ForwardedAt = T - 100,
+            ForwardedBy = 1UL << 2,
+        };
+        slots[2].First = new()
+        {
+            Id = id,
+            FromClientAt = T - 300,
+            PassedOnAt = T - 200,
+            PassedOnTo = 0,
+        };
 
         var trace = Draw(slots);
 
-        Assert.Equal((0L, 2), Assert.Single(trace.Messages, static one => one.Kind == "request") is var request ? (request.ArrivedUs!.Value, request.To) : default);
-        Assert.Equal((2, 0, 100L, 200L), Arrow(trace, "forward", 2, 0) is var forward ? (forward.From, forward.To, forward.SentUs!.Value, forward.ArrivedUs!.Value) : default);
+        Assert.Equal(
+            (0L, 2),
+            Assert.Single(trace.Messages, static one => one.Kind == "request") is var request
+                ? (request.ArrivedUs!.Value, request.To)
+                : default
+        );
+        Assert.Equal(
+            (2, 0, 100L, 200L),
+            Arrow(trace, "forward", 2, 0) is var forward
+                ? (forward.From, forward.To, forward.SentUs!.Value, forward.ArrivedUs!.Value)
+                : default
+        );
     }
 
     [Fact]
@@ -133,11 +183,14 @@ public sealed class SlotDiagramTests
         var slots = Agreed(view: 1);
         slots[3].Reuse(N);
         (slots[3].View, slots[3].Digest, slots[3].CommittedAt, slots[3].ExecutedAt) = (0, A, T - 50_000, T - 50_000);
-        for (var i = 0; i < 3; i++) (slots[i].Prepares.Peers[3], slots[i].Commits.Peers[3]) = (default, default);
+        for (var i = 0; i < 3; i++)
+            (slots[i].Prepares.Peers[3], slots[i].Commits.Peers[3]) = (default, default);
 
         var trace = Draw(slots);
 
-        Assert.DoesNotContain(trace.Messages, static one => one.Mark == TraceMessageDocument.Missing && one.Kind != "reply" && (one.From == 3 || one.To == 3));
+        Assert.DoesNotContain(trace.Messages, static one =>
+            one.Mark == TraceMessageDocument.Missing && one.Kind != "reply" && (one.From == 3 || one.To == 3)
+        );
     }
 
     [Fact]
@@ -154,7 +207,10 @@ public sealed class SlotDiagramTests
 
     [Theory]
     [InlineData("""{"grain":"Account","key":"alice","call":"Deposit","args":[100]}""", ": Account/alice.Deposit")]
-    [InlineData("\u0081" + """{"grain":"Account","key":"alice","call":"Deposit","args":["cut off""", ": Account/alice.Deposit")]
+    [InlineData(
+        "\u0081" + """{"grain":"Account","key":"alice","call":"Deposit","args":["cut off""",
+        ": Account/alice.Deposit"
+    )]
     [InlineData("""{"grain":"","key":"","call":"Remind","args":[]}""", ": Remind")]
     [InlineData("""{"grain":"Account","key":"cut off""", "")]
     [InlineData("""{"grain":"Account","key":1,"call":"Deposit"}""", "")]
@@ -164,7 +220,12 @@ public sealed class SlotDiagramTests
     public void The_title_names_the_grain_that_a_request_calls(string operation, string called)
     {
         var slots = Agreed();
-        var batch = new Batch(default, [new(slots[0].First.Id, [System.Text.Encoding.Latin1.GetBytes(operation)], default)], default, default);
+        var batch = new Batch(
+            default,
+            [new(slots[0].First.Id, [System.Text.Encoding.Latin1.GetBytes(operation)], default)],
+            default,
+            default
+        );
         slots[0].OnPhaseEnded(new() { Kind = ProtocolEventKind.Executed, Batch = batch }, default, Now);
         slots[0].Digest = A;
 
@@ -181,19 +242,28 @@ public sealed class SlotDiagramTests
             var slot = slots[i] = new(4);
             slot.Reuse(N);
             slot.Proposals.Peers[primary].OnArrived(T + 100 + i, view, A, primary);
-            if (i == primary) slot.Proposals.Own.OnSent(T, view, A);
-            else slot.Prepares.Own.OnSent(T + 200, view, A);
+            if (i == primary)
+                slot.Proposals.Own.OnSent(T, view, A);
+            else
+                slot.Prepares.Own.OnSent(T + 200, view, A);
             slot.Commits.Own.OnSent(T + 400, view, A);
             for (var peer = 0; peer < 4; peer++)
             {
-                if (peer == i) continue;
-                if (peer != primary) slot.Prepares.Peers[peer].OnArrived(T + 300 + peer, view, A, peer);
+                if (peer == i)
+                    continue;
+                if (peer != primary)
+                    slot.Prepares.Peers[peer].OnArrived(T + 300 + peer, view, A, peer);
                 slot.Commits.Peers[peer].OnArrived(T + 500 + peer, view, A, peer);
             }
 
             (slot.View, slot.Digest, slot.Requests) = (view, A, 1);
             slot.First = new() { Id = new(new(17), new(1), 1) };
-            (slot.PrePreparedAt, slot.PreparedAt, slot.CommittedAt, slot.ExecutedAt) = (T + 150, T + 350, T + 550, T + 560);
+            (slot.PrePreparedAt, slot.PreparedAt, slot.CommittedAt, slot.ExecutedAt) = (
+                T + 150,
+                T + 350,
+                T + 550,
+                T + 560
+            );
             (slot.RepliedAt, slot.ReplyHash) = (T + 600, 42);
         }
 

@@ -12,7 +12,8 @@ public sealed class TimelineTests
     public void A_timeline_ring_keeps_the_newest_entries_and_refuses_older_ones()
     {
         var ring = new TimelineRing<CheckpointTimeline>(8, 128, static () => new(4));
-        for (var i = 1; i <= 20; i++) ring.At(i * 128, reached: i * 128)!.Touch(i);
+        for (var i = 1; i <= 20; i++)
+            ring.At(i * 128, reached: i * 128)!.Touch(i);
 
         Assert.Null(ring.Find(12 * 128));
         Assert.Null(ring.At(12 * 128, reached: 20 * 128));
@@ -26,8 +27,10 @@ public sealed class TimelineTests
     public void Messages_about_the_far_future_replace_at_most_half_of_the_ring()
     {
         var ring = new TimelineRing<SlotTimeline>(8, 1, static () => new(4));
-        for (var n = 1; n <= 8; n++) ring.At(n, reached: n)!.PrePreparedAt = n;
-        for (var n = 9; n <= 1000; n++) ring.At(n, reached: 8);
+        for (var n = 1; n <= 8; n++)
+            ring.At(n, reached: n)!.PrePreparedAt = n;
+        for (var n = 9; n <= 1000; n++)
+            ring.At(n, reached: 8);
 
         Assert.Equal([5, 6, 7, 8], Enumerable.Range(1, 8).Where(n => ring.Find(n) is not null));
         Assert.Null(ring.At(13, reached: 8));
@@ -39,7 +42,8 @@ public sealed class TimelineTests
     public void A_replicas_own_work_may_be_a_whole_ring_ahead()
     {
         var ring = new TimelineRing<SlotTimeline>(8, 1, static () => new(4));
-        for (var n = 1; n <= 8; n++) ring.At(n, reached: n);
+        for (var n = 1; n <= 8; n++)
+            ring.At(n, reached: n);
 
         Assert.NotNull(ring.At(16, reached: 8, isOwn: true));
         Assert.Null(ring.At(17, reached: 8, isOwn: true));
@@ -101,14 +105,25 @@ public sealed class TimelineTests
 
         var found = table.Find(Id(1));
 
-        Assert.Equal((20L, 0b1100UL, 40L, 20L, 45L, 1), (found.ForwardedAt, found.ForwardedBy, found.FromClientAt, found.ArrivedAt, found.PassedOnAt, found.PassedOnTo));
+        Assert.Equal(
+            (20L, 0b1100UL, 40L, 20L, 45L, 1),
+            (
+                found.ForwardedAt,
+                found.ForwardedBy,
+                found.FromClientAt,
+                found.ArrivedAt,
+                found.PassedOnAt,
+                found.PassedOnTo
+            )
+        );
     }
 
     [Fact]
     public void The_log_of_events_keeps_the_newest_and_numbers_all()
     {
         var log = new EventLog(4);
-        for (var i = 0; i < 10; i++) log.Add(new(0, i, 0, EventKind.Suspected, 0, 0, 0, 0));
+        for (var i = 0; i < 10; i++)
+            log.Add(new(0, i, 0, EventKind.Suspected, 0, 0, 0, 0));
 
         Assert.Equal([7, 8, 9, 10], log.After(0, 100).Select(static one => one.Id));
         Assert.Equal([9, 10], log.After(8, 100).Select(static one => one.Id));
@@ -124,12 +139,16 @@ public sealed class TimelineTests
     {
         var log = new EventLog(100);
         var events = new ReplicaEvents(new(2), log);
-        for (var at = 1; at <= 2_500_000; at += 1000) events.Add(EventKind.RefusedBusy, new(at), view: 0);
+        for (var at = 1; at <= 2_500_000; at += 1000)
+            events.Add(EventKind.RefusedBusy, new(at), view: 0);
         events.Add(EventKind.Suspected, new(1), view: 0);
         events.Add(EventKind.Suspected, new(2), view: 0);
 
         var told = log.Newest(100);
-        Assert.Equal([0, 999, 999], told.Where(static one => one.Kind == EventKind.RefusedBusy).Select(static one => one.Held));
+        Assert.Equal(
+            [0, 999, 999],
+            told.Where(static one => one.Kind == EventKind.RefusedBusy).Select(static one => one.Held)
+        );
         Assert.Equal([1, 2], told.Where(static one => one.Kind == EventKind.Suspected).Select(static one => one.At));
         Assert.All(told, static one => Assert.Equal(2, one.Replica));
     }
@@ -145,20 +164,24 @@ public sealed class TimelineTests
     public void A_percentile_is_accurate_to_one_sixteenth(long took)
     {
         var window = new DurationWindow(4);
-        for (var i = 0; i < 100; i++) window.Add(5_000_000, took);
+        for (var i = 0; i < 100; i++)
+            window.Add(5_000_000, took);
         var sum = DurationWindow.MakeSum();
         window.SumTo(sum, 5, 5);
 
         Assert.Equal(100, sum.TotalCount);
-        foreach (var percent in (ReadOnlySpan<double>)[1, 50, 99, 100]) Assert.InRange(DurationWindow.PercentileOf(sum, percent), took * 15 / 16, (took * 17 / 16) + 1);
+        foreach (var percent in (ReadOnlySpan<double>)[1, 50, 99, 100])
+            Assert.InRange(DurationWindow.PercentileOf(sum, percent), took * 15 / 16, (took * 17 / 16) + 1);
     }
 
     [Fact]
     public void Percentiles_show_rare_slow_cases_and_old_seconds_are_forgotten()
     {
         var window = new DurationWindow(4);
-        for (var i = 0; i < 98; i++) window.Add(5_000_000, 1_000);
-        for (var i = 0; i < 2; i++) window.Add(6_000_000, 64_000);
+        for (var i = 0; i < 98; i++)
+            window.Add(5_000_000, 1_000);
+        for (var i = 0; i < 2; i++)
+            window.Add(6_000_000, 64_000);
         var sum = DurationWindow.MakeSum();
         window.SumTo(sum, 5, 6);
         Assert.InRange(DurationWindow.PercentileOf(sum, 50), 900, 1_100);
@@ -175,14 +198,24 @@ public sealed class TimelineTests
     [Fact]
     public void Events_are_described_as_sentences()
     {
-        Assert.Equal("replica 2 entered view 3, led by replica 3", EventWording.Describe(new(9, 0, 2, EventKind.ViewEntered, 3, 0, 3, 0)).Text);
-        Assert.Equal("suspects view 0: nothing was executed although requests wait", EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.Suspected, 0, 0, 0, (long)SuspicionCause.NoProgress)));
+        Assert.Equal(
+            "replica 2 entered view 3, led by replica 3",
+            EventWording.Describe(new(9, 0, 2, EventKind.ViewEntered, 3, 0, 3, 0)).Text
+        );
+        Assert.Equal(
+            "suspects view 0: nothing was executed although requests wait",
+            EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.Suspected, 0, 0, 0, (long)SuspicionCause.NoProgress))
+        );
         Assert.Equal(
             "deferred 5 of the requests at n 7 to a later batch, because client c1 had caused enough work in this one",
-            EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.Deferred, 0, 7, 0, 5, Detail: "c1")));
+            EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.Deferred, 0, 7, 0, 5, Detail: "c1"))
+        );
         Assert.Equal(
             "accuses replica 1 of two votes in one phase, at n 7 in view 0 (and 3 more like this since the last report)",
-            EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.Accused, 0, 7, 1, (long)EvidenceKind.EquivocatingVote, Held: 3)));
+            EventWording.Say(
+                new RecordedEvent(9, 0, 2, EventKind.Accused, 0, 7, 1, (long)EvidenceKind.EquivocatingVote, Held: 3)
+            )
+        );
     }
 
     [Fact]
@@ -190,13 +223,20 @@ public sealed class TimelineTests
     {
         foreach (var kind in Enum.GetValues<EventKind>())
         {
-            if (kind == EventKind.None) continue;
-            Assert.NotEqual("did something", EventWording.Say(new RecordedEvent(1, 0, 0, kind, 1, 1, 1, 1, Detail: "why")));
-            if (kind < EventKind.Accused) Assert.Equal(kind.ToString(), ((ProtocolEventKind)kind).ToString());
+            if (kind == EventKind.None)
+                continue;
+            Assert.NotEqual(
+                "did something",
+                EventWording.Say(new RecordedEvent(1, 0, 0, kind, 1, 1, 1, 1, Detail: "why"))
+            );
+            if (kind < EventKind.Accused)
+                Assert.Equal(kind.ToString(), ((ProtocolEventKind)kind).ToString());
         }
 
-        foreach (var cause in Enum.GetValues<SuspicionCause>().Where(static cause => cause != SuspicionCause.None)) Assert.NotEqual("for no known reason", EventWording.Say(cause));
-        foreach (var kind in Enum.GetValues<EvidenceKind>()) Assert.NotEqual("what no correct replica does", EventWording.Say(kind));
+        foreach (var cause in Enum.GetValues<SuspicionCause>().Where(static cause => cause != SuspicionCause.None))
+            Assert.NotEqual("for no known reason", EventWording.Say(cause));
+        foreach (var kind in Enum.GetValues<EvidenceKind>())
+            Assert.NotEqual("what no correct replica does", EventWording.Say(kind));
     }
 
     private static RequestId Id(long number) => new(new(5), new(1), number);

@@ -5,30 +5,56 @@ using Microsoft.FSharp.Core;
 namespace OrleansPbft.Tests;
 
 /// <summary>Checks properties over generated input. The seed is fixed, so every run is the same everywhere.</summary>
-/// <remarks>PBFT_PROPERTY_SEED sets another seed, and PBFT_PROPERTY_TESTS the number of tests. A failure names the seed that reproduces it.</remarks>
+/// <remarks>
+/// PBFT_PROPERTY_SEED sets another seed, and PBFT_PROPERTY_TESTS the number of tests. A failure names the seed that
+/// reproduces it.
+/// </remarks>
 internal static class PropertyCheck
 {
-    private static readonly ulong Seed = ulong.Parse(Environment.GetEnvironmentVariable("PBFT_PROPERTY_SEED") ?? "20260826");
+    private static readonly ulong Seed = ulong.Parse(
+        Environment.GetEnvironmentVariable("PBFT_PROPERTY_SEED") ?? "20260826"
+    );
     private static readonly string? Tests = Environment.GetEnvironmentVariable("PBFT_PROPERTY_TESTS");
 
-    /// <summary>Whether the test runs at least as often as usual. If PBFT_PROPERTY_TESTS asks for less, a test must not expect to see every possible case.</summary>
+    /// <summary>
+    /// Whether the test runs at least as often as usual. If PBFT_PROPERTY_TESTS asks for less, a test must not expect
+    /// to see every possible case.
+    /// </summary>
     public static bool IsThorough(int usual = 300) => Rounds(usual) == usual;
 
-    /// <summary>How many rounds a test with its own random input runs: <paramref name="usual"/>, or fewer if PBFT_PROPERTY_TESTS asks for fewer.</summary>
+    /// <summary>
+    /// How many rounds a test with its own random input runs: <paramref name="usual"/>, or fewer if PBFT_PROPERTY_TESTS
+    /// asks for fewer.
+    /// </summary>
     public static int Rounds(int usual) => Tests is null ? usual : Math.Clamp(int.Parse(Tests), 1, usual);
 
-    /// <summary>All cases of an exhaustive test. If PBFT_PROPERTY_TESTS asks for less than usual, an evenly spread part of them.</summary>
-    public static IEnumerable<T> Cases<T>(IEnumerable<T> all) => IsThorough() ? all : all.Where((_, i) => i % (300 / Rounds(300)) == 0);
+    /// <summary>
+    /// All cases of an exhaustive test. If PBFT_PROPERTY_TESTS asks for less than usual, an evenly spread part of them.
+    /// </summary>
+    public static IEnumerable<T> Cases<T>(IEnumerable<T> all) =>
+        IsThorough() ? all : all.Where((_, i) => i % (300 / Rounds(300)) == 0);
 
     /// <summary>Skips a test that needs a large input if PBFT_PROPERTY_TESTS asks for less than usual.</summary>
-    public static void NeedsLargeInput() => Assert.SkipUnless(IsThorough(), "PBFT_PROPERTY_TESTS asks for little input.");
+    public static void NeedsLargeInput() =>
+        Assert.SkipUnless(IsThorough(), "PBFT_PROPERTY_TESTS asks for little input.");
 
-    /// <summary>Checks that <paramref name="holds"/> does not throw for any input that <paramref name="input"/> generates.</summary>
-    public static void Holds<T>(Gen<T> input, Action<T> holds, int tests = 300) => Check(input.ToArbitrary(), holds, tests);
+    /// <summary>
+    /// Checks that <paramref name="holds"/> does not throw for any input that <paramref name="input"/> generates.
+    /// </summary>
+    public static void Holds<T>(Gen<T> input, Action<T> holds, int tests = 300) =>
+        Check(input.ToArbitrary(), holds, tests);
 
-    /// <summary>The same for a sequence of steps. After a failure, it removes steps as long as the rest still fails.</summary>
+    /// <summary>
+    /// The same for a sequence of steps. After a failure, it removes steps as long as the rest still fails.
+    /// </summary>
     public static void HoldsForSteps<T>(Gen<T> step, Action<T[]> holds, int tests = 300) =>
-        Check(Arb.From(Gen.ArrayOf(step), static steps => steps.Select((_, left) => steps.Where((_, i) => i != left).ToArray())), holds, tests);
+        Check(
+            Arb.From(Gen.ArrayOf(step), static steps =>
+                steps.Select((_, left) => steps.Where((_, i) => i != left).ToArray())
+            ),
+            holds,
+            tests
+        );
 
     private static void Check<T>(Arbitrary<T> input, Action<T> holds, int tests)
     {
@@ -42,11 +68,15 @@ internal static class PropertyCheck
                 {
                     ran++;
                     holds(value);
-                }));
+                })
+            );
         }
         catch (Exception failure)
         {
-            throw new InvalidOperationException($"PBFT_PROPERTY_SEED={Seed} shows this again: {failure.Message}", failure);
+            throw new InvalidOperationException(
+                $"PBFT_PROPERTY_SEED={Seed} shows this again: {failure.Message}",
+                failure
+            );
         }
 
         Assert.True(ran >= (Tests is null ? tests : 1), "Nothing was checked.");

@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 
-/// <summary>The list of clients is a part of the state, which only the clients in the cluster file may change.</summary>
+/// <summary>
+/// The list of clients is a part of the state, which only the clients in the cluster file may change.
+/// </summary>
 public sealed class ClientRegisterTests
 {
     private static readonly ClientId Operator = new(1);
@@ -19,7 +21,8 @@ public sealed class ClientRegisterTests
         Assert.True(_register.Allows(Alice));
         Assert.Equal(["operator", "alice"], Ask("").Select(static one => one.Name));
         Assert.Equal(["alice"], Ask($"{Operator}").Select(static one => one.Name));
-        Assert.Equal(["alice"], Change(new ListClients($"{Operator}"), by: Alice).Select(static one => one.Name)); // a query that had to be ordered
+        // A query that had to be ordered.
+        Assert.Equal(["alice"], Change(new ListClients($"{Operator}"), by: Alice).Select(static one => one.Name));
 
         Assert.Equal(["alice"], Change(new RemoveClient($"{Alice}")).Select(static one => one.Name));
         Assert.False(_register.Allows(Alice));
@@ -40,7 +43,8 @@ public sealed class ClientRegisterTests
         Refuses("32 hexadecimal digits", new AllowClient($"{Alice}".ToUpperInvariant(), "alice"));
         Refuses("1 to 64 letters", new AllowClient($"{Alice}", ""));
         Refuses("1 to 64 letters", new AllowClient($"{Alice}", "a\nb"));
-        Refuses("1 to 64 letters", new AllowClient($"{Alice}", "álice")); // six bytes of JSON, so that a page would not fit into an answer
+        // Six bytes of JSON, so that a page would not fit into an answer.
+        Refuses("1 to 64 letters", new AllowClient($"{Alice}", "álice"));
 
         Assert.Equal(root, ((IStateMachine)_register).Root);
     }
@@ -54,11 +58,20 @@ public sealed class ClientRegisterTests
 
         Assert.Equal(
             "alice was allowed by operator, and only that client can change this.",
-            Assert.Throws<OperationRejectedException>(() => Change(new RemoveClient($"{Alice}"), other, register)).Message);
-        for (var i = 0; i < ClientRegister.ClientsMax / 2; i++) Change(new AllowClient($"{new ClientId((UInt128)(1000 + i))}", "x"), other, register);
+            Assert
+                .Throws<OperationRejectedException>(() => Change(new RemoveClient($"{Alice}"), other, register))
+                .Message
+        );
+        for (var i = 0; i < ClientRegister.MaxClients / 2; i++)
+            Change(new AllowClient($"{new ClientId((UInt128)(1000 + i))}", "x"), other, register);
         Assert.Equal(
             "You have allowed 32768 clients, which is the most.",
-            Assert.Throws<OperationRejectedException>(() => Change(new AllowClient($"{new ClientId(3)}", "x"), other, register)).Message);
+            Assert
+                .Throws<OperationRejectedException>(() =>
+                    Change(new AllowClient($"{new ClientId(3)}", "x"), other, register)
+                )
+                .Message
+        );
         Change(new AllowClient($"{new ClientId(3)}", "x"), Operator, register);
         Assert.True(register.Allows(Alice) && register.Allows(new(3)));
     }
@@ -76,12 +89,20 @@ public sealed class ClientRegisterTests
     }
 
     private void Refuses(string why, ClientCommand command, ClientId? by = null) =>
-        Assert.Contains(why, Assert.Throws<OperationRejectedException>(() => Change(command, by)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            why,
+            Assert.Throws<OperationRejectedException>(() => Change(command, by)).Message,
+            StringComparison.Ordinal
+        );
 
     private ListedEntry[] Change(ClientCommand command, ClientId? by = null, ClientRegister? register = null)
     {
         var result = new System.Buffers.ArrayBufferWriter<byte>();
-        (register ?? _register).Apply(StateMachine<ClientCommand, ListedEntry[]>.Encode(command), new(by ?? Operator, new(1), new(1), 0, 0), result);
+        (register ?? _register).Apply(
+            StateMachine<ClientCommand, ListedEntry[]>.Encode(command),
+            new(by ?? Operator, new(1), new(1), 0, 0),
+            result
+        );
         return StateMachine<ClientCommand, ListedEntry[]>.Decode(result.WrittenSpan)!;
     }
 

@@ -15,7 +15,9 @@ public sealed class KeptValueTests
         Assert.Throws<OperationRejectedException>(() => _state.Put("a", new BigInteger(1000)));
         Assert.Throws<OperationRejectedException>(() => _state.Put("a", (Count: 1, Name: "a")));
         Assert.Throws<OperationRejectedException>(() => _state.Put("a", new Stack<int>([1, 2])));
-        Assert.Throws<OperationRejectedException>(() => _state.Put("a", new SortedSet<string>(StringComparer.OrdinalIgnoreCase)));
+        Assert.Throws<OperationRejectedException>(() =>
+            _state.Put("a", new SortedSet<string>(StringComparer.OrdinalIgnoreCase))
+        );
         Assert.Throws<OperationRejectedException>(() => _state.Put("a", "\U0001F600"[..1]));
         Assert.False(_state.Contains("a"));
     }
@@ -23,7 +25,14 @@ public sealed class KeptValueTests
     [Fact]
     public void A_value_that_json_keeps_is_accepted()
     {
-        var value = new Various(new byte[] { 1 }, JsonElement.Parse("[1]"), new() { [2] = 0.5m }, new("https://example.org/a"), new(1, 2), "\U0001F600\uFFFD");
+        var value = new Various(
+            new byte[] { 1 },
+            JsonElement.Parse("[1]"),
+            new() { [2] = 0.5m },
+            new("https://example.org/a"),
+            new(1, 2),
+            "\U0001F600\uFFFD"
+        );
 
         _state.Put("a", value);
 
@@ -40,17 +49,29 @@ public sealed class KeptValueTests
         var tester = new ServiceTester<string, BigInteger>(static () => new Supply());
 
         Assert.Throws<ArgumentException>(() => StateMachine<BigInteger, int>.Encode(500));
-        Assert.StartsWith("The result cannot be kept", Assert.Throws<OperationRejectedException>(() => tester.Submit("mint")).Message, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "The result cannot be kept",
+            Assert.Throws<OperationRejectedException>(() => tester.Submit("mint")).Message,
+            StringComparison.Ordinal
+        );
         Assert.Equal(BigInteger.Zero, tester.Submit("look"));
     }
 
-    public sealed record Various(ReadOnlyMemory<byte> Bytes, JsonElement Raw, SortedDictionary<int, decimal> Prices, Uri Where, Version Version, string Text);
+    public sealed record Various(
+        ReadOnlyMemory<byte> Bytes,
+        JsonElement Raw,
+        SortedDictionary<int, decimal> Prices,
+        Uri Where,
+        Version Version,
+        string Text
+    );
 
     private sealed class Supply : StateMachine<string, BigInteger>
     {
         protected override BigInteger Apply(string command, ServiceState state, in OperationContext context)
         {
-            if (command == "mint") state.Put("supply", 1000L);
+            if (command == "mint")
+                state.Put("supply", 1000L);
             return state.Get<long>("supply");
         }
     }

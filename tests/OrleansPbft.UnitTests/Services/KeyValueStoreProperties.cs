@@ -4,7 +4,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Services.Tests;
 
-/// <summary>Compares the key-value store with a dictionary of values and versions: every outcome of every step, including conditions.</summary>
+/// <summary>
+/// Compares the key-value store with a dictionary of values and versions: every outcome of every step, including
+/// conditions.
+/// </summary>
 public sealed class KeyValueStoreProperties
 {
     private enum Verb
@@ -18,11 +21,23 @@ public sealed class KeyValueStoreProperties
     [Fact]
     public void The_store_has_the_same_outcomes_as_a_dictionary_with_versions()
     {
-        var step = from verb in Gen.Elements(Verb.Get, Verb.Put, Verb.Put, Verb.Delete, Verb.Increment)
-                   from key in Gen.Choose(0, 5)
-                   from value in Gen.Elements("7", "-1", "text", "9223372036854775807")
-                   from condition in Gen.Choose(0, 8)
-                   select new Step(verb, $"key {key}", value, condition switch { 0 => 0, 1 => long.MaxValue, 2 or 3 => null, _ => condition });
+        var step =
+            from verb in Gen.Elements(Verb.Get, Verb.Put, Verb.Put, Verb.Delete, Verb.Increment)
+            from key in Gen.Choose(0, 5)
+            from value in Gen.Elements("7", "-1", "text", "9223372036854775807")
+            from condition in Gen.Choose(0, 8)
+            select new Step(
+                verb,
+                $"key {key}",
+                value,
+                condition switch
+                {
+                    0 => 0,
+                    1 => long.MaxValue,
+                    2 or 3 => null,
+                    _ => condition,
+                }
+            );
         var seen = new HashSet<KeyValueOutcome>();
 
         PropertyCheck.HoldsForSteps(step, steps =>
@@ -33,25 +48,35 @@ public sealed class KeyValueStoreProperties
             {
                 var result = service.KeyValue(next.Encode());
                 seen.Add(result.Outcome);
-                Assert.Equal(model.Apply(next), (result.Outcome, result.Version, Encoding.UTF8.GetString(result.Value.Span)));
+                Assert.Equal(
+                    model.Apply(next),
+                    (result.Outcome, result.Version, Encoding.UTF8.GetString(result.Value.Span))
+                );
             }
 
-            var all = service.KeyValue(KeyValueOperation.Range("", limit: KeyValueStore.RangeItemsMax)).Items;
-            Assert.Equal(model.Entries, all.Select(static item => (item.Key, Encoding.UTF8.GetString(item.Value.Span), item.Version)));
+            var all = service.KeyValue(KeyValueOperation.Range("", limit: KeyValueStore.MaxRangeItems)).Items;
+            Assert.Equal(
+                model.Entries,
+                all.Select(static item => (item.Key, Encoding.UTF8.GetString(item.Value.Span), item.Version))
+            );
         });
 
-        Assert.Equal(Enum.GetValues<KeyValueOutcome>().Except([KeyValueOutcome.None, KeyValueOutcome.Range]), seen.Order());
+        Assert.Equal(
+            Enum.GetValues<KeyValueOutcome>().Except([KeyValueOutcome.None, KeyValueOutcome.Range]),
+            seen.Order()
+        );
     }
 
     private sealed record Step(Verb Verb, string Key, string Value, long? IfVersion)
     {
-        public byte[] Encode() => Verb switch
-        {
-            Verb.Get => KeyValueOperation.Get(Key),
-            Verb.Put => KeyValueOperation.Put(Key, Encoding.UTF8.GetBytes(Value), IfVersion),
-            Verb.Delete => KeyValueOperation.Delete(Key, IfVersion),
-            _ => KeyValueOperation.Increment(Key, by: 5),
-        };
+        public byte[] Encode() =>
+            Verb switch
+            {
+                Verb.Get => KeyValueOperation.Get(Key),
+                Verb.Put => KeyValueOperation.Put(Key, Encoding.UTF8.GetBytes(Value), IfVersion),
+                Verb.Delete => KeyValueOperation.Delete(Key, IfVersion),
+                _ => KeyValueOperation.Increment(Key, by: 5),
+            };
     }
 
     private sealed class Model
@@ -60,7 +85,9 @@ public sealed class KeyValueStoreProperties
         private long _revision;
 
         public IEnumerable<(string Key, string Value, long Version)> Entries =>
-            _entries.OrderBy(static e => e.Key, StringComparer.Ordinal).Select(static e => (e.Key, e.Value.Value, e.Value.Version));
+            _entries
+                .OrderBy(static e => e.Key, StringComparer.Ordinal)
+                .Select(static e => (e.Key, e.Value.Value, e.Value.Version));
 
         public (KeyValueOutcome Outcome, long Version, string Value) Apply(Step step)
         {
@@ -68,7 +95,9 @@ public sealed class KeyValueStoreProperties
             switch (step.Verb)
             {
                 case Verb.Get:
-                    return exists ? (KeyValueOutcome.Found, entry.Version, entry.Value) : (KeyValueOutcome.NotFound, 0, "");
+                    return exists
+                        ? (KeyValueOutcome.Found, entry.Version, entry.Value)
+                        : (KeyValueOutcome.NotFound, 0, "");
                 case Verb.Put or Verb.Delete when step.IfVersion is { } expected && expected != entry.Version:
                     return (KeyValueOutcome.VersionMismatch, entry.Version, "");
                 case Verb.Put:
@@ -81,8 +110,10 @@ public sealed class KeyValueStoreProperties
                     return (KeyValueOutcome.Deleted, entry.Version, "");
             }
 
-            if (!long.TryParse(entry.Value ?? "0", out var number)) return (KeyValueOutcome.NotANumber, entry.Version, "");
-            if (number > long.MaxValue - 5) return (KeyValueOutcome.Overflow, entry.Version, "");
+            if (!long.TryParse(entry.Value ?? "0", out var number))
+                return (KeyValueOutcome.NotANumber, entry.Version, "");
+            if (number > long.MaxValue - 5)
+                return (KeyValueOutcome.Overflow, entry.Version, "");
             var sum = (number + 5).ToString();
             return (KeyValueOutcome.Written, Write(step.Key, sum), sum);
         }

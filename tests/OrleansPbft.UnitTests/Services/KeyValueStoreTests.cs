@@ -4,7 +4,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 
-/// <summary>The key-value store: every operation and its edge cases, and that a failed operation changes nothing.</summary>
+/// <summary>
+/// The key-value store: every operation and its edge cases, and that a failed operation changes nothing.
+/// </summary>
 public sealed class KeyValueStoreTests
 {
     private readonly KeyValueStore _store = new();
@@ -94,10 +96,15 @@ public sealed class KeyValueStoreTests
     [InlineData("del\u007f", "The key has the control character U+007F.")]
     public void Malformed_keys_are_rejected_with_a_reason(string key, string reason)
     {
-        foreach (var operation in new[]
-        {
-            KeyValueOperation.Get(key), KeyValueOperation.Put(key, []), KeyValueOperation.Delete(key), KeyValueOperation.Increment(key),
-        })
+        foreach (
+            var operation in new[]
+            {
+                KeyValueOperation.Get(key),
+                KeyValueOperation.Put(key, []),
+                KeyValueOperation.Delete(key),
+                KeyValueOperation.Increment(key),
+            }
+        )
         {
             Assert.Equal(reason, Assert.Throws<OperationRejectedException>(() => _service.Apply(operation)).Message);
         }
@@ -106,13 +113,21 @@ public sealed class KeyValueStoreTests
     [Fact]
     public void Keys_and_values_may_reach_their_size_limits_but_not_exceed_them()
     {
-        var longest = new string('k', KeyValueStore.KeyBytesMax);
-        var largest = new byte[KeyValueStore.ValueBytesMax];
+        var longest = new string('k', KeyValueStore.MaxKeyBytes);
+        var largest = new byte[KeyValueStore.MaxValueBytes];
 
         Assert.Equal(KeyValueOutcome.Written, _service.KeyValue(KeyValueOperation.Put(longest, largest)).Outcome);
         Assert.Equal(largest.Length, Get(longest).Value.Length);
-        Assert.Contains("1024 is the most", Rejection(KeyValueOperation.Put(longest + "k", [])), StringComparison.Ordinal);
-        Assert.Contains("65536 is the most", Rejection(KeyValueOperation.Put("k", new byte[largest.Length + 1])), StringComparison.Ordinal);
+        Assert.Contains(
+            "1024 is the most",
+            Rejection(KeyValueOperation.Put(longest + "k", [])),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "65536 is the most",
+            Rejection(KeyValueOperation.Put("k", new byte[largest.Length + 1])),
+            StringComparison.Ordinal
+        );
         Assert.Equal(1, _store.Count);
     }
 
@@ -128,7 +143,8 @@ public sealed class KeyValueStoreTests
     [Fact]
     public void A_range_pages_through_a_prefix_in_order()
     {
-        foreach (var key in new[] { "b", "a/3", "a/1", "a", "a/2", "a0", "é", "\U0001F600" }) Put(key, key);
+        foreach (var key in new[] { "b", "a/3", "a/1", "a", "a/2", "a0", "é", "\U0001F600" })
+            Put(key, key);
 
         Assert.Equal(["a/1", "a/2", "a/3"], Range("a/").Items.Select(i => i.Key));
         var first = Range("a/", limit: 2);
@@ -146,7 +162,8 @@ public sealed class KeyValueStoreTests
     [Fact]
     public void A_range_has_pages_of_limited_size_and_always_advances()
     {
-        for (var i = 0; i < 4; i++) _service.Apply(KeyValueOperation.Put($"k{i}", new byte[40 << 10]));
+        for (var i = 0; i < 4; i++)
+            _service.Apply(KeyValueOperation.Put($"k{i}", new byte[40 << 10]));
 
         var keys = new List<string>();
         string? after = null;
@@ -154,12 +171,11 @@ public sealed class KeyValueStoreTests
         do
         {
             var page = Range("k", after);
-            Assert.InRange(page.Items.Sum(i => i.Value.Length), 1, KeyValueStore.RangeBytesMax);
+            Assert.InRange(page.Items.Sum(i => i.Value.Length), 1, KeyValueStore.MaxRangeBytes);
             keys.AddRange(page.Items.Select(i => i.Key));
             after = page.Next;
             pages++;
-        }
-        while (after is not null);
+        } while (after is not null);
 
         Assert.Equal((2, "k0 k1 k2 k3"), (pages, string.Join(' ', keys)));
     }
@@ -170,19 +186,27 @@ public sealed class KeyValueStoreTests
     public void A_range_with_an_invalid_limit_is_rejected(int limit) =>
         Assert.Contains("1 to 1000", Rejection(KeyValueOperation.Range("", limit: limit)), StringComparison.Ordinal);
 
-    /// <summary>Every truncated operation, and every operation with an extra byte, is rejected and changes nothing.</summary>
+    /// <summary>
+    /// Every truncated operation, and every operation with an extra byte, is rejected and changes nothing.
+    /// </summary>
     [Fact]
     public void Truncated_and_trailing_bytes_are_rejected()
     {
         Put("k", "1");
         var root = _store.State.Root;
-        foreach (var operation in new[]
+        foreach (
+            var operation in new[]
+            {
+                KeyValueOperation.Get("k"),
+                KeyValueOperation.Put("k", "v"u8, 1),
+                KeyValueOperation.Delete("k", 1),
+                KeyValueOperation.Increment("k"),
+                KeyValueOperation.Range("k", "l"),
+            }
+        )
         {
-            KeyValueOperation.Get("k"), KeyValueOperation.Put("k", "v"u8, 1), KeyValueOperation.Delete("k", 1), KeyValueOperation.Increment("k"),
-            KeyValueOperation.Range("k", "l"),
-        })
-        {
-            for (var length = 0; length < operation.Length; length++) Rejection(operation[..length]);
+            for (var length = 0; length < operation.Length; length++)
+                Rejection(operation[..length]);
             Rejection([.. operation, 0]);
         }
 
@@ -197,10 +221,15 @@ public sealed class KeyValueStoreTests
     {
         Put("k", "old");
         var root = _store.State.Root;
-        foreach (var operation in new[]
-        {
-            KeyValueOperation.Put("k", "new"u8), KeyValueOperation.Put("l", "new"u8), KeyValueOperation.Delete("k"), KeyValueOperation.Increment("n"),
-        })
+        foreach (
+            var operation in new[]
+            {
+                KeyValueOperation.Put("k", "new"u8),
+                KeyValueOperation.Put("l", "new"u8),
+                KeyValueOperation.Delete("k"),
+                KeyValueOperation.Increment("n"),
+            }
+        )
         {
             Assert.Throws<InsufficientMemoryException>(() => _store.Apply(operation, default, new NoRoom()));
             Assert.Equal(root, _store.State.Root);
@@ -219,7 +248,14 @@ public sealed class KeyValueStoreTests
         Assert.Equal("v", Text(found));
         Assert.True(KeyValueResult.TryRead(_service.Query(KeyValueOperation.Range("")), out var range));
         Assert.Single(range.Items);
-        foreach (var write in new[] { KeyValueOperation.Put("k", []), KeyValueOperation.Delete("k"), KeyValueOperation.Increment("k") })
+        foreach (
+            var write in new[]
+            {
+                KeyValueOperation.Put("k", []),
+                KeyValueOperation.Delete("k"),
+                KeyValueOperation.Increment("k"),
+            }
+        )
         {
             Assert.Throws<OperationRejectedException>(() => _service.Query(write));
         }
@@ -227,7 +263,9 @@ public sealed class KeyValueStoreTests
         Assert.Equal(root, _store.State.Root);
     }
 
-    /// <summary>Two stores get the same operations and some garbage. After every step they agree, also with a simple model.</summary>
+    /// <summary>
+    /// Two stores get the same operations and some garbage. After every step they agree, also with a simple model.
+    /// </summary>
     [Fact]
     public void Random_operations_agree_with_a_twin_and_with_a_model()
     {
@@ -244,7 +282,9 @@ public sealed class KeyValueStoreTests
                 byte[] operation;
                 switch (random.Next(6))
                 {
-                    case 0: operation = KeyValueOperation.Get(key); break;
+                    case 0:
+                        operation = KeyValueOperation.Get(key);
+                        break;
                     case 1:
                         operation = KeyValueOperation.Put(key, Encoding.UTF8.GetBytes(value));
                         model[key] = value;
@@ -257,11 +297,14 @@ public sealed class KeyValueStoreTests
                         operation = KeyValueOperation.Increment(key, 3);
                         model[key] = (long.Parse(model.GetValueOrDefault(key, "0")) + 3).ToString();
                         break;
-                    case 4: operation = KeyValueOperation.Range("k1", limit: 1 + random.Next(20)); break;
+                    case 4:
+                        operation = KeyValueOperation.Range("k1", limit: 1 + random.Next(20));
+                        break;
                     default:
                         operation = new byte[random.Next(40)];
                         random.NextBytes(operation);
-                        if (operation.Length > 0) operation[0] = (byte)(random.Next(250) + 6); // not a valid opcode
+                        if (operation.Length > 0)
+                            operation[0] = (byte)(random.Next(250) + 6); // not a valid opcode
                         break;
                 }
 
@@ -270,27 +313,33 @@ public sealed class KeyValueStoreTests
             }
 
             var content = one.KeyValue(KeyValueOperation.Range("", limit: 1000));
-            Assert.Equal(model.Select(e => (e.Key, e.Value)), content.Items.Select(i => (i.Key, Encoding.UTF8.GetString(i.Value.Span))));
+            Assert.Equal(
+                model.Select(e => (e.Key, e.Value)),
+                content.Items.Select(i => (i.Key, Encoding.UTF8.GetString(i.Value.Span)))
+            );
         }
     }
 
     private static string Text(KeyValueResult result) => Encoding.UTF8.GetString(result.Value.Span);
 
-    private static (KeyValueOutcome Outcome, long Version) Outcome(KeyValueResult result) => (result.Outcome, result.Version);
+    private static (KeyValueOutcome Outcome, long Version) Outcome(KeyValueResult result) =>
+        (result.Outcome, result.Version);
 
     private KeyValueResult Get(string key) => _service.KeyValue(KeyValueOperation.Get(key));
 
     private KeyValueResult Put(string key, string value, long? ifVersion = null) =>
         _service.KeyValue(KeyValueOperation.Put(key, Encoding.UTF8.GetBytes(value), ifVersion));
 
-    private KeyValueResult Delete(string key, long? ifVersion = null) => _service.KeyValue(KeyValueOperation.Delete(key, ifVersion));
+    private KeyValueResult Delete(string key, long? ifVersion = null) =>
+        _service.KeyValue(KeyValueOperation.Delete(key, ifVersion));
 
     private KeyValueResult Increment(string key, long by) => _service.KeyValue(KeyValueOperation.Increment(key, by));
 
     private KeyValueResult Range(string prefix, string? after = null, int limit = 100) =>
         _service.KeyValue(KeyValueOperation.Range(prefix, after, limit));
 
-    private string Rejection(byte[] operation) => Assert.Throws<OperationRejectedException>(() => _service.Apply(operation)).Message;
+    private string Rejection(byte[] operation) =>
+        Assert.Throws<OperationRejectedException>(() => _service.Apply(operation)).Message;
 
     /// <summary>A result buffer without room, like the protocol's for a result beyond the limit.</summary>
     private sealed class NoRoom : IBufferWriter<byte>

@@ -3,7 +3,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 
-/// <summary>Entries are digested only when a root is asked for. When that happened before must not change any later root.</summary>
+/// <summary>
+/// Entries are digested only when a root is asked for. When that happened before must not change any later root.
+/// </summary>
 public sealed class OrderedStoreTests
 {
     private readonly OrderedStore _store = new();
@@ -33,7 +35,9 @@ public sealed class OrderedStoreTests
         Assert.True(roots.Add(_store.Root));
     }
 
-    /// <summary>A root may be computed after the write, after the deletion, after both or never. What follows must be the same.</summary>
+    /// <summary>
+    /// A root may be computed after the write, after the deletion, after both or never. What follows must be the same.
+    /// </summary>
     [Theory]
     [InlineData(false, false)]
     [InlineData(false, true)]
@@ -42,12 +46,14 @@ public sealed class OrderedStoreTests
     public void An_entry_deleted_and_written_again_is_there_once(bool rootBefore, bool rootBetween)
     {
         Put(_store, "a", "1");
-        if (rootBefore) _ = _store.Root;
+        if (rootBefore)
+            _ = _store.Root;
         Assert.Equal(1, Delete(_store, "a"));
         Assert.Null(_store.Find("a"u8));
         Assert.Null(Delete(_store, "a"));
         Assert.Empty(_store.From(default));
-        if (rootBetween) _ = _store.Root;
+        if (rootBetween)
+            _ = _store.Root;
         Put(_store, "a", "2");
 
         var twin = new OrderedStore();
@@ -60,7 +66,10 @@ public sealed class OrderedStoreTests
         Assert.Single(_store.From(default));
     }
 
-    /// <summary>After everything is deleted, nothing is left. The store equals one that never had those keys, at the same revision.</summary>
+    /// <summary>
+    /// After everything is deleted, nothing is left. The store equals one that never had those keys, at the same
+    /// revision.
+    /// </summary>
     [Fact]
     public void Equal_content_at_equal_revisions_has_equal_roots_whatever_the_history()
     {
@@ -97,7 +106,8 @@ public sealed class OrderedStoreTests
         Put(_store, "gone", "3");
         Delete(_store, "gone");
         Put(_store, "new", "1");
-        if (rootWithin) Assert.NotEqual(root, _store.Root);
+        if (rootWithin)
+            Assert.NotEqual(root, _store.Root);
         Put(_store, "kept", "4");
         Delete(_store, "new");
         Delete(_store, "kept");
@@ -109,7 +119,9 @@ public sealed class OrderedStoreTests
         Assert.Equal(3, _store.Find("new"u8)!.Version);
     }
 
-    /// <summary>A root within a transaction must not forget a deleted entry, because a rollback brings the entry back.</summary>
+    /// <summary>
+    /// A root within a transaction must not forget a deleted entry, because a rollback brings the entry back.
+    /// </summary>
     [Fact]
     public void A_deletion_can_be_rolled_back_after_a_root_included_it()
     {
@@ -127,7 +139,10 @@ public sealed class OrderedStoreTests
         Assert.Equal(["a 2 3"], Content(_store));
     }
 
-    /// <summary>One store computes its root at random moments, the other only at the end. The histories have transactions, with 100 seeds.</summary>
+    /// <summary>
+    /// One store computes its root at random moments, the other only at the end. The histories have transactions, with
+    /// 100 seeds.
+    /// </summary>
     [Fact]
     public void Computing_a_root_does_not_change_later_roots()
     {
@@ -158,7 +173,8 @@ public sealed class OrderedStoreTests
                         Put(lazy, key, next[key]);
                     }
 
-                    if (random.Next(3) == 0) _ = eager.Root;
+                    if (random.Next(3) == 0)
+                        _ = eager.Root;
                 }
 
                 if (random.Next(3) == 0)
@@ -174,11 +190,15 @@ public sealed class OrderedStoreTests
                     model = next;
                 }
 
-                if (random.Next(3) == 0) _ = eager.Root;
+                if (random.Next(3) == 0)
+                    _ = eager.Root;
             }
 
             Assert.Equal(Content(lazy), Content(eager));
-            Assert.Equal(model.Select(e => $"{e.Key} {e.Value}"), Content(eager).Select(line => line[..line.LastIndexOf(' ')]));
+            Assert.Equal(
+                model.Select(e => $"{e.Key} {e.Value}"),
+                Content(eager).Select(line => line[..line.LastIndexOf(' ')])
+            );
             Assert.Equal(model.Count, eager.Count);
             Assert.Equal(lazy.Root, eager.Root);
         }
@@ -190,16 +210,32 @@ public sealed class OrderedStoreTests
     [Fact]
     public void Keys_are_compared_byte_by_byte()
     {
-        byte[][] keys = [[0], [0, 0], [0, 0, 0], [1], [1, 0], [0, 1], [255], [255, 255, 255]];
-        foreach (var key in keys) _store.Put(key, key);
+        byte[][] keys =
+        [
+            [0],
+            [0, 0],
+            [0, 0, 0],
+            [1],
+            [1, 0],
+            [0, 1],
+            [255],
+            [255, 255, 255],
+        ];
+        foreach (var key in keys)
+            _store.Put(key, key);
 
         Assert.Equal(keys.Length, _store.Count);
-        foreach (var key in keys) Assert.Equal(key, _store.Find(key)!.Value.ToArray());
+        foreach (var key in keys)
+            Assert.Equal(key, _store.Find(key)!.Value.ToArray());
         Assert.Null(_store.Find([1, 1]));
-        Assert.Equal(["00", "0000", "000000", "0001", "01", "0100", "FF", "FFFFFF"], _store.From(default).Select(e => Convert.ToHexString(e.Key.Span)));
+        Assert.Equal(
+            ["00", "0000", "000000", "0001", "01", "0100", "FF", "FFFFFF"],
+            _store.From(default).Select(e => Convert.ToHexString(e.Key.Span))
+        );
     }
 
-    private static void Put(OrderedStore store, string key, string value) => store.Put(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value));
+    private static void Put(OrderedStore store, string key, string value) =>
+        store.Put(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value));
 
     private static long? Delete(OrderedStore store, string key) => store.Delete(Encoding.UTF8.GetBytes(key));
 

@@ -13,7 +13,10 @@ public sealed class RandomTests
     [Trait("Category", "Nightly")]
     public void Ids_do_not_repeat_in_ten_million_operations() => AssertDistinct(10_000_000);
 
-    /// <summary>Journals are executed again, so the numbers must never change. These come from a separate implementation of the algorithm.</summary>
+    /// <summary>
+    /// Journals are executed again, so the numbers must never change. These come from a separate implementation of the
+    /// algorithm.
+    /// </summary>
     [Fact]
     public void The_numbers_are_those_of_xoshiro256_from_the_hashed_context()
     {
@@ -31,13 +34,22 @@ public sealed class RandomTests
 
         Assert.Equal([-2, -1, 0, 1, 2], Enumerable.Range(0, 200).Select(_ => random.Next(-2, 3)).Distinct().Order());
         Assert.Equal((0, 5), (random.Next(0), random.Next(5, 5)));
-        Assert.Equal([-1, 1], Enumerable.Range(0, 200).Select(_ => Math.Sign(random.NextInt64(long.MinValue, long.MaxValue))).Distinct().Order());
+        Assert.Equal(
+            [-1, 1],
+            Enumerable
+                .Range(0, 200)
+                .Select(_ => Math.Sign(random.NextInt64(long.MinValue, long.MaxValue)))
+                .Distinct()
+                .Order()
+        );
         Assert.InRange(Enumerable.Range(0, 10_000).Average(_ => random.NextDouble()), 0.49, 0.51);
         Assert.InRange(Enumerable.Range(0, 10_000).Average(_ => random.NextSingle()), 0.49, 0.51);
         Assert.Throws<ArgumentOutOfRangeException>(() => random.Next(-1));
     }
 
-    /// <summary>All have the same <see cref="OperationContext.Seed"/>, which is the worst that a faulty primary could achieve.</summary>
+    /// <summary>
+    /// All have the same <see cref="OperationContext.Seed"/>, which is the worst that a faulty primary could achieve.
+    /// </summary>
     private static void AssertDistinct(int operations)
     {
         var ids = new Guid[operations];
@@ -51,5 +63,6 @@ public sealed class RandomTests
         Assert.Equal(operations, ids.ToHashSet().Count);
     }
 
-    private static OperationContext Context(ulong seed, long sequence, int position) => new(default, default, new(sequence), position, seed);
+    private static OperationContext Context(ulong seed, long sequence, int position) =>
+        new(default, default, new(sequence), position, seed);
 }

@@ -7,7 +7,10 @@ namespace OrleansPbft.Services.Tests;
 /// <summary>A service restored from another's state equals the other. If that fails, it is unchanged.</summary>
 public sealed class RestoreTests
 {
-    /// <summary>Random writes, deletions and rollbacks. Whatever the copy had before, it gets the same content, order and versions, and continues alike.</summary>
+    /// <summary>
+    /// Random writes, deletions and rollbacks. Whatever the copy had before, it gets the same content, order and
+    /// versions, and continues alike.
+    /// </summary>
     [Fact]
     public void A_restored_store_behaves_like_the_original()
     {
@@ -17,7 +20,8 @@ public sealed class RestoreTests
             var (store, copy) = (new OrderedStore(), new OrderedStore());
             Change(store, random, 100);
             Change(copy, random, random.Next(50));
-            if (seed % 2 == 0) _ = copy.Root;
+            if (seed % 2 == 0)
+                _ = copy.Root;
 
             Assert.True(copy.Restore(store.State.Fork()));
 
@@ -87,7 +91,10 @@ public sealed class RestoreTests
         Assert.Equal(root, store.Root);
     }
 
-    /// <summary>A deletion that no root has included yet stays deleted when everything is digested again, within a transaction or without one.</summary>
+    /// <summary>
+    /// A deletion that no root has included yet stays deleted when everything is digested again, within a transaction
+    /// or without one.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -99,14 +106,16 @@ public sealed class RestoreTests
             each.Put("a"u8, "1"u8);
             each.Put("b"u8, "2"u8);
             _ = each.Root;
-            if (inTransaction) each.Begin();
+            if (inTransaction)
+                each.Begin();
             each.Delete("a"u8);
         }
 
         store.Rehash();
 
         Assert.Equal(twin.Root, store.Root);
-        if (!inTransaction) return;
+        if (!inTransaction)
+            return;
         store.Rollback();
         twin.Rollback();
         Assert.Equal(twin.Root, store.Root);
@@ -155,10 +164,15 @@ public sealed class RestoreTests
         var notes = new ServiceUnderTest(new Notes());
         var root = notes.Service.Root;
 
-        Assert.Contains($"takes more than {Most} bytes", notes.ApplyOrReject(Notes.Encode(new("a", new('x', Most)))), StringComparison.Ordinal);
+        Assert.Contains(
+            $"takes more than {Most} bytes",
+            notes.ApplyOrReject(Notes.Encode(new("a", new('x', Most)))),
+            StringComparison.Ordinal
+        );
         Assert.Equal(root, notes.Service.Root);
 
-        foreach (var length in (int[])[Most - 2, 10, 300_000, (128 << 10) - 2, (256 << 10) - 2, 1]) // JSON has two quotes
+        // JSON has two quotes.
+        foreach (var length in (int[])[Most - 2, 10, 300_000, (128 << 10) - 2, (256 << 10) - 2, 1])
         {
             notes.Apply(Notes.Encode(new("a", new('x', length))));
             Assert.Equal(length, ((Notes)notes.Service).Values.Get<string>("a")!.Length);
@@ -166,7 +180,9 @@ public sealed class RestoreTests
             Assert.Equal((length + 2 + (128 << 10) - 1) / (128 << 10), notes.Service.State.Count);
         }
 
-        Assert.Throws<ArgumentException>(static () => new StateEntry([1], 1, ImmutableCollectionsMarshal.AsImmutableArray(new byte[StateEntry.BytesMax])));
+        Assert.Throws<ArgumentException>(static () =>
+            new StateEntry([1], 1, ImmutableCollectionsMarshal.AsImmutableArray(new byte[StateEntry.MaxBytes]))
+        );
     }
 
     private static StateTree Tree(long revision, long version)
@@ -182,19 +198,33 @@ public sealed class RestoreTests
         for (var i = 0; i < steps; i++)
         {
             var isTaken = random.Next(10) == 0;
-            if (isTaken) store.Begin();
+            if (isTaken)
+                store.Begin();
             var key = Encoding.UTF8.GetBytes($"{random.Next(80)}");
-            if (random.Next(4) == 0) store.Delete(key);
-            else store.Put(key, new byte[random.Next(700)]);
-            if (isTaken) store.Rollback();
+            if (random.Next(4) == 0)
+                store.Delete(key);
+            else
+                store.Put(key, new byte[random.Next(700)]);
+            if (isTaken)
+                store.Rollback();
         }
     }
 
     private static string[] Content(OrderedStore store) =>
-        [.. store.From(default).Select(static e => $"{Convert.ToHexString(e.Key.Span)}={e.Version}:{Convert.ToHexString(e.Value.Span)}")];
+        [
+            .. store
+                .From(default)
+                .Select(static e =>
+                    $"{Convert.ToHexString(e.Key.Span)}={e.Version}:{Convert.ToHexString(e.Value.Span)}"
+                ),
+        ];
 
     private static string[] Text(StateTree tree) =>
-        [.. tree.Entries.Select(static e => $"{Convert.ToHexString(e.Key.AsSpan())}={e.Version}:{Convert.ToHexString(e.Value.AsSpan())}")];
+        [
+            .. tree.Entries.Select(static e =>
+                $"{Convert.ToHexString(e.Key.AsSpan())}={e.Version}:{Convert.ToHexString(e.Value.AsSpan())}"
+            ),
+        ];
 
     private sealed record Note(string Title, string Text);
 

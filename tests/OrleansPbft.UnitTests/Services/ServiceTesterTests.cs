@@ -10,7 +10,10 @@ public sealed class ServiceTesterTests
     {
         var service = new ServiceTester<string, string>(static () => new Notes()) { Client = new(7) };
 
-        Assert.Equal("1 by 00000007 at 12:00", service.Submit("write")?.Replace(new string('0', 24), "", StringComparison.Ordinal));
+        Assert.Equal(
+            "1 by 00000007 at 12:00",
+            service.Submit("write")?.Replace(new string('0', 24), "", StringComparison.Ordinal)
+        );
         service.Time += TimeSpan.FromMinutes(5);
         Assert.StartsWith("2 by", service.Submit("write"), StringComparison.Ordinal);
         Assert.EndsWith("at 12:05", service.Submit("write"), StringComparison.Ordinal);
@@ -31,7 +34,11 @@ public sealed class ServiceTesterTests
 
         var problem = Assert.Throws<InvalidOperationException>(() => service.Submit(command));
 
-        Assert.StartsWith($"Two replicas of Notes would disagree on {command}.", problem.Message, StringComparison.Ordinal);
+        Assert.StartsWith(
+            $"Two replicas of Notes would disagree on {command}.",
+            problem.Message,
+            StringComparison.Ordinal
+        );
         Assert.Contains(how, problem.Message, StringComparison.Ordinal);
     }
 
@@ -43,12 +50,21 @@ public sealed class ServiceTesterTests
         {
             switch (command)
             {
-                case "random answer": return $"{Guid.NewGuid()}";
-                case "random state": state.Put("id", Guid.NewGuid()); return "";
-                case "random refusal": throw new OperationRejectedException($"{Guid.NewGuid()}");
-                case "own field first": _own = 5; return "";
-                case "own field": return $"{_own}";
-                case "refuse": state.Put("count", 100); throw new OperationRejectedException("Too many.");
+                case "random answer":
+                    return $"{Guid.NewGuid()}";
+                case "random state":
+                    state.Put("id", Guid.NewGuid());
+                    return "";
+                case "random refusal":
+                    throw new OperationRejectedException($"{Guid.NewGuid()}");
+                case "own field first":
+                    _own = 5;
+                    return "";
+                case "own field":
+                    return $"{_own}";
+                case "refuse":
+                    state.Put("count", 100);
+                    throw new OperationRejectedException("Too many.");
             }
 
             state.Put("count", state.Get<int>("count") + 1);

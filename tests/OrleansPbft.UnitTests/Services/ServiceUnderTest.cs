@@ -13,7 +13,11 @@ internal sealed class ServiceUnderTest(IStateMachine service)
     public byte[] Apply(ReadOnlySpan<byte> operation)
     {
         var result = new ArrayBufferWriter<byte>();
-        service.Apply(operation, new(new(1), new(1_000_000 + _position), new(1 + _position), _position, (ulong)_position), result);
+        service.Apply(
+            operation,
+            new(new(1), new(1_000_000 + _position), new(1 + _position), _position, (ulong)_position),
+            result
+        );
         _position++;
         return result.WrittenSpan.ToArray();
     }

@@ -94,7 +94,8 @@ public sealed class StateMachineTests
     {
         public override string Name => "Library/1";
 
-        protected override Answer Apply(Command command, ServiceState state, in OperationContext context) => Run(command, state);
+        protected override Answer Apply(Command command, ServiceState state, in OperationContext context) =>
+            Run(command, state);
 
         protected override Answer Query(Command command, ServiceState state) => Run(command, state);
 
@@ -102,12 +103,15 @@ public sealed class StateMachineTests
         {
             switch (command)
             {
-                case Lend(var title, _) when state.Get<string>($"book/{title}") is { } reader: return Answer($"taken by {reader}");
+                case Lend(var title, _) when state.Get<string>($"book/{title}") is { } reader:
+                    return Answer($"taken by {reader}");
                 case Lend lend:
                     state.Put($"book/{lend.Title}", lend.Reader);
                     return Answer("lent");
                 case Return(var title):
-                    return state.Delete($"book/{title}") ? Answer("returned") : throw new OperationRejectedException("Nobody has it.");
+                    return state.Delete($"book/{title}")
+                        ? Answer("returned")
+                        : throw new OperationRejectedException("Nobody has it.");
                 default:
                     state.Delete("book/Dune");
                     throw new InvalidOperationException("Books do not burn.");

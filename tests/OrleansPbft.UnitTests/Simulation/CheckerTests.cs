@@ -4,12 +4,18 @@ using OrleansPbft.Simulation.Checkers;
 
 namespace OrleansPbft.Simulation.Tests;
 
-/// <summary>A checker that cannot fail proves nothing. So each one gets a violation of its property, and must report it.</summary>
+/// <summary>
+/// A checker that cannot fail proves nothing. So each one gets a violation of its property, and must report it.
+/// </summary>
 public sealed class CheckerTests
 {
     private static readonly ReplicaId R1 = new(1);
     private static readonly ReplicaId R2 = new(2);
-    private static readonly RequestId Id1 = new(new(7), SessionId.Create(VirtualTime.Start.Plus(TimeSpan.FromMinutes(1)), 1), 1);
+    private static readonly RequestId Id1 = new(
+        new(7),
+        SessionId.Create(VirtualTime.Start.Plus(TimeSpan.FromMinutes(1)), 1),
+        1
+    );
     private static readonly RequestId Id2 = Id1 with { Number = 2 };
 
     private readonly SimulationReport _report = new();
@@ -54,8 +60,10 @@ public sealed class CheckerTests
         var batch = BatchEncoding.Encode(now.Plus(TimeSpan.FromSeconds(seconds)), [RequestOf(Id1, "a")]);
         checker.Submitted(Id1, now);
 
-        if (passes) checker.Executed(new(1), batch, now);
-        else Fails("Agreed time", () => checker.Executed(new(1), batch, now));
+        if (passes)
+            checker.Executed(new(1), batch, now);
+        else
+            Fails("Agreed time", () => checker.Executed(new(1), batch, now));
     }
 
     [Fact]
@@ -102,7 +110,8 @@ public sealed class CheckerTests
     public void A_replica_that_leaves_a_view_without_company_is_noticed()
     {
         var checker = new CompanyChecker(new(4), static replica => replica.Index != 3);
-        JournalRecord givenUp = new(JournalRecordKind.ViewsGivenUp, new(1), default, default, null), left = givenUp with { Kind = JournalRecordKind.ViewLeft };
+        JournalRecord givenUp = new(JournalRecordKind.ViewsGivenUp, new(1), default, default, null),
+            left = givenUp with { Kind = JournalRecordKind.ViewLeft };
         checker.Writes(R1, givenUp);
 
         Fails("Company", () => checker.Writes(R1, left));
@@ -182,7 +191,10 @@ public sealed class CheckerTests
         Fails("Double vote", () => checker.Sent(R1, Input.Of(new ViewChange(new(1), Stable(4), [], [], R1))));
     }
 
-    /// <summary>A VIEW-CHANGE must name everything that the replica sent before, in whatever incarnation, unless its stable checkpoint covers it.</summary>
+    /// <summary>
+    /// A VIEW-CHANGE must name everything that the replica sent before, in whatever incarnation, unless its stable
+    /// checkpoint covers it.
+    /// </summary>
     [Fact]
     public void Vote_account_fails_when_a_view_change_omits_earlier_messages()
     {
@@ -190,18 +202,27 @@ public sealed class CheckerTests
         LogEntry at7 = new(new(7), d, new(0));
         ViewChange whole = new(new(1), Stable(4), [at7], [at7, new(new(8), e, new(0))], R1);
 
-        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [], whole.PrePrepared, R1))); // P lacks the prepared batch
-        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [at7 with { Digest = e }], whole.PrePrepared, R1)));
-        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [at7], [at7], R1))); // Q lacks the replica's own proposal
-        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [at7], [at7 with { Digest = e }, new(new(8), e, new(0))], R1)));
+        // P lacks the prepared batch.
+        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [], whole.PrePrepared, R1)));
+        Fails("Vote account", () =>
+            Told().Made(R1, new(new(1), Stable(4), [at7 with { Digest = e }], whole.PrePrepared, R1))
+        );
+        // Q lacks the replica's own proposal.
+        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [at7], [at7], R1)));
+        Fails("Vote account", () =>
+            Told().Made(R1, new(new(1), Stable(4), [at7], [at7 with { Digest = e }, new(new(8), e, new(0))], R1))
+        );
         Told().Made(R1, new(new(1), Stable(8), [], [], R1)); // its stable checkpoint covers everything
         var checker = Told();
         checker.Made(R1, whole);
         checker.Sent(R1, Input.Of(whole));
-        Fails("Vote account", () => checker.Sent(R1, Input.Of(new Vote(VotePhase.Prepare, new(0), new(9), d, R1)))); // a vote in a view that it has left
-        Fails("Vote account", () => checker.Made(R1, new(new(2), Stable(2), [at7], whole.PrePrepared, R1))); // returns to before its stable checkpoint
+        // A vote in a view that it has left.
+        Fails("Vote account", () => checker.Sent(R1, Input.Of(new Vote(VotePhase.Prepare, new(0), new(9), d, R1))));
+        // Returns to before its stable checkpoint.
+        Fails("Vote account", () => checker.Made(R1, new(new(2), Stable(2), [at7], whole.PrePrepared, R1)));
         checker.Shown(new(new(1), [], new(new(new(6), e), []), R2));
-        checker.Made(R1, new(new(2), Stable(4), [], whole.PrePrepared, R1)); // disproved, because nothing was chosen at n7
+        // Disproved, because nothing was chosen at n7.
+        checker.Made(R1, new(new(2), Stable(4), [], whole.PrePrepared, R1));
         Assert.True(_report[Occurrence.VotesAccountedForAfterRestart] > 0);
 
         VoteAccountChecker Told()
@@ -217,7 +238,10 @@ public sealed class CheckerTests
         }
     }
 
-    /// <summary>A replica's disk must lead to every state that it confirmed or answered from, and must contain what its leader proposed.</summary>
+    /// <summary>
+    /// A replica's disk must lead to every state that it confirmed or answered from, and must contain what its leader
+    /// proposed.
+    /// </summary>
     [Fact]
     public void Proof_fails_when_a_replica_could_not_rebuild_what_it_said()
     {
@@ -241,7 +265,11 @@ public sealed class CheckerTests
     public void Final_state_fails_when_a_store_lacks_what_was_executed_or_has_it_twice()
     {
         var increment = new Request(Id1, [KeyValueOperation.Increment("k1", 5)], Bytes("increment"));
-        var checker = new FinalStateChecker([BatchOf(increment), BatchOf(increment)], new() { Cluster = new(4) }, _report);
+        var checker = new FinalStateChecker(
+            [BatchOf(increment), BatchOf(increment)],
+            new() { Cluster = new(4) },
+            _report
+        );
 
         checker.Check(R1, "k1", Answer(times: 1, "k1"));
         checker.Check(R1, "k2", Answer(times: 1, "k2"));
@@ -252,7 +280,12 @@ public sealed class CheckerTests
         {
             var store = new KeyValueStore();
             var result = new System.Buffers.ArrayBufferWriter<byte>();
-            for (var i = 0; i < times; i++) store.Apply(KeyValueOperation.Increment("k1", 5), default, new System.Buffers.ArrayBufferWriter<byte>());
+            for (var i = 0; i < times; i++)
+                store.Apply(
+                    KeyValueOperation.Increment("k1", 5),
+                    default,
+                    new System.Buffers.ArrayBufferWriter<byte>()
+                );
             store.Query(KeyValueOperation.Get(key), result);
             return result.WrittenMemory;
         }
@@ -268,14 +301,26 @@ public sealed class CheckerTests
         var checker = new AccusationChecker(replica => replica == R1, _report);
         checker.Accused(R1, new(EvidenceKind.EquivocatingVote, R2, new(0), new(1), default, default));
 
-        Fails("Accusation", () => checker.Accused(R2, new(EvidenceKind.EquivocatingVote, R1, new(0), new(1), default, default)));
+        Fails("Accusation", () =>
+            checker.Accused(R2, new(EvidenceKind.EquivocatingVote, R1, new(0), new(1), default, default))
+        );
         Fails("Accusation", () => checker.Diverged(R1, new(4)));
     }
 
     [Fact]
     public void Bounds_fails_when_a_replica_keeps_more_than_its_options_allow()
     {
-        var checker = new BoundsChecker(new() { Cluster = new(4), PendingMax = 5, CheckpointInterval = 4, LogWindow = 8, SessionsMax = 2, Pipeline = 3 });
+        var checker = new BoundsChecker(
+            new()
+            {
+                Cluster = new(4),
+                MaxPendingRequests = 5,
+                CheckpointInterval = 4,
+                LogWindow = 8,
+                MaxSessions = 2,
+                Pipeline = 3,
+            }
+        );
         checker.Check(R1, pending: 5, inFlight: 16, executedAbove: 16, sessions: 2);
         checker.Check(R1, queued: 10, outstanding: 3);
 
@@ -328,10 +373,7 @@ public sealed class CheckerTests
     }
 
     private static List<Batch> History() =>
-    [
-        BatchOf(),
-        BatchOf(new Request(Id1, [KeyValueOperation.Increment("k")], Bytes("increment"))),
-    ];
+        [BatchOf(), BatchOf(new Request(Id1, [KeyValueOperation.Increment("k")], Bytes("increment")))];
 
     private void Check(Reply reply, List<Batch> history)
     {
@@ -346,14 +388,35 @@ public sealed class CheckerTests
         foreach (var value in values)
         {
             // status ‖ length ‖ (outcome Written ‖ version 1 ‖ length ‖ value)
-            results.AddRange([0, (byte)(13 + value.Length), 0, 0, 0, 3, 1, 0, 0, 0, 0, 0, 0, 0, (byte)value.Length, 0, 0, 0]);
+            results.AddRange([
+                0,
+                (byte)(13 + value.Length),
+                0,
+                0,
+                0,
+                3,
+                1,
+                0,
+                0,
+                0,
+                0,
+                0,
+                0,
+                0,
+                (byte)value.Length,
+                0,
+                0,
+                0,
+            ]);
             results.AddRange(Bytes(value));
         }
 
         return new(new(0), id, new(sequence), ReplyStatus.Executed, results.ToArray(), R1);
     }
 
-    /// <summary>The envelope ends with its signed part, because only what the client signed is compared, not its seal.</summary>
+    /// <summary>
+    /// The envelope ends with its signed part, because only what the client signed is compared, not its seal.
+    /// </summary>
     private static Request RequestOf(RequestId id, string operation)
     {
         var body = Bytes($"{id} {operation}");
@@ -369,5 +432,9 @@ public sealed class CheckerTests
     private static byte[] Bytes(string text) => System.Text.Encoding.UTF8.GetBytes(text);
 
     private static void Fails(string property, Action violation) =>
-        Assert.StartsWith(property, Assert.Throws<SimulationFailedException>(violation).Message, StringComparison.Ordinal);
+        Assert.StartsWith(
+            property,
+            Assert.Throws<SimulationFailedException>(violation).Message,
+            StringComparison.Ordinal
+        );
 }

@@ -22,7 +22,9 @@ public sealed class GeneralsTests
 
             Assert.Equal(generals - traitors, report.Loyal.Count);
             Assert.All(report.Loyal, static general => Assert.NotNull(general.Decision));
-            var decision = Assert.Single(report.Loyal.Select(static general => Encoding.UTF8.GetString(general.Decision!.Value.Span)).Distinct());
+            var decision = Assert.Single(
+                report.Loyal.Select(static general => Encoding.UTF8.GetString(general.Decision!.Value.Span)).Distinct()
+            );
             Assert.Contains(decision, orders.Take(generals - traitors));
             Assert.True(report.HaveOneState);
             lies += report.Lies;
@@ -34,8 +36,18 @@ public sealed class GeneralsTests
     [Fact]
     public void More_than_f_traitors_can_prevent_an_agreement()
     {
-        var agreed = Enumerable.Range(1, 10).Select(static seed => GeneralsRun.Execute(Orders(4), 2, (ulong)seed)).Count(static report => report.Loyal
-            .Select(static general => general.Decision is { } decision ? Encoding.UTF8.GetString(decision.Value.Span) : "nothing").Distinct().ToArray() is ["attack" or "retreat"]);
+        var agreed = Enumerable
+            .Range(1, 10)
+            .Select(static seed => GeneralsRun.Execute(Orders(4), 2, (ulong)seed))
+            .Count(static report =>
+                report
+                    .Loyal.Select(static general =>
+                        general.Decision is { } decision ? Encoding.UTF8.GetString(decision.Value.Span) : "nothing"
+                    )
+                    .Distinct()
+                    .ToArray()
+                    is ["attack" or "retreat"]
+            );
 
         Assert.True(agreed < 10);
     }
@@ -61,5 +73,6 @@ public sealed class GeneralsTests
     public void Impossible_councils_are_refused(int generals, int traitors) =>
         Assert.Throws<ArgumentException>(() => GeneralsRun.Execute(Orders(generals), traitors, 1));
 
-    private static string[] Orders(int generals) => [.. Enumerable.Range(0, generals).Select(static general => general % 2 == 0 ? "attack" : "retreat")];
+    private static string[] Orders(int generals) =>
+        [.. Enumerable.Range(0, generals).Select(static general => general % 2 == 0 ? "attack" : "retreat")];
 }

@@ -158,13 +158,17 @@ public sealed class LinearizabilityTests
     [Fact]
     public void A_history_that_cannot_be_decided_within_the_step_limit_is_a_failure()
     {
-        for (var i = 0; i < 200; i++) Call(i, i + 50, Increment("k", 1), Written(i + 1, $"{i + 1}"));
+        for (var i = 0; i < 200; i++)
+            Call(i, i + 50, Increment("k", 1), Written(i + 1, $"{i + 1}"));
 
-        Fails("undecided for k after 10 steps", stepsMax: 10);
+        Fails("undecided for k after 10 steps", maxSteps: 10);
         _checker.Check();
     }
 
-    /// <summary>Many clients, an order of answers that says nothing, and wrong hints. The checker stays within its steps because it remembers what it tried.</summary>
+    /// <summary>
+    /// Many clients, an order of answers that says nothing, and wrong hints. The checker stays within its steps because
+    /// it remembers what it tried.
+    /// </summary>
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(1)]
@@ -178,8 +182,15 @@ public sealed class LinearizabilityTests
         {
             // Each call takes effect at 10 i + 5, between its invocation and its return.
             var (before, after) = (random.Between(0, 60), random.Between(0, 60));
-            if (random.Chance(300)) Call((10 * i) + 5 - before, (10 * i) + 5 + after, Get("k"), value == 0 ? new(KeyValueOutcome.NotFound) : Found(value, $"{value}"));
-            else Call((10 * i) + 5 - before, (10 * i) + 5 + after, Increment("k", 1), Written(++value, $"{value}"));
+            if (random.Chance(300))
+                Call(
+                    (10 * i) + 5 - before,
+                    (10 * i) + 5 + after,
+                    Get("k"),
+                    value == 0 ? new(KeyValueOutcome.NotFound) : Found(value, $"{value}")
+                );
+            else
+                Call((10 * i) + 5 - before, (10 * i) + 5 + after, Increment("k", 1), Written(++value, $"{value}"));
         }
 
         _checker.Check();
@@ -188,19 +199,22 @@ public sealed class LinearizabilityTests
         Fails("Linearizability");
     }
 
-    private static WorkloadOperation Put(string key, string value, long? ifVersion = null) => new(WorkloadOperationKind.Put, key, value, IfVersion: ifVersion);
+    private static WorkloadOperation Put(string key, string value, long? ifVersion = null) =>
+        new(WorkloadOperationKind.Put, key, value, IfVersion: ifVersion);
 
     private static WorkloadOperation Get(string key) => new(WorkloadOperationKind.Get, key);
 
     private static WorkloadOperation Delete(string key) => new(WorkloadOperationKind.Delete, key);
 
-    private static WorkloadOperation Increment(string key, long by) => new(WorkloadOperationKind.Increment, key, By: by);
+    private static WorkloadOperation Increment(string key, long by) =>
+        new(WorkloadOperationKind.Increment, key, By: by);
 
     private static ModelResult Written(long version, string value = "") => new(KeyValueOutcome.Written, version, value);
 
     private static ModelResult Found(long version, string value) => new(KeyValueOutcome.Found, version, value);
 
-    private void Call(long invoked, long returned, WorkloadOperation operation, ModelResult result) => Call(invoked, returned, [operation], [result]);
+    private void Call(long invoked, long returned, WorkloadOperation operation, ModelResult result) =>
+        Call(invoked, returned, [operation], [result]);
 
     private void Call(long invoked, long returned, WorkloadOperation[] operations, ModelResult[] results)
     {
@@ -210,8 +224,13 @@ public sealed class LinearizabilityTests
         _checker.Add(call);
     }
 
-    private void Open(long invoked, WorkloadOperation operation) => _checker.Add(new($"call {++_calls}", invoked, [operation]));
+    private void Open(long invoked, WorkloadOperation operation) =>
+        _checker.Add(new($"call {++_calls}", invoked, [operation]));
 
-    private void Fails(string reason, long stepsMax = LinearizabilityChecker.StepsMax) =>
-        Assert.Contains(reason, Assert.Throws<SimulationFailedException>(() => _checker.Check(stepsMax)).Message, StringComparison.Ordinal);
+    private void Fails(string reason, long maxSteps = LinearizabilityChecker.MaxSteps) =>
+        Assert.Contains(
+            reason,
+            Assert.Throws<SimulationFailedException>(() => _checker.Check(maxSteps)).Message,
+            StringComparison.Ordinal
+        );
 }

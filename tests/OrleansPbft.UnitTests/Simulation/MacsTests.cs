@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Tests;
 
-/// <summary>The same properties with real seals on every envelope, in both modes, and the possible attacks on MACs.</summary>
+/// <summary>
+/// The same properties with real seals on every envelope, in both modes, and the possible attacks on MACs.
+/// </summary>
 public sealed class MacsTests(ITestOutputHelper output)
 {
     [Trait("Category", "Nightly")]
@@ -13,15 +15,21 @@ public sealed class MacsTests(ITestOutputHelper output)
     {
         var reports = new SimulationReport[seeds];
 
-        Parallel.For(0, seeds, i => reports[i] = SimulationRun.Execute(SimulationPlan.Draw((ulong)i, new() { Authentication = mode })));
+        Parallel.For(0, seeds, i =>
+            reports[i] = SimulationRun.Execute(SimulationPlan.Draw((ulong)i, new() { Authentication = mode }))
+        );
 
         var total = new SimulationReport();
-        foreach (var report in reports) total.Add(report);
+        foreach (var report in reports)
+            total.Add(report);
         output.WriteLine(total.ToString());
         Assert.Equal(mode == AuthenticationMode.Macs ? seeds : 0, total[Occurrence.RunsWithMacs]);
         Assert.True(total[Occurrence.RunsWithViewChange] > seeds / 4);
-        if (mode != AuthenticationMode.Macs) return;
-        Assert.DoesNotContain(Enum.GetValues<Occurrence>(), occurrence => SimulationReport.IsOfMacs(occurrence) && total[occurrence] == 0);
+        if (mode != AuthenticationMode.Macs)
+            return;
+        Assert.DoesNotContain(Enum.GetValues<Occurrence>(), occurrence =>
+            SimulationReport.IsOfMacs(occurrence) && total[occurrence] == 0
+        );
     }
 
     [Fact]
@@ -34,7 +42,10 @@ public sealed class MacsTests(ITestOutputHelper output)
         Assert.Throws<ArgumentException>(static () => SimulationPlan.Parse("seed=4,authentication=None"));
     }
 
-    /// <summary>A primary makes proposals that only some replicas can authenticate, and a client helps it. No replica diverges, and all requests complete in the end.</summary>
+    /// <summary>
+    /// A primary makes proposals that only some replicas can authenticate, and a client helps it. No replica diverges,
+    /// and all requests complete in the end.
+    /// </summary>
     [Theory]
     [Trait("Category", "Nightly")]
     [InlineData(4)]
@@ -44,15 +55,22 @@ public sealed class MacsTests(ITestOutputHelper output)
         var total = new SimulationReport();
         for (ulong seed = 1; seed <= 12; seed++)
         {
-            total.Add(SimulationRun.Execute(SimulationPlan.Draw(seed, new()
-            {
-                Authentication = AuthenticationMode.Macs,
-                Replicas = replicas,
-                Faults = "0:SpoilRequests",
-                FaultyClients = 1,
-                Clients = 2,
-                Requests = 10,
-            })));
+            total.Add(
+                SimulationRun.Execute(
+                    SimulationPlan.Draw(
+                        seed,
+                        new()
+                        {
+                            Authentication = AuthenticationMode.Macs,
+                            Replicas = replicas,
+                            Faults = "0:SpoilRequests",
+                            FaultyClients = 1,
+                            Clients = 2,
+                            Requests = 10,
+                        }
+                    )
+                )
+            );
         }
 
         output.WriteLine(total.ToString());
@@ -68,23 +86,28 @@ public sealed class MacsTests(ITestOutputHelper output)
         var total = new SimulationReport();
         for (ulong seed = 1; seed <= 8; seed++)
         {
-            var plan = SimulationPlan.Draw(seed, new()
-            {
-                Authentication = AuthenticationMode.Macs,
-                Replicas = 4,
-                Faults = "none",
-                Incidents = "none",
-                LosesDisk = false,
-                FaultyClients = 1,
-                Clients = 2,
-                Requests = 10,
-                DropPerMille = 0,
-                DuplicatePerMille = 0,
-                TailPerMille = 0,
-                HasSteadyLinks = true,
-                HasEqualClocks = true,
-            });
-            total.Add(SimulationRun.Execute(plan with { Options = plan.Options with { PrimaryTerm = TimeSpan.FromDays(1) } }));
+            var plan = SimulationPlan.Draw(
+                seed,
+                new()
+                {
+                    Authentication = AuthenticationMode.Macs,
+                    Replicas = 4,
+                    Faults = "none",
+                    Incidents = "none",
+                    LosesDisk = false,
+                    FaultyClients = 1,
+                    Clients = 2,
+                    Requests = 10,
+                    DropPerMille = 0,
+                    DuplicatePerMille = 0,
+                    TailPerMille = 0,
+                    HasSteadyLinks = true,
+                    HasEqualClocks = true,
+                }
+            );
+            total.Add(
+                SimulationRun.Execute(plan with { Options = plan.Options with { PrimaryTerm = TimeSpan.FromDays(1) } })
+            );
         }
 
         output.WriteLine(total.ToString());

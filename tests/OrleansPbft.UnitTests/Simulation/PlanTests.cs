@@ -25,7 +25,10 @@ public sealed class PlanTests
         };
         var plan = SimulationPlan.Draw(48, changes);
 
-        Assert.Equal("seed=48,replicas=7,ms=700,clients=2,liars=0,requests=3,drop=0,steady=1,faults=3:Silent+5:Wrong,keep=none", plan.Argument);
+        Assert.Equal(
+            "seed=48,replicas=7,ms=700,clients=2,liars=0,requests=3,drop=0,steady=1,faults=3:Silent+5:Wrong,keep=none",
+            plan.Argument
+        );
         Assert.Equal(plan.ToString(), SimulationPlan.Parse(plan.Argument).ToString());
         Assert.Equal(changes, SimulationPlan.Parse(plan.Argument).Changes);
         Assert.Equal([FaultKind.Silent, FaultKind.Wrong], plan.Faults.Values);
@@ -43,7 +46,11 @@ public sealed class PlanTests
     [InlineData("seed=1,steady=2", "'2' is neither 0 nor 1")]
     [InlineData("seed=1,replicas=4,byzantine=5", "5 of 4 replicas cannot be faulty")]
     public void An_invalid_plan_is_refused_with_the_reason(string argument, string reason) =>
-        Assert.Contains(reason, Assert.Throws<ArgumentException>(() => SimulationPlan.Parse(argument)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            reason,
+            Assert.Throws<ArgumentException>(() => SimulationPlan.Parse(argument)).Message,
+            StringComparison.Ordinal
+        );
 
     [Fact]
     public void A_change_to_a_plan_leaves_everything_else_as_drawn()
@@ -51,12 +58,27 @@ public sealed class PlanTests
         for (var seed = 0UL; seed < 50; seed++)
         {
             var drawn = SimulationPlan.Draw(seed);
-            var changed = SimulationPlan.Draw(seed, new() { RequestsAfterHealing = 1, FaultyClients = 0, DropPerMille = 0, InFlight = 1 });
+            var changed = SimulationPlan.Draw(
+                seed,
+                new()
+                {
+                    RequestsAfterHealing = 1,
+                    FaultyClients = 0,
+                    DropPerMille = 0,
+                    InFlight = 1,
+                }
+            );
 
             Assert.Equal($"{drawn.Options}", $"{changed.Options}");
-            Assert.Equal(drawn.Incidents.Select(static one => $"{one}"), changed.Incidents.Select(static one => $"{one}"));
+            Assert.Equal(
+                drawn.Incidents.Select(static one => $"{one}"),
+                changed.Incidents.Select(static one => $"{one}")
+            );
             Assert.Equal(drawn.Faults, changed.Faults);
-            Assert.Equal((drawn.SafetyPhase, drawn.FaultsBegin, drawn.ValueBytesMax), (changed.SafetyPhase, changed.FaultsBegin, changed.ValueBytesMax));
+            Assert.Equal(
+                (drawn.SafetyPhase, drawn.FaultsBegin, drawn.MaxValueBytes),
+                (changed.SafetyPhase, changed.FaultsBegin, changed.MaxValueBytes)
+            );
             Assert.Equal(drawn.Conditions with { DropPerMille = 0 }, changed.Conditions);
         }
     }
@@ -64,20 +86,36 @@ public sealed class PlanTests
     [Fact]
     public void Seeds_draw_no_options_that_contradict_each_other()
     {
-        for (var seed = 0UL; seed < 500; seed++) Assert.Empty(SimulationPlan.Draw(seed).Options.Problems());
+        for (var seed = 0UL; seed < 500; seed++)
+            Assert.Empty(SimulationPlan.Draw(seed).Options.Problems());
     }
 
-    /// <summary>Shrinking keeps only what the failure needs. Here a machine breaks if replica 2 lies and a client sends three requests.</summary>
+    /// <summary>
+    /// Shrinking keeps only what the failure needs. Here a machine breaks if replica 2 lies and a client sends three
+    /// requests.
+    /// </summary>
     [Fact]
     public void A_failing_plan_shrinks_to_what_the_failure_needs()
     {
-        var failing = SimulationPlan.Draw(11, new() { Replicas = 7, Faults = "2:Lie+5:Silent", Clients = 5, Requests = 30 });
+        var failing = SimulationPlan.Draw(
+            11,
+            new()
+            {
+                Replicas = 7,
+                Faults = "2:Lie+5:Silent",
+                Clients = 5,
+                Requests = 30,
+            }
+        );
 
         var runs = 0;
-        var smallest = PlanShrinker.Shrink(failing, Broken, runsMax: 500, CancellationToken.None);
+        var smallest = PlanShrinker.Shrink(failing, Broken, maxRuns: 500, CancellationToken.None);
 
         Assert.Equal("2:Lie", smallest.Changes.Faults);
-        Assert.Equal((1, 3, 0, 0), (smallest.Clients, smallest.RequestsPerClient, smallest.RequestsAfterHealing, smallest.FaultyClients));
+        Assert.Equal(
+            (1, 3, 0, 0),
+            (smallest.Clients, smallest.RequestsPerClient, smallest.RequestsAfterHealing, smallest.FaultyClients)
+        );
         Assert.Empty(smallest.Incidents);
         Assert.Equal((0, 0), (smallest.Conditions.DropPerMille, smallest.Conditions.DuplicatePerMille));
         Assert.Equal("Agreement", Broken(SimulationPlan.Parse(smallest.Argument)));
@@ -86,7 +124,8 @@ public sealed class PlanTests
         string? Broken(SimulationPlan plan)
         {
             runs++;
-            if (plan.Faults.GetValueOrDefault(new ReplicaId(2)) != FaultKind.Lie) return null;
+            if (plan.Faults.GetValueOrDefault(new ReplicaId(2)) != FaultKind.Lie)
+                return null;
             return plan.RequestsPerClient >= 3 ? "Agreement" : "Liveness"; // another property means another failure
         }
     }
@@ -96,10 +135,12 @@ public sealed class PlanTests
     {
         var plan = SimulationPlan.Draw(11);
 
-        Assert.Same(plan, PlanShrinker.Shrink(plan, static _ => null, runsMax: 10, CancellationToken.None));
+        Assert.Same(plan, PlanShrinker.Shrink(plan, static _ => null, maxRuns: 10, CancellationToken.None));
     }
 
-    /// <summary>More liars than f are detected, and the smaller plan that is printed fails like the large one.</summary>
+    /// <summary>
+    /// More liars than f are detected, and the smaller plan that is printed fails like the large one.
+    /// </summary>
     [Fact]
     public void Two_liars_among_four_replicas_are_detected_by_the_checkers()
     {
@@ -108,10 +149,15 @@ public sealed class PlanTests
 
         var failing = sweep.Failures[0].Plan;
         var property = Assert.Throws<SimulationFailedException>(() => SimulationRun.Execute(failing)).Property;
-        var smallest = PlanShrinker.Shrink(failing, runsMax: 60, Stop);
+        var smallest = PlanShrinker.Shrink(failing, maxRuns: 60, Stop);
 
         Assert.NotEqual(failing.Argument, smallest.Argument);
-        Assert.Equal(property, Assert.Throws<SimulationFailedException>(() => SimulationRun.Execute(SimulationPlan.Parse(smallest.Argument))).Property);
+        Assert.Equal(
+            property,
+            Assert
+                .Throws<SimulationFailedException>(() => SimulationRun.Execute(SimulationPlan.Parse(smallest.Argument)))
+                .Property
+        );
     }
 
     [Fact]
@@ -122,7 +168,10 @@ public sealed class PlanTests
         var four = SimulationSweep.Run(1, 12, new() { Replicas = 4, Byzantine = 2 }, jobs: 4, told.Add, Stop);
 
         Assert.Equal(one.Report, four.Report);
-        Assert.Equal(one.Failures.Select(static failure => failure.Message), four.Failures.Select(static failure => failure.Message));
+        Assert.Equal(
+            one.Failures.Select(static failure => failure.Message),
+            four.Failures.Select(static failure => failure.Message)
+        );
         Assert.Equal(12, told.Count);
         Assert.Equal(new(12, 12, four.Failures.Count, four.Failures[0].Plan.Seed), told[^1]);
     }
@@ -158,7 +207,18 @@ public sealed class PlanTests
     public void A_trace_says_what_was_sent_what_arrived_and_what_was_done()
     {
         var lines = new List<string>();
-        var plan = SimulationPlan.Draw(5, new() { Replicas = 4, Faults = "none", Clients = 1, Requests = 2, FaultyClients = 0, IsPlain = true });
+        var plan = SimulationPlan.Draw(
+            5,
+            new()
+            {
+                Replicas = 4,
+                Faults = "none",
+                Clients = 1,
+                Requests = 2,
+                FaultyClients = 0,
+                IsPlain = true,
+            }
+        );
 
         var traced = SimulationRun.Execute(plan, lines.Add);
 

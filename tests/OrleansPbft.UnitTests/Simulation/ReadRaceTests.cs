@@ -9,7 +9,10 @@ using OrleansPbft.Simulation.Network;
 
 namespace OrleansPbft.Simulation.Tests;
 
-/// <summary>Rule C-7 on whole clusters: reads race with writes on a bad network, with a faulty replica and one that is behind.</summary>
+/// <summary>
+/// Reads without ordering on whole clusters: reads race with writes on a bad network, with a faulty replica and one
+/// that is behind.
+/// </summary>
 public sealed class ReadRaceTests
 {
     private const int Seeds = 25;
@@ -29,21 +32,28 @@ public sealed class ReadRaceTests
     internal void No_read_returns_less_than_was_known_when_it_began(FaultMode mode)
     {
         var counted = new Counted();
-        for (var seed = 1UL; seed <= Seeds; seed++) Race(seed, mode, counted);
+        for (var seed = 1UL; seed <= Seeds; seed++)
+            Race(seed, mode, counted);
 
         Assert.True(counted.Accepted > Seeds * Rounds / 4, $"{counted}: too few for anything to be shown.");
         Assert.True(counted.Writes > Seeds * 5, $"{counted}: nothing was written meanwhile.");
     }
 
-    /// <summary>The worst case: a correct replica is behind, and a liar repeats its answers, so f + 1 agree on an old value.</summary>
+    /// <summary>
+    /// The worst case: a correct replica is behind, and a liar repeats its answers, so f + 1 agree on an old value.
+    /// </summary>
     [Fact]
     public void A_liar_that_repeats_the_answers_of_a_lagging_replica_makes_no_read_stale()
     {
         var counted = new Counted();
         for (var seed = 1UL; seed <= Seeds; seed++)
         {
-            Race(seed, FaultMode.None, counted, static cluster => cluster.Replicas[3].Behaviour = new Parrot(
-                new(new(3), cluster.Options.Cluster, new WireSeals(cluster.Wire, new(3)), new(1)), cluster.Replicas[Laggard]));
+            Race(seed, FaultMode.None, counted, static cluster =>
+                cluster.Replicas[3].Behaviour = new Parrot(
+                    new(new(3), cluster.Options.Cluster, new WireSeals(cluster.Wire, new(3)), new(1)),
+                    cluster.Replicas[Laggard]
+                )
+            );
         }
 
         Assert.True(counted.Accepted > Seeds * Rounds / 4, $"{counted}: too few for anything to be shown.");
@@ -54,21 +64,49 @@ public sealed class ReadRaceTests
     {
         var random = new Prng(seed);
         var time = new VirtualTime();
-        var options = new ProtocolOptions { Cluster = new(4), CheckpointInterval = 8, LogWindow = 16 };
+        var options = new ProtocolOptions
+        {
+            Cluster = new(4),
+            CheckpointInterval = 8,
+            LogWindow = 16,
+        };
         var report = new SimulationReport();
-        var conditions = NetworkConditions.Good with { DelayMax = TimeSpan.FromMilliseconds(8), DropPerMille = 10, DuplicatePerMille = 20 };
+        var conditions = NetworkConditions.Good with
+        {
+            MaxDelay = TimeSpan.FromMilliseconds(8),
+            DropPerMille = 10,
+            DuplicatePerMille = 20,
+        };
         var history = new History(counted);
         using var wire = new PlainWire(options);
         var links = new LaggingLinks(new RandomLinks(random, conditions, 7, report));
         using var cluster = new SimulatedCluster(
-            options, time, wire, links, clients: 3, history, report,
-            static _ => new KeyValueStore(), static _ => new());
-        var clients = Enumerable.Range(0, 3).Select(i => new SimulatedClient(
-            cluster, i, new() { Cluster = options.Cluster, RetransmitAfter = TimeSpan.FromMilliseconds(200) }, inFlightMax: 4)).ToArray();
+            options,
+            time,
+            wire,
+            links,
+            clients: 3,
+            history,
+            report,
+            static _ => new KeyValueStore(),
+            static _ => new()
+        );
+        var clients = Enumerable
+            .Range(0, 3)
+            .Select(i => new SimulatedClient(
+                cluster,
+                i,
+                new() { Cluster = options.Cluster, RetransmitAfter = TimeSpan.FromMilliseconds(200) },
+                maxInFlight: 4
+            ))
+            .ToArray();
         if (mode != FaultMode.None)
         {
             var faulty = cluster.Replicas[random.Between(0, 3)];
-            faulty.Behaviour = Behaviour.Of(Fault.Of(mode), new(faulty.Id, options.Cluster, new WireSeals(wire, faulty.Id), random));
+            faulty.Behaviour = Behaviour.Of(
+                Fault.Of(mode),
+                new(faulty.Id, options.Cluster, new WireSeals(wire, faulty.Id), random)
+            );
         }
 
         corrupt?.Invoke(cluster);
@@ -76,23 +114,25 @@ public sealed class ReadRaceTests
         for (var round = 0; round < Rounds; round++)
         {
             links.Lags = corrupt is not null && round % 20 is >= 5 and < 12;
-            if (round % 2 == 0) clients[0].Submit(KeyValueOperation.Increment("k"));
+            if (round % 2 == 0)
+                clients[0].Submit(KeyValueOperation.Increment("k"));
             clients[1 + (round % 2)].Read(KeyValueOperation.Get("k"));
             var until = time.Now.Plus(TimeSpan.FromMilliseconds(random.Between(1, 20)));
-            while (time.RunNext(until))
-            {
-            }
+            while (time.RunNext(until)) { }
         }
     }
 
-    /// <summary>Drops the messages of the others to one replica while it is behind. Clients can always reach it.</summary>
+    /// <summary>
+    /// Drops the messages of the others to one replica while it is behind. Clients can always reach it.
+    /// </summary>
     private sealed class LaggingLinks(ILinks links) : ILinks
     {
         public bool Lags { get; set; }
 
         public void Decide(int from, int to, ReadOnlyMemory<byte> envelope, List<Delivery> deliveries)
         {
-            if (!Lags || to != Laggard || from >= 4 || from == Laggard) links.Decide(from, to, envelope, deliveries);
+            if (!Lags || to != Laggard || from >= 4 || from == Laggard)
+                links.Decide(from, to, envelope, deliveries);
         }
     }
 
@@ -106,7 +146,19 @@ public sealed class ReadRaceTests
             Act();
             _result.ResetWrittenCount();
             other.Service.Query(KeyValueOperation.Get("k"), _result);
-            byte[] results = [1, 0, 0, 0, (byte)Core.OperationStatus.Done, (byte)_result.WrittenCount, 0, 0, 0, .. _result.WrittenSpan];
+            byte[] results =
+            [
+                1,
+                0,
+                0,
+                0,
+                (byte)Core.OperationStatus.Done,
+                (byte)_result.WrittenCount,
+                0,
+                0,
+                0,
+                .. _result.WrittenSpan,
+            ];
             return reply.At(other.Machine.LastExecuted, SequenceNumber.Zero).With(results);
         }
     }
@@ -128,7 +180,8 @@ public sealed class ReadRaceTests
         private readonly Dictionary<(ClientId Client, long Number), long> _knownAtBegin = [];
         private long _known;
 
-        public override void OnReadBegun(SimulatedClient client, Read read) => _knownAtBegin[(read.Client, read.Number)] = _known;
+        public override void OnReadBegun(SimulatedClient client, Read read) =>
+            _knownAtBegin[(read.Client, read.Number)] = _known;
 
         public override void OnReadEnded(SimulatedClient client, Read read, AcceptedRead? accepted)
         {
@@ -140,14 +193,19 @@ public sealed class ReadRaceTests
 
             counted.Accepted++;
             var value = ValueOf(accepted.Results);
-            Assert.True(value >= _knownAtBegin[(read.Client, read.Number)], $"{read} showed {value}; {_knownAtBegin[(read.Client, read.Number)]} was known.");
+            Assert.True(
+                value >= _knownAtBegin[(read.Client, read.Number)],
+                $"{read} showed {value}; {_knownAtBegin[(read.Client, read.Number)]} was known."
+            );
             Know(value);
         }
 
         public override void OnAccepted(SimulatedClient client, Request request, AcceptedReply accepted)
         {
-            if (accepted.Reply.Status != ReplyStatus.Executed) return;
-            if (client.Number == 0) counted.Writes++;
+            if (accepted.Reply.Status != ReplyStatus.Executed)
+                return;
+            if (client.Number == 0)
+                counted.Writes++;
             Know(ValueOf(accepted.Reply.Results));
         }
 
@@ -155,7 +213,9 @@ public sealed class ReadRaceTests
         {
             Assert.True(OperationResults.TryRead(results, out var read));
             Assert.True(KeyValueResult.TryRead(Assert.Single(read).Data, out var result));
-            return result.Outcome == KeyValueOutcome.NotFound ? 0 : long.Parse(Encoding.UTF8.GetString(result.Value.Span), CultureInfo.InvariantCulture);
+            return result.Outcome == KeyValueOutcome.NotFound
+                ? 0
+                : long.Parse(Encoding.UTF8.GetString(result.Value.Span), CultureInfo.InvariantCulture);
         }
 
         private void Know(long value) => _known = Math.Max(_known, value);

@@ -2,8 +2,11 @@ using System.Globalization;
 
 namespace OrleansPbft.Simulation.Tests;
 
-/// <summary>Checks agreement, validity, at-most-once, linearizability and limited memory, whatever the network and up to f faulty replicas do. Checks liveness once the network
-/// works (PBFT 3). One failing seed fails the sweep, and the message says how to replay it.</summary>
+/// <summary>
+/// Checks agreement, validity, at-most-once, linearizability and limited memory, whatever the network and up to f
+/// faulty replicas do. Checks liveness once the network works (PBFT 3). One failing seed fails the sweep, and the
+/// message says how to replay it.
+/// </summary>
 public sealed class SweepTests(ITestOutputHelper output)
 {
     private const int SeedsByDefault = 200;
@@ -16,19 +19,26 @@ public sealed class SweepTests(ITestOutputHelper output)
 
         var total = NewSeeds.Run(output, seeds, PlanChanges.None, static report => report.Missing.Count > 0);
 
-        if (seeds >= SeedsByDefault) Assert.Empty(total.Missing); // a few seeds need not cover everything
+        if (seeds >= SeedsByDefault)
+            Assert.Empty(total.Missing); // a few seeds need not cover everything
     }
 
-    /// <summary>A replica that loses its disk does not contradict its earlier messages, and takes part again. After that, f others may be faulty.</summary>
+    /// <summary>
+    /// A replica that loses its disk does not contradict its earlier messages, and takes part again. After that, f
+    /// others may be faulty.
+    /// </summary>
     [Fact]
     [Trait("Category", "Nightly")]
     public void Replicas_that_lose_their_disks_return_without_contradicting_themselves()
     {
         var seeds = NewSeeds.Count("PBFT_SIM_SEEDS", SeedsByDefault) / 4;
 
-        var total = NewSeeds.Run(output, seeds, new() { LosesDisk = true }, static report => report[Occurrence.LearnersReturned] == 0 || report[Occurrence.FaultyAfterReturn] == 0);
+        var total = NewSeeds.Run(output, seeds, new() { LosesDisk = true }, static report =>
+            report[Occurrence.LearnersReturned] == 0 || report[Occurrence.FaultyAfterReturn] == 0
+        );
 
-        // In about half of the plans no disk is lost, because too many replicas are faulty already or the window is too large.
+        // In about half of the plans no disk is lost, because too many replicas are faulty already or the window is too
+        // large.
         Assert.True(total[Occurrence.DisksLost] >= seeds / 10, $"{total[Occurrence.DisksLost]} of {seeds}");
         Assert.True(total[Occurrence.LearnersReturned] > 0);
     }
@@ -38,7 +48,13 @@ public sealed class SweepTests(ITestOutputHelper output)
     public void No_single_backup_or_client_has_a_healthy_primary_replaced()
     {
         var seeds = NewSeeds.Count("PBFT_SIM_SEEDS", SeedsByDefault) / 2;
-        Occurrence[] tried = [Occurrence.ClientAskedBackupsOnly, Occurrence.ProcessesPaused, Occurrence.ClientRetransmissions, Occurrence.LaterViewsClaimed];
+        Occurrence[] tried =
+        [
+            Occurrence.ClientAskedBackupsOnly,
+            Occurrence.ProcessesPaused,
+            Occurrence.ClientRetransmissions,
+            Occurrence.LaterViewsClaimed,
+        ];
 
         var total = NewSeeds.Run(output, seeds, new() { IsCalm = true }, report => tried.Any(one => report[one] == 0));
 
@@ -62,7 +78,10 @@ public sealed class SweepTests(ITestOutputHelper output)
     [Fact]
     public void The_same_seed_is_the_same_run_with_real_signatures_too()
     {
-        var seed = Enumerable.Range(0, 1000).Select(static i => (ulong)i).First(static i => SimulationPlan.Draw(i).IsSigned);
+        var seed = Enumerable
+            .Range(0, 1000)
+            .Select(static i => (ulong)i)
+            .First(static i => SimulationPlan.Draw(i).IsSigned);
 
         Assert.Equal(SimulationRun.Execute(seed), SimulationRun.Execute(seed));
     }
@@ -74,7 +93,11 @@ public sealed class SweepTests(ITestOutputHelper output)
         var failure = SimulationRun.Failure(SimulationPlan.Draw(7), new InvalidOperationException("n5 before n4"));
 
         Assert.Contains("n5 before n4", failure.Message, StringComparison.Ordinal);
-        Assert.Contains("Replay: dotnet run --project client -- simulate --plan seed=7\n", failure.Message + "\n", StringComparison.Ordinal);
+        Assert.Contains(
+            "Replay: dotnet run --project client -- simulate --plan seed=7\n",
+            failure.Message + "\n",
+            StringComparison.Ordinal
+        );
         Assert.Contains(SimulationPlan.Draw(7).ToString(), failure.Message, StringComparison.Ordinal);
     }
 

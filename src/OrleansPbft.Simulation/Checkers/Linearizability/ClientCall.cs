@@ -27,12 +27,16 @@ internal sealed class ClientCall
     /// <summary>When the client accepted the results. Until then, the largest possible value.</summary>
     public long Returned { get; private set; } = StillOpen;
 
-    /// <summary>The accepted result of each operation. Null if the client never got any. Then the call may have taken effect at any time since it
-    /// began, or never.</summary>
+    /// <summary>
+    /// The accepted result of each operation. Null if the client never got any. Then the call may have taken effect at
+    /// any time since it began, or never.
+    /// </summary>
     public IReadOnlyList<ModelResult>? Results { get; private set; }
 
-    /// <summary>Where a search should try the call first: at a suggested place, else by the first version that it wrote. This only affects how fast a
-    /// good history is recognised.</summary>
+    /// <summary>
+    /// Where a search should try the call first: at a suggested place, else by the first version that it wrote. This
+    /// only affects how fast a good history is recognised.
+    /// </summary>
     public (long Place, long Version) Hint { get; private set; } = (StillOpen, StillOpen);
 
     public bool IsComplete => Results is not null;
@@ -41,16 +45,23 @@ internal sealed class ClientCall
     {
         Returned = returned;
         Results = results;
-        if (results.FirstOrDefault(static result => result.Outcome == KeyValueOutcome.Written) is { } written) Hint = (Hint.Place, written.Version);
+        if (results.FirstOrDefault(static result => result.Outcome == KeyValueOutcome.Written) is { } written)
+            Hint = (Hint.Place, written.Version);
     }
 
     /// <summary>Suggests a place in the order. Only the first suggestion counts.</summary>
     public void Suggest(long place)
     {
-        if (Hint.Place == StillOpen) Hint = (place, Hint.Version);
+        if (Hint.Place == StillOpen)
+            Hint = (place, Hint.Version);
     }
 
     public override string ToString() =>
-        $"{Name} [{Invoked} .. {(IsComplete ? $"{Returned}" : "")}] " +
-        string.Join("; ", Operations.Select((operation, i) => $"{operation.Describe()} = {(Results is null ? "?" : Results[i].ToString())}"));
+        $"{Name} [{Invoked} .. {(IsComplete ? $"{Returned}" : "")}] "
+        + string.Join(
+            "; ",
+            Operations.Select(
+                (operation, i) => $"{operation.Describe()} = {(Results is null ? "?" : Results[i].ToString())}"
+            )
+        );
 }

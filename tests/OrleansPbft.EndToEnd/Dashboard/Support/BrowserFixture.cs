@@ -4,12 +4,20 @@ using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;
 
-/// <summary>Each test watches a page that redraws all the time. Beside other tests, it would only wait for the processor.</summary>
+/// <summary>
+/// Each test watches a page that redraws all the time. Beside other tests, it would only wait for the processor.
+/// </summary>
 [CollectionDefinition(nameof(BrowserFixture), DisableParallelization = true)]
 public sealed class BrowserTests : ICollectionFixture<BrowserFixture>;
 
-/// <summary>One Chromium for all tests. It is not downloaded. It is Debian's package, or the one that <c>PBFT_CHROMIUM</c> names.</summary>
-/// <remarks>Without Chromium the tests are skipped, and say what to install. With <c>PBFT_REQUIRE_BROWSER=1</c>, as in CI, they fail.</remarks>
+/// <summary>
+/// One Chromium for all tests. It is not downloaded. It is Debian's package, or the one that <c>PBFT_CHROMIUM</c>
+/// names.
+/// </summary>
+/// <remarks>
+/// Without Chromium the tests are skipped, and say what to install. With <c>PBFT_REQUIRE_BROWSER=1</c>, as in CI, they
+/// fail.
+/// </remarks>
 public sealed class BrowserFixture : IAsyncLifetime
 {
     private const string Missing =
@@ -17,12 +25,25 @@ public sealed class BrowserFixture : IAsyncLifetime
         + "CI sets PBFT_REQUIRE_BROWSER=1 and needs one.";
 
     private static readonly string[] UsualPlaces =
-        ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome", "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome"];
+    [
+        "/usr/bin/chromium",
+        "/usr/bin/chromium-browser",
+        "/usr/bin/google-chrome",
+        "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
+    ];
 
-    /// <summary>The browser talks only to the silo. It needs no graphics card, and no sandbox, because the pages are our own.</summary>
+    /// <summary>
+    /// The browser talks only to the silo. It needs no graphics card, and no sandbox, because the pages are our own.
+    /// </summary>
     private static readonly string[] Arguments =
     [
-        "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
+        "--no-sandbox",
+        "--disable-gpu",
+        "--disable-quic",
+        "--no-first-run",
+        "--disable-background-networking",
+        "--disable-component-update",
+        "--disable-sync",
     ];
 
     private IPlaywright? _playwright;
@@ -30,13 +51,16 @@ public sealed class BrowserFixture : IAsyncLifetime
 
     /// <summary>Whether there is a browser to test with.</summary>
     internal static string? Executable =>
-        Environment.GetEnvironmentVariable("PBFT_CHROMIUM") is { Length: > 0 } named ? named : Array.Find(UsualPlaces, File.Exists);
+        Environment.GetEnvironmentVariable("PBFT_CHROMIUM") is { Length: > 0 } named
+            ? named
+            : Array.Find(UsualPlaces, File.Exists);
 
     public async ValueTask InitializeAsync()
     {
         if (Executable is not { } path)
         {
-            if (Environment.GetEnvironmentVariable("PBFT_REQUIRE_BROWSER") == "1") throw new InvalidOperationException(Missing);
+            if (Environment.GetEnvironmentVariable("PBFT_REQUIRE_BROWSER") == "1")
+                throw new InvalidOperationException(Missing);
             return; // each test reports it
         }
 
@@ -45,18 +69,26 @@ public sealed class BrowserFixture : IAsyncLifetime
         _browser = await _playwright.Chromium.LaunchAsync(new() { ExecutablePath = path, Args = Arguments });
     }
 
-    /// <summary>Opens the page of a silo in a new window that shares no data with others, and waits until it shows the silo's data.</summary>
+    /// <summary>
+    /// Opens the page of a silo in a new window that shares no data with others, and waits until it shows the silo's
+    /// data.
+    /// </summary>
     /// <param name="silo">The silo's address.</param>
     /// <param name="window">The options of the window.</param>
     /// <param name="before">A script that runs before the scripts of the page; null for none.</param>
-    internal async Task<DashboardPage> OpenAsync(Uri silo, BrowserNewContextOptions? window = null, string? before = null)
+    internal async Task<DashboardPage> OpenAsync(
+        Uri silo,
+        BrowserNewContextOptions? window = null,
+        string? before = null
+    )
     {
         Assert.SkipWhen(_browser is null, Missing);
         window ??= new();
         window.ViewportSize ??= new() { Width = 1440, Height = 900 };
         window.AcceptDownloads = true;
         var context = await _browser.NewContextAsync(window);
-        if (before is not null) await context.AddInitScriptAsync(before);
+        if (before is not null)
+            await context.AddInitScriptAsync(before);
         var page = new DashboardPage(context, silo);
         await page.OpenAsync();
         return page;
@@ -66,12 +98,18 @@ public sealed class BrowserFixture : IAsyncLifetime
     internal async Task<IPage> NewPageAsync()
     {
         Assert.SkipWhen(_browser is null, Missing);
-        return await _browser.NewPageAsync(new() { ViewportSize = new() { Width = 1440, Height = 900 } });
+        return await _browser.NewPageAsync(
+            new()
+            {
+                ViewportSize = new() { Width = 1440, Height = 900 },
+            }
+        );
     }
 
     public async ValueTask DisposeAsync()
     {
-        if (_browser is not null) await _browser.DisposeAsync();
+        if (_browser is not null)
+            await _browser.DisposeAsync();
         _playwright?.Dispose();
     }
 }

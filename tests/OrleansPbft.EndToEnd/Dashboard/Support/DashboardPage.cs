@@ -6,17 +6,22 @@ using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;
 
-/// <summary>The dashboard in a browser's window, described by what a person sees, not by how the page is made.</summary>
+/// <summary>
+/// The dashboard in a browser's window, described by what a person sees, not by how the page is made.
+/// </summary>
 internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDisposable
 {
-    private const int AttemptsMax = 20;
+    private const int MaxAttempts = 20;
 
     private readonly ConcurrentQueue<string> _complaints = [];
     private readonly ConcurrentQueue<string> _requests = [];
 
     public IPage Page { get; private set; } = null!;
 
-    /// <summary>Everything that the browser complained about: script errors, violations of the page's policy, and resources that did not load.</summary>
+    /// <summary>
+    /// Everything that the browser complained about: script errors, violations of the page's policy, and resources that
+    /// did not load.
+    /// </summary>
     public IReadOnlyCollection<string> Complaints => _complaints;
 
     /// <summary>Everything that the page requested.</summary>
@@ -44,7 +49,8 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
         Page.PageError += (_, error) => _complaints.Enqueue(error);
         Page.Console += (_, message) =>
         {
-            if (message.Type is "error" or "warning") _complaints.Enqueue($"{message.Type}: {message.Text} ({message.Location})");
+            if (message.Type is "error" or "warning")
+                _complaints.Enqueue($"{message.Type}: {message.Text} ({message.Location})");
         };
         Page.Request += (_, request) => _requests.Enqueue(request.Url);
         await Page.GotoAsync(silo.ToString());
@@ -84,27 +90,41 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
     }
 
     /// <summary>Chooses which traces are listed: All, Requests, View changes, Checkpoints.</summary>
-    public Task ChooseTracesAsync(string kind) => Page.GetByRole(AriaRole.Radio, new() { Name = kind, Exact = true }).CheckAsync();
+    public Task ChooseTracesAsync(string kind) =>
+        Page.GetByRole(AriaRole.Radio, new() { Name = kind, Exact = true }).CheckAsync();
 
-    /// <summary>How many messages of each kind one request costs with n replicas, if none of them is late. A replica sends no message for its own vote.</summary>
+    /// <summary>
+    /// How many messages of each kind one request costs with n replicas, if none of them is late. A replica sends no
+    /// message for its own vote.
+    /// </summary>
     public static IReadOnlyList<(string Kind, int Count)> MessagesOf(int n) =>
         [("request", 1), ("pre-prepare", n - 1), ("prepare", (n - 1) * (n - 1)), ("commit", n * (n - 1)), ("reply", n)];
 
     /// <summary>Writes a key until the diagram shows a write in which all n replicas went through all phases.</summary>
-    /// <remarks>On a loaded machine, a replica can be so late that it gets enough COMMITs of the others and sends none of its own. Or the
-    /// client waits so long that it asks all replicas. Replicas never send more messages than in the formula.</remarks>
+    /// <remarks>
+    /// On a loaded machine, a replica can be so late that it gets enough COMMITs of the others and sends none of its
+    /// own. Or the client waits so long that it asks all replicas. Replicas never send more messages than in the
+    /// formula.
+    /// </remarks>
     public async Task PutUntilAllTakePartAsync(int n, string key, string value)
     {
         var expected = MessagesOf(n);
         int[] counts = [];
-        for (var attempt = 0; attempt < AttemptsMax && !counts.SequenceEqual(expected.Select(static one => one.Count)); attempt++)
+        for (
+            var attempt = 0;
+            attempt < MaxAttempts && !counts.SequenceEqual(expected.Select(static one => one.Count));
+            attempt++
+        )
         {
             await PutAsync(key, value);
             await ShowsTraceAsync(await AnsweredSequenceAsync());
             counts = await Page.EvaluateAsync<int[]>(
                 "kinds => kinds.map(kind => document.querySelectorAll(`#diagram .message[data-kind='${kind}']:not([data-mark=resent])`).length)",
-                expected.Select(static one => one.Kind).ToArray());
-            Assert.All(expected.Zip(counts).Skip(1), static one => Assert.True(one.Second <= one.First.Count, $"{one.Second} messages of the kind {one.First}"));
+                expected.Select(static one => one.Kind).ToArray()
+            );
+            Assert.All(expected.Zip(counts).Skip(1), static one =>
+                Assert.True(one.Second <= one.First.Count, $"{one.Second} messages of the kind {one.First}")
+            );
         }
 
         Assert.Equal(expected.Select(static one => one.Count), counts);
@@ -114,10 +134,12 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
     public ILocator Arrows(string kind) => Diagram.Locator($".message[data-kind='{kind}']:not([data-mark=resent])");
 
     /// <summary>The name of a replica in the diagram, which is a button.</summary>
-    public ILocator NameOf(int replica) => Page.GetByRole(AriaRole.Button, new() { NameRegex = new($"^(replica|primary) {replica}\\b") });
+    public ILocator NameOf(int replica) =>
+        Page.GetByRole(AriaRole.Button, new() { NameRegex = new($"^(replica|primary) {replica}\\b") });
 
     /// <summary>An entry in the menu of a replica.</summary>
-    public ILocator Choice(string word) => Page.Locator("#replica-menu").GetByRole(AriaRole.Button, new() { NameRegex = new($"^{word}\\b") });
+    public ILocator Choice(string word) =>
+        Page.Locator("#replica-menu").GetByRole(AriaRole.Button, new() { NameRegex = new($"^{word}\\b") });
 
     /// <summary>Makes a replica faulty, or heals it, with the menu at its name.</summary>
     public async Task MakeAsync(int replica, string mode)
@@ -132,17 +154,20 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
     public ILocator Replica(int id) => Page.Locator($"#replica-{id}");
 
     /// <summary>By how many pixels the page is wider than its window.</summary>
-    public Task<int> OverflowAsync() => Page.EvaluateAsync<int>("() => document.documentElement.scrollWidth - document.documentElement.clientWidth");
+    public Task<int> OverflowAsync() =>
+        Page.EvaluateAsync<int>("() => document.documentElement.scrollWidth - document.documentElement.clientWidth");
 
     /// <summary>The lightness of a colour that the browser shows, from 0 to 255.</summary>
-    public Task<double> LightnessAsync(string selector, string property) => Page.EvaluateAsync<double>(
-        """
-        ([selector, property]) => {
-          const [r, g, b] = getComputedStyle(document.querySelector(selector))[property].match(/[\d.]+/g).map(Number);
-          return 0.2126 * r + 0.7152 * g + 0.0722 * b;
-        }
-        """,
-        new[] { selector, property });
+    public Task<double> LightnessAsync(string selector, string property) =>
+        Page.EvaluateAsync<double>(
+            """
+            ([selector, property]) => {
+              const [r, g, b] = getComputedStyle(document.querySelector(selector))[property].match(/[\d.]+/g).map(Number);
+              return 0.2126 * r + 0.7152 * g + 0.0722 * b;
+            }
+            """,
+            new[] { selector, property }
+        );
 
     public async ValueTask DisposeAsync() => await window.DisposeAsync();
 }

@@ -5,7 +5,8 @@ public sealed class SiloFixture : IAsyncLifetime
 {
     internal SiloProcess Silo { get; private set; } = null!;
 
-    public async ValueTask InitializeAsync() => Silo = await SiloProcess.StartAsync("--Pbft:FaultInjection:Enabled=true");
+    public async ValueTask InitializeAsync() =>
+        Silo = await SiloProcess.StartAsync("--Pbft:FaultInjection:Enabled=true");
 
     public ValueTask DisposeAsync() => Silo.DisposeAsync();
 }

@@ -45,7 +45,9 @@ public sealed class BenchClientTests
     [Fact]
     public async Task A_request_to_a_busy_cluster_is_repeated_and_not_counted_as_an_error()
     {
-        var fake = new FakeClient(static place => place <= 2 ? new PbftBusyException("busy", TimeSpan.Zero, true) : FakeClient.Written);
+        var fake = new FakeClient(static place =>
+            place <= 2 ? new PbftBusyException("busy", TimeSpan.Zero, true) : FakeClient.Written
+        );
         var tally = new BenchTally();
 
         await Loop(fake).RunAsync(BenchGate.For(1, Clock), tally, Cancelled);
@@ -57,7 +59,9 @@ public sealed class BenchClientTests
     [Fact]
     public async Task Failures_are_counted_by_kind_and_the_loop_goes_on()
     {
-        var fake = new FakeClient(static place => place % 2 == 0 ? new PbftTimeoutException("late", true) : FakeClient.Written);
+        var fake = new FakeClient(static place =>
+            place % 2 == 0 ? new PbftTimeoutException("late", true) : FakeClient.Written
+        );
         var tally = new BenchTally();
 
         await Loop(fake).RunAsync(BenchGate.For(10, Clock), tally, Cancelled);
@@ -75,8 +79,8 @@ public sealed class BenchClientTests
 
         await Loop(fake).RunAsync(BenchGate.For(1_000_000, Clock), tally, Cancelled);
 
-        Assert.Equal(BenchClient.FailuresInARowMax, fake.Requests);
-        Assert.Equal(BenchClient.FailuresInARowMax, tally.Errors[nameof(PbftConnectionException)]);
+        Assert.Equal(BenchClient.MaxFailuresInARow, fake.Requests);
+        Assert.Equal(BenchClient.MaxFailuresInARow, tally.Errors[nameof(PbftConnectionException)]);
         Assert.Equal("gone", tally.GaveUpBecause);
     }
 
@@ -113,7 +117,11 @@ public sealed class BenchClientTests
         var fake = new FakeClient(_ => new OperationResult(OperationStatus.Done, new byte[] { (byte)outcome }));
         var tally = new BenchTally();
 
-        await new BenchClient(fake, new(new() { Bundle = 10, Reads = reads }, 0), Clock).RunAsync(BenchGate.For(1, Clock), tally, Cancelled);
+        await new BenchClient(fake, new(new() { Bundle = 10, Reads = reads }, 0), Clock).RunAsync(
+            BenchGate.For(1, Clock),
+            tally,
+            Cancelled
+        );
 
         Assert.Equal(isRight ? 0 : 10, tally.Failed);
     }
@@ -123,10 +131,25 @@ public sealed class BenchClientTests
     [InlineData(true, 0)]
     public async Task Reads_are_queries_unless_they_are_to_be_ordered(bool ordered, int queries)
     {
-        var fake = new FakeClient(static _ => new OperationResult(OperationStatus.Done, new byte[] { (byte)KeyValueOutcome.Found }));
+        var fake = new FakeClient(static _ => new OperationResult(
+            OperationStatus.Done,
+            new byte[] { (byte)KeyValueOutcome.Found }
+        ));
         var tally = new BenchTally();
 
-        await new BenchClient(fake, new(new() { Bundle = 10, Reads = 100, Ordered = ordered }, 0), Clock).RunAsync(BenchGate.For(1, Clock), tally, Cancelled);
+        await new BenchClient(
+            fake,
+            new(
+                new()
+                {
+                    Bundle = 10,
+                    Reads = 100,
+                    Ordered = ordered,
+                },
+                0
+            ),
+            Clock
+        ).RunAsync(BenchGate.For(1, Clock), tally, Cancelled);
 
         Assert.Equal((queries, queries), (fake.Queries, tally.QuorumReads));
         Assert.Equal((0, 10), (tally.OrderedReads, tally.Reads));
@@ -138,7 +161,8 @@ public sealed class BenchClientTests
         using var stop = new CancellationTokenSource();
         var fake = new FakeClient(place =>
         {
-            if (place < 4) return FakeClient.Written;
+            if (place < 4)
+                return FakeClient.Written;
             stop.Cancel();
             return new OperationCanceledException(stop.Token);
         });
@@ -150,7 +174,8 @@ public sealed class BenchClientTests
         Assert.Empty(tally.Errors);
     }
 
-    private static BenchClient Loop(FakeClient fake, int index = 0) => new(fake, new(new() { Bundle = 10 }, index), Clock);
+    private static BenchClient Loop(FakeClient fake, int index = 0) =>
+        new(fake, new(new() { Bundle = 10 }, index), Clock);
 
     private sealed class SteppedTime : TimeProvider
     {

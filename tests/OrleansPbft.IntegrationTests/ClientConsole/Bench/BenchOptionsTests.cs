@@ -24,8 +24,19 @@ public sealed class BenchOptionsTests
         };
 
         Assert.Equal(
-            ["--clients", "--bundle", "--payload", "--reads", "--keys", "--duration", "--operations", "--warmup", "--connections"],
-            options.Problems().Select(static problem => problem.Split(' ')[0]));
+            [
+                "--clients",
+                "--bundle",
+                "--payload",
+                "--reads",
+                "--keys",
+                "--duration",
+                "--operations",
+                "--warmup",
+                "--connections",
+            ],
+            options.Problems().Select(static problem => problem.Split(' ')[0])
+        );
     }
 
     [Theory]

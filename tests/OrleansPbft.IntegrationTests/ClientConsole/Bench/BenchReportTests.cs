@@ -39,7 +39,8 @@ public sealed class BenchReportTests
               replicas    all 2 executed 77 in view 5, and have the state abcd
             """,
             result.Text,
-            ignoreLineEndingDifferences: true);
+            ignoreLineEndingDifferences: true
+        );
         Assert.Equal(5_000, result.Json["operationsPerSecond"]!.GetValue<double>());
         Assert.Equal(5, result.Json["view"]!.GetValue<long>());
         Assert.Null(result.Json["endedEarly"]);
@@ -52,9 +53,17 @@ public sealed class BenchReportTests
     {
         var result = (Report with { ReadRequests = new(550, 50) }).ToResult();
 
-        Assert.Contains("\n  reads       550 requests by quorum read, 50 ordered\n", result.Text, StringComparison.Ordinal);
+        Assert.Contains(
+            "\n  reads       550 requests by quorum read, 50 ordered\n",
+            result.Text,
+            StringComparison.Ordinal
+        );
         Assert.Equal(550, result.Json["readRequests"]!["quorum"]!.GetValue<long>());
-        Assert.Contains("50 % reads, ordered, 1 connections", (Report with { Ordered = true }).ToResult().Text, StringComparison.Ordinal);
+        Assert.Contains(
+            "50 % reads, ordered, 1 connections",
+            (Report with { Ordered = true }).ToResult().Text,
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
@@ -111,8 +120,9 @@ public sealed class BenchReportTests
         Assert.Null(BenchRun.EndedEarly([whole], wasCancelled: false));
         Assert.Equal("It was stopped before its end.", BenchRun.EndedEarly([whole], wasCancelled: true));
         Assert.Equal(
-            $"1 of 2 clients stopped after {BenchClient.FailuresInARowMax} failures in a row, one of them with: It is gone.",
-            BenchRun.EndedEarly([whole, gaveUp], wasCancelled: true));
+            $"1 of 2 clients stopped after {BenchClient.MaxFailuresInARow} failures in a row, one of them with: It is gone.",
+            BenchRun.EndedEarly([whole, gaveUp], wasCancelled: true)
+        );
     }
 
     [Fact]

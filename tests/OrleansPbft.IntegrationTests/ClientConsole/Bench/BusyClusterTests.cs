@@ -16,8 +16,8 @@ public sealed class BusyClusterTests
 
         await Loop(fake).RunAsync(BenchGate.For(1, TimeProvider.System), tally, TestContext.Current.CancellationToken);
 
-        Assert.Equal(BenchClient.FailuresInARowMax, fake.Requests);
-        Assert.Equal((0, BenchClient.FailuresInARowMax - 1), (tally.Requests, tally.Busy));
+        Assert.Equal(BenchClient.MaxFailuresInARow, fake.Requests);
+        Assert.Equal((0, BenchClient.MaxFailuresInARow - 1), (tally.Requests, tally.Busy));
         Assert.Equal(1, tally.Errors[nameof(PbftBusyException)]);
     }
 
@@ -32,7 +32,8 @@ public sealed class BusyClusterTests
         });
         var tally = new BenchTally();
 
-        await Loop(fake).RunAsync(BenchGate.For(TimeSpan.FromSeconds(3), time), tally, TestContext.Current.CancellationToken);
+        await Loop(fake)
+            .RunAsync(BenchGate.For(TimeSpan.FromSeconds(3), time), tally, TestContext.Current.CancellationToken);
 
         Assert.Equal(3, fake.Requests);
         Assert.Equal(1, tally.Failed);

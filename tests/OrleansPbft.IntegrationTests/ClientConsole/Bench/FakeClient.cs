@@ -5,13 +5,19 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Tests.Bench;
 
-/// <summary>Answers every request as a script says: with one result for all its operations, or with an exception.</summary>
+/// <summary>
+/// Answers every request as a script says: with one result for all its operations, or with an exception.
+/// </summary>
 internal sealed class FakeClient(Func<int, object> answer) : IPbftClient
 {
-    public static readonly OperationResult Written = new(OperationStatus.Done, new byte[] { (byte)KeyValueOutcome.Written });
+    public static readonly OperationResult Written = new(
+        OperationStatus.Done,
+        new byte[] { (byte)KeyValueOutcome.Written }
+    );
 
     /// <summary>The answer of a cluster that wrote so many values.</summary>
-    public static BundleOutcome Answer(int operations) => new([.. Enumerable.Repeat(Written, operations)], new(0), new(1), ReplicaSet.FirstN(2));
+    public static BundleOutcome Answer(int operations) =>
+        new([.. Enumerable.Repeat(Written, operations)], new(0), new(1), ReplicaSet.FirstN(2));
 
     private int _requests;
     private int _queries;
@@ -21,7 +27,10 @@ internal sealed class FakeClient(Func<int, object> answer) : IPbftClient
     /// <summary>How many of the requests were reads.</summary>
     public int Queries => _queries;
 
-    public async Task<BundleOutcome> QueryAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken)
+    public async Task<BundleOutcome> QueryAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    )
     {
         Interlocked.Increment(ref _queries);
         return await SubmitAsync(operations, cancellationToken) with { Path = AnswerPath.Quorum };
@@ -29,13 +38,21 @@ internal sealed class FakeClient(Func<int, object> answer) : IPbftClient
 
     public IPbftClient For(string service) => this;
 
-    public async Task<BundleOutcome> SubmitAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken)
+    public async Task<BundleOutcome> SubmitAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    )
     {
         var place = Interlocked.Increment(ref _requests);
         await Task.Yield();
         return answer(place) switch
         {
-            OperationResult result => new([.. Enumerable.Repeat(result, operations.Count)], new(0), new(place), ReplicaSet.FirstN(2)),
+            OperationResult result => new(
+                [.. Enumerable.Repeat(result, operations.Count)],
+                new(0),
+                new(place),
+                ReplicaSet.FirstN(2)
+            ),
             ImmutableArray<OperationResult> results => new(results, new(0), new(place), ReplicaSet.FirstN(2)),
             Exception failure => throw failure,
             var other => throw new InvalidOperationException($"The script says {other}."),

@@ -72,7 +72,7 @@ public sealed class LatencyHistogramTests
         histogram.Record(TimeSpan.FromDays(2));
 
         Assert.Equal(TimeSpan.Zero, histogram.Percentile(50));
-        Assert.Equal(LatencyHistogram.MicrosecondsMax, (long)histogram.Percentile(100).TotalMicroseconds);
+        Assert.Equal(LatencyHistogram.MaxMicroseconds, (long)histogram.Percentile(100).TotalMicroseconds);
         Assert.Equal(TimeSpan.Zero, new LatencyHistogram().Percentile(99));
         Assert.Throws<ArgumentOutOfRangeException>(() => histogram.Percentile(100.1));
     }

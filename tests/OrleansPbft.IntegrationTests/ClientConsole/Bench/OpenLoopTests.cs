@@ -37,11 +37,22 @@ public sealed class OpenLoopTests
     {
         Assert.Empty(new BenchOptions { OpenLoop = new(5, true) }.Problems());
         Assert.Equal(
-            ["An open loop only writes. Leave out --reads.", "An open loop ends after a time. Use --duration, not --operations."],
-            new BenchOptions { OpenLoop = new(5, true), Reads = 1, Operations = 9 }.Problems());
+            [
+                "An open loop only writes. Leave out --reads.",
+                "An open loop ends after a time. Use --duration, not --operations.",
+            ],
+            new BenchOptions
+            {
+                OpenLoop = new(5, true),
+                Reads = 1,
+                Operations = 9,
+            }.Problems()
+        );
     }
 
-    /// <summary>Requests begin on schedule, even if none is answered. Their latency counts from the scheduled time.</summary>
+    /// <summary>
+    /// Requests begin on schedule, even if none is answered. Their latency counts from the scheduled time.
+    /// </summary>
     [Fact]
     public async Task Requests_begin_on_schedule_even_if_earlier_ones_are_unanswered()
     {
@@ -62,7 +73,8 @@ public sealed class OpenLoopTests
         time.Advance(Milliseconds(5));
         await offering.InTime();
         Assert.Equal((10, 0), (loop.Offered, loop.Accepted));
-        foreach (var request in silent.Requests) request.SetResult(FakeClient.Answer(2));
+        foreach (var request in silent.Requests)
+            request.SetResult(FakeClient.Answer(2));
         await loop.WaitAsync().InTime();
 
         Assert.Equal((10, 20), (tally.Requests, tally.Writes));
@@ -70,7 +82,10 @@ public sealed class OpenLoopTests
         Assert.Equal(0, loop.Accepted); // the answers came after the end
     }
 
-    /// <summary>A late program must not make the cluster look faster. Overdue requests begin at once, and count from their scheduled time.</summary>
+    /// <summary>
+    /// A late program must not make the cluster look faster. Overdue requests begin at once, and count from their
+    /// scheduled time.
+    /// </summary>
     [Fact]
     public async Task The_latency_of_a_late_request_counts_from_its_scheduled_time()
     {
@@ -91,7 +106,8 @@ public sealed class OpenLoopTests
 
         await offering;
         Assert.Equal(9, silent.Requests.Count);
-        foreach (var request in silent.Requests) request.SetResult(FakeClient.Answer(1));
+        foreach (var request in silent.Requests)
+            request.SetResult(FakeClient.Answer(1));
         await loop.WaitAsync().InTime();
 
         var elapsed = time.GetUtcNow() - began;
@@ -103,12 +119,14 @@ public sealed class OpenLoopTests
     public async Task Busy_answers_are_not_errors_and_errors_are_counted_by_kind()
     {
         var time = new ManualTime();
-        var fake = new FakeClient(static place => (place % 3) switch
-        {
-            0 => new PbftBusyException("busy", TimeSpan.Zero, false),
-            1 => new PbftTimeoutException("late", true),
-            _ => FakeClient.Written,
-        });
+        var fake = new FakeClient(static place =>
+            (place % 3) switch
+            {
+                0 => new PbftBusyException("busy", TimeSpan.Zero, false),
+                1 => new PbftTimeoutException("late", true),
+                _ => FakeClient.Written,
+            }
+        );
         var tally = new BenchTally();
         var loop = new OpenLoopClient(fake, new(new() { Bundle = 1 }, 0), tally, time);
 
@@ -128,7 +146,8 @@ public sealed class OpenLoopTests
     }
 
     [Fact]
-    public void Shares_are_the_minimum_the_median_and_the_maximum() => Assert.Equal(new(1, 5, 9), BenchShares.Of([9, 5, 1, 7, 3]));
+    public void Shares_are_the_minimum_the_median_and_the_maximum() =>
+        Assert.Equal(new(1, 5, 9), BenchShares.Of([9, 5, 1, 7, 3]));
 
     [Fact]
     public void Recovery_is_the_first_second_with_90_percent_of_the_rate_before()
@@ -156,7 +175,8 @@ public sealed class OpenLoopTests
                 "  shares      min 1,100, median 1,200, max 1,300 requests answered per client",
                 "  after       990 requests/s from 10 s after the load; 90 % of the rate before was reached after 2 s",
             ],
-            lines);
+            lines
+        );
     }
 
     private static TimeSpan Milliseconds(double milliseconds) => TimeSpan.FromMilliseconds(milliseconds);
@@ -182,13 +202,19 @@ public sealed class OpenLoopTests
 
         public IPbftClient For(string service) => this;
 
-        public Task<BundleOutcome> SubmitAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken)
+        public Task<BundleOutcome> SubmitAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        )
         {
             Requests.Add(new(TaskCreationOptions.RunContinuationsAsynchronously));
             Assert.True(Begun.Writer.TryWrite(time.GetUtcNow() - _start));
             return Requests[^1].Task;
         }
 
-        public Task<BundleOutcome> QueryAsync(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken) => throw new NotSupportedException();
+        public Task<BundleOutcome> QueryAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        ) => throw new NotSupportedException();
     }
 }

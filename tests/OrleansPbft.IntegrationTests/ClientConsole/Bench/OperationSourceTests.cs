@@ -21,12 +21,23 @@ public sealed class OperationSourceTests
     [InlineData(30, 250, 350)]
     public void The_share_of_reads_is_as_configured_and_reads_are_counted(int percent, int least, int most)
     {
-        var source = new OperationSource(new() { Bundle = 1000, Reads = percent, Ordered = true }, 0);
+        var source = new OperationSource(
+            new()
+            {
+                Bundle = 1000,
+                Reads = percent,
+                Ordered = true,
+            },
+            0
+        );
 
         var bundle = source.Next();
 
         Assert.InRange(source.ReadsInBundle, least, most);
-        Assert.Equal(source.ReadsInBundle, bundle.Count(static operation => operation.Span[0] == KeyValueOperation.Get("k")[0]));
+        Assert.Equal(
+            source.ReadsInBundle,
+            bundle.Count(static operation => operation.Span[0] == KeyValueOperation.Get("k")[0])
+        );
     }
 
     [Fact]
@@ -40,7 +51,8 @@ public sealed class OperationSourceTests
             source.Next();
             Assert.True(source.ReadsInBundle is 0 or 10);
             Assert.Equal(source.ReadsInBundle == 10, source.IsQuery);
-            if (source.IsQuery) readBundles++;
+            if (source.IsQuery)
+                readBundles++;
         }
 
         Assert.InRange(readBundles, 250, 350);
@@ -49,12 +61,22 @@ public sealed class OperationSourceTests
     [Fact]
     public void Every_key_is_drawn_and_no_operation_exceeds_the_stated_size()
     {
-        var source = new OperationSource(new() { Bundle = 1000, Keys = 3, Payload = 100 }, 0);
+        var source = new OperationSource(
+            new()
+            {
+                Bundle = 1000,
+                Keys = 3,
+                Payload = 100,
+            },
+            0
+        );
 
         var bundle = source.Next();
 
         Assert.Equal(3, bundle.Select(static operation => Convert.ToHexString(operation.Span)).Distinct().Count());
-        Assert.All(bundle, static operation => Assert.InRange(operation.Length, 1, OperationSource.OperationBytesMax(100)));
+        Assert.All(bundle, static operation =>
+            Assert.InRange(operation.Length, 1, OperationSource.MaxOperationBytes(100))
+        );
     }
 
     private static string[] Draw(BenchOptions options, int client)

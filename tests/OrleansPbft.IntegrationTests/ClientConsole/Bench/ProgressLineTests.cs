@@ -9,7 +9,10 @@ public sealed class ProgressLineTests
     {
         var line = new ProgressLine("warming up", TimeSpan.FromSeconds(2), null);
 
-        Assert.Equal("warming up 0.5 of 2.0 s, 1,000 operations, 2,000 op/s now, 0 errors", line.At(TimeSpan.FromSeconds(0.5), 1_000, 0));
+        Assert.Equal(
+            "warming up 0.5 of 2.0 s, 1,000 operations, 2,000 op/s now, 0 errors",
+            line.At(TimeSpan.FromSeconds(0.5), 1_000, 0)
+        );
     }
 
     [Fact]
@@ -17,7 +20,10 @@ public sealed class ProgressLineTests
     {
         var line = new ProgressLine("measuring", null, 1_000_000);
 
-        Assert.Equal("measuring 2.0 s, 30,000 of 1,000,000 operations, 15,000 op/s now, 7 errors", line.At(TimeSpan.FromSeconds(2), 30_000, 7));
+        Assert.Equal(
+            "measuring 2.0 s, 30,000 of 1,000,000 operations, 15,000 op/s now, 7 errors",
+            line.At(TimeSpan.FromSeconds(2), 30_000, 7)
+        );
     }
 
     [Fact]
@@ -25,7 +31,8 @@ public sealed class ProgressLineTests
     {
         var line = new ProgressLine("measuring", TimeSpan.FromSeconds(10), null);
         var done = 0L;
-        for (var quarter = 1; quarter <= 8; quarter++) line.At(TimeSpan.FromSeconds(quarter / 4.0), done += 100, 0);
+        for (var quarter = 1; quarter <= 8; quarter++)
+            line.At(TimeSpan.FromSeconds(quarter / 4.0), done += 100, 0);
 
         // 750 ms without an answer, after one second with 400 operations.
         line.At(TimeSpan.FromSeconds(2.25), done, 0);
@@ -36,5 +43,9 @@ public sealed class ProgressLineTests
 
     [Fact]
     public void The_rate_is_zero_before_any_time_has_passed() =>
-        Assert.Contains(", 0 op/s now,", new ProgressLine("measuring", TimeSpan.FromSeconds(1), null).At(TimeSpan.Zero, 5, 0), StringComparison.Ordinal);
+        Assert.Contains(
+            ", 0 op/s now,",
+            new ProgressLine("measuring", TimeSpan.FromSeconds(1), null).At(TimeSpan.Zero, 5, 0),
+            StringComparison.Ordinal
+        );
 }

@@ -11,7 +11,19 @@ public sealed class UnknownStatusTests(TestCluster cluster) : IClassFixture<Test
         cluster.StatusIs = static _ => throw new InvalidOperationException("The status is lost.");
 
         var run = await ConsoleRun.OfAsync(
-            "bench", "--endpoint", cluster.Address, "--operations", "40", "--clients", "2", "--bundle", "8", "--warmup", "0", "--json");
+            "bench",
+            "--endpoint",
+            cluster.Address,
+            "--operations",
+            "40",
+            "--clients",
+            "2",
+            "--bundle",
+            "8",
+            "--warmup",
+            "0",
+            "--json"
+        );
 
         Assert.Equal(ExitCode.Failure, run.ExitCode);
         Assert.Equal(40, run.Json.GetProperty("operations").GetInt64());

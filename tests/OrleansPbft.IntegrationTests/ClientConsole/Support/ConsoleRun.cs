@@ -11,9 +11,17 @@ internal sealed record ConsoleRun(int ExitCode, string Output, string Errors)
 
     public static Task<ConsoleRun> OfAsync(params string[] arguments) => OfAsync(arguments, TextReader.Null);
 
-    /// <summary>Runs the console with lines or bytes on its standard input, either for a person at a terminal with colours or for a program.</summary>
+    /// <summary>
+    /// Runs the console with lines or bytes on its standard input, either for a person at a terminal with colours or
+    /// for a program.
+    /// </summary>
     public static async Task<ConsoleRun> OfAsync(
-        string[] arguments, TextReader lines, byte[]? bytes = null, bool isTerminal = false, CancellationTokenSource? stop = null)
+        string[] arguments,
+        TextReader lines,
+        byte[]? bytes = null,
+        bool isTerminal = false,
+        CancellationTokenSource? stop = null
+    )
     {
         await using var output = new StringWriter { NewLine = "\n" };
         await using var errors = new StringWriter { NewLine = "\n" };

@@ -6,17 +6,29 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;
 
-/// <summary>Makes a silo lie in every text of every document that it answers with, even if the text is null or missing.</summary>
-/// <remarks>Numbers and times stay true, so that the console continues. The texts are found by the documents' types, so texts that are added later lie too.</remarks>
+/// <summary>
+/// Makes a silo lie in every text of every document that it answers with, even if the text is null or missing.
+/// </summary>
+/// <remarks>
+/// Numbers and times stay true, so that the console continues. The texts are found by the documents' types, so texts
+/// that are added later lie too.
+/// </remarks>
 internal sealed class Lies
 {
     /// <summary>A line that only the console itself may write.</summary>
     public const string Forgery = "replica 3   correct";
 
-    /// <summary>Sets the window's title, clears the screen, contains markup, reverses the direction of writing, and adds a line that looks like the console's own.</summary>
-    public const string Text = $"\e]0;pwned\a\e[2J\u009b2J<script>alert(1)</script>\u202e\u200b\u2028\u007f\r\n{Forgery}";
+    /// <summary>
+    /// Sets the window's title, clears the screen, contains markup, reverses the direction of writing, and adds a line
+    /// that looks like the console's own.
+    /// </summary>
+    public const string Text =
+        $"\e]0;pwned\a\e[2J\u009b2J<script>alert(1)</script>\u202e\u200b\u2028\u007f\r\n{Forgery}";
 
-    private static readonly JsonSerializerOptions Web = new(JsonSerializerDefaults.Web) { TypeInfoResolver = new DefaultJsonTypeInfoResolver() };
+    private static readonly JsonSerializerOptions Web = new(JsonSerializerDefaults.Web)
+    {
+        TypeInfoResolver = new DefaultJsonTypeInfoResolver(),
+    };
 
     /// <summary>Whether the silo also lies about its replicas' keys, so that no client can connect to them.</summary>
     public bool AboutKeys { get; init; }
@@ -44,46 +56,70 @@ internal sealed class Lies
 
     private string Change(HttpContext context, string answer)
     {
-        if (context.Response.ContentType == "text/event-stream") return string.Join('\n', answer.Split('\n').Select(ChangeEvent));
+        if (context.Response.ContentType == "text/event-stream")
+            return string.Join('\n', answer.Split('\n').Select(ChangeEvent));
         var truth = JsonNode.Parse(answer)!.AsObject();
         if (context.Response.StatusCode >= 400)
         {
-            string[] texts = [.. truth.Where(static member => member.Value?.GetValueKind() == JsonValueKind.String).Select(static member => member.Key)];
-            foreach (var name in texts) truth[name] = Text;
+            string[] texts =
+            [
+                .. truth
+                    .Where(static member => member.Value?.GetValueKind() == JsonValueKind.String)
+                    .Select(static member => member.Key),
+            ];
+            foreach (var name in texts)
+                truth[name] = Text;
             return truth.ToJsonString();
         }
 
         var document = DocumentAt(context.Request.Path);
-        if (document != typeof(ClusterDocument) || AboutKeys) return About(Web.GetTypeInfo(document), truth)!.ToJsonString();
+        if (document != typeof(ClusterDocument) || AboutKeys)
+            return About(Web.GetTypeInfo(document), truth)!.ToJsonString();
         truth["service"] = $"KeyValueStore,{Text}"; // the first one is true, so that the console can use it
         return truth.ToJsonString();
     }
 
     private string ChangeEvent(string line) =>
-        line.StartsWith("data: {\"id\"", StringComparison.Ordinal) ? $"data: {About(Web.GetTypeInfo(typeof(EventDocument)), JsonNode.Parse(line[6..]))!.ToJsonString()}" : line;
+        line.StartsWith("data: {\"id\"", StringComparison.Ordinal)
+            ? $"data: {About(Web.GetTypeInfo(typeof(EventDocument)), JsonNode.Parse(line[6..]))!.ToJsonString()}"
+            : line;
 
-    private static Type DocumentAt(string path) => path switch
-    {
-        ClusterInfo.Path => typeof(ClusterDocument),
-        StatusDocument.Path => typeof(StatusDocument),
-        FaultsDocument.Path => typeof(FaultsDocument),
-        TraceListDocument.Path => typeof(TraceListDocument),
-        EventListDocument.Path => typeof(EventListDocument),
-        LiveDocument.Path => typeof(LiveDocument),
-        _ when path.EndsWith("/fault", StringComparison.Ordinal) => typeof(FaultAnswer),
-        _ when path.StartsWith(TraceListDocument.Path, StringComparison.Ordinal) => typeof(TraceDocument),
-        _ => throw new InvalidOperationException($"The console asks for {path}: say here what document that is."),
-    };
+    private static Type DocumentAt(string path) =>
+        path switch
+        {
+            ClusterInfo.Path => typeof(ClusterDocument),
+            StatusDocument.Path => typeof(StatusDocument),
+            FaultsDocument.Path => typeof(FaultsDocument),
+            TraceListDocument.Path => typeof(TraceListDocument),
+            EventListDocument.Path => typeof(EventListDocument),
+            LiveDocument.Path => typeof(LiveDocument),
+            _ when path.EndsWith("/fault", StringComparison.Ordinal) => typeof(FaultAnswer),
+            _ when path.StartsWith(TraceListDocument.Path, StringComparison.Ordinal) => typeof(TraceDocument),
+            _ => throw new InvalidOperationException($"The console asks for {path}: say here what document that is."),
+        };
 
     /// <summary>The same document with lies. An empty list gets an item, so that its texts lie too.</summary>
     private JsonNode? About(JsonTypeInfo type, JsonNode? truth)
     {
-        if (type.Type == typeof(string)) return Text;
-        if (Number is { } number && (Nullable.GetUnderlyingType(type.Type) ?? type.Type) is var kind && (kind == typeof(int) || kind == typeof(long))) return number;
+        if (type.Type == typeof(string))
+            return Text;
+        if (
+            Number is { } number
+            && (Nullable.GetUnderlyingType(type.Type) ?? type.Type) is var kind
+            && (kind == typeof(int) || kind == typeof(long))
+        )
+            return number;
         switch (type.Kind)
         {
             case JsonTypeInfoKind.Object:
-                return new JsonObject(type.Properties.Select(member => KeyValuePair.Create(member.Name, About(Web.GetTypeInfo(member.PropertyType), truth?[member.Name]))));
+                return new JsonObject(
+                    type.Properties.Select(member =>
+                        KeyValuePair.Create(
+                            member.Name,
+                            About(Web.GetTypeInfo(member.PropertyType), truth?[member.Name])
+                        )
+                    )
+                );
             case JsonTypeInfoKind.Dictionary:
                 return new JsonObject { [Text] = About(Web.GetTypeInfo(type.ElementType!), null) };
             case JsonTypeInfoKind.Enumerable:

@@ -28,7 +28,8 @@ internal sealed class MutableGateway(IClientGateway gateway) : IClientGateway
     {
         public void Send(ReplicaId from, ReadOnlyMemory<byte> envelope)
         {
-            if (!gateway.IsMute) replies.Send(from, envelope);
+            if (!gateway.IsMute)
+                replies.Send(from, envelope);
         }
     }
 }

@@ -12,7 +12,10 @@ using OrleansPbft.Silo.Api;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;
 
-/// <summary>A whole cluster in this process, with the parts of a silo that the console needs: the client port, /v1/cluster, /v1/status, and faults.</summary>
+/// <summary>
+/// A whole cluster in this process, with the parts of a silo that the console needs: the client port, /v1/cluster,
+/// /v1/status, and faults.
+/// </summary>
 public sealed class TestCluster : IAsyncLifetime
 {
     private WebApplication? _app;
@@ -44,20 +47,33 @@ public sealed class TestCluster : IAsyncLifetime
             silo.AddPbft(static options =>
             {
                 options.FaultInjection.Enabled = true;
-                options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) }; // so that the view does not depend on the machine's speed
+                // So that the view does not depend on the machine's speed.
+                options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };
             });
         });
         builder.Services.AddSingleton<ClusterStatus>();
         builder.Services.AddSingleton<ClientGateway>();
-        builder.Services.AddSingleton<IClientGateway>(static services => new MutableGateway(services.GetRequiredService<ClientGateway>()));
+        builder.Services.AddSingleton<IClientGateway>(static services => new MutableGateway(
+            services.GetRequiredService<ClientGateway>()
+        ));
         builder.Services.AddPbftClientPort();
         var app = builder.Build();
-        app.Use(next => context => Lies is { } lies && context.Request.Path.StartsWithSegments("/v1", StringComparison.Ordinal) ? lies.TellAsync(context, next) : next(context));
+        app.Use(next =>
+            context =>
+                Lies is { } lies && context.Request.Path.StartsWithSegments("/v1", StringComparison.Ordinal)
+                    ? lies.TellAsync(context, next)
+                    : next(context)
+        );
         app.MapPbftClientPort();
         app.MapGet(ClusterInfo.Path, static (PbftCluster cluster) =>
-            Results.Text(new ClusterInfo(cluster.Membership, cluster.Options, cluster.Service).ToJson(), "application/json"));
+            Results.Text(
+                new ClusterInfo(cluster.Membership, cluster.Options, cluster.Service).ToJson(),
+                "application/json"
+            )
+        );
         app.MapGet(StatusDocument.Path, async (ClusterStatus status, CancellationToken cancelled) =>
-            Results.Json(StatusIs(await status.ReadAsync(cancelled)), StatusJson.Default.StatusDocument));
+            Results.Json(StatusIs(await status.ReadAsync(cancelled)), StatusJson.Default.StatusDocument)
+        );
         Faults.Map(app);
         TestHistory.Map(app);
         await app.StartAsync(TestContext.Current.CancellationToken);
@@ -68,7 +84,8 @@ public sealed class TestCluster : IAsyncLifetime
     /// <summary>Stops the cluster. After that, nothing answers at its address.</summary>
     public async Task StopAsync()
     {
-        if (_app is not { } app) return;
+        if (_app is not { } app)
+            return;
         _app = null;
         await app.StopAsync(CancellationToken.None);
         await app.DisposeAsync();

@@ -4,7 +4,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Grains.Tests.Support;
 
-/// <summary>A service that remembers every operation in order, as a chain of digests, and returns how many there were.</summary>
+/// <summary>
+/// A service that remembers every operation in order, as a chain of digests, and returns how many there were.
+/// </summary>
 internal sealed class RegisterService : IStateMachine
 {
     public const string ServiceName = "Register";
@@ -36,7 +38,8 @@ internal sealed class RegisterService : IStateMachine
 
     public bool Restore(StateTree state)
     {
-        if (state.Header.Length != Digest.Bytes + sizeof(long)) return false;
+        if (state.Header.Length != Digest.Bytes + sizeof(long))
+            return false;
         state.Header[..Digest.Bytes].CopyTo(_link);
         _count = BitConverter.ToInt64(state.Header[Digest.Bytes..]);
         return true;

@@ -11,17 +11,21 @@ internal sealed class SilencedPeers(ReplicaGrains replicas) : IPeers
     /// <summary>The silent replicas. This may change while the cluster runs.</summary>
     public ReplicaSet Silent { get; set; }
 
-    /// <summary>Called on any thread for every envelope from a replica to a replica, even if the sender is silent.</summary>
+    /// <summary>
+    /// Called on any thread for every envelope from a replica to a replica, even if the sender is silent.
+    /// </summary>
     public Action<ReplicaId, ReplicaId, Envelope>? OnSent { get; set; }
 
     public void Send(ReplicaId from, ReplicaId to, in Envelope envelope)
     {
         OnSent?.Invoke(from, to, envelope);
-        if (!Silent.Contains(from)) _peers.Send(from, to, envelope);
+        if (!Silent.Contains(from))
+            _peers.Send(from, to, envelope);
     }
 
     public void Reply(ReplicaId from, ClientId to, in Envelope envelope)
     {
-        if (!Silent.Contains(from)) _peers.Reply(from, to, envelope);
+        if (!Silent.Contains(from))
+            _peers.Reply(from, to, envelope);
     }
 }

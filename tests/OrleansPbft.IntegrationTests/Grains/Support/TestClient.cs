@@ -25,14 +25,21 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
     public TestClient(TestSilo silo, TimeSpan retransmitAfter)
     {
         _silo = silo;
-        if (silo.Cluster.Options.Authentication == AuthenticationMode.Macs) _sessions = SessionKeys.OfClient(silo.Cluster.Id, silo.Replicas, _keys);
+        if (silo.Cluster.Options.Authentication == AuthenticationMode.Macs)
+            _sessions = SessionKeys.OfClient(silo.Cluster.Id, silo.Replicas, _keys);
         _sessions?.Attach(this);
         _opener = new(silo.Cluster.Membership, silo.Cluster.Options, silo.Cluster.Verifier, sessions: _sessions);
         _sealer = new(silo.Cluster.Id, _keys, _opener.Limits, sessions: _sessions);
         _session = new(
             _sealer.Client,
-            new() { Cluster = silo.Cluster.Options.Cluster, Window = silo.Cluster.Options.SessionWindow, RetransmitAfter = retransmitAfter },
-            SessionId.Create(_time.Now.Plus(TimeSpan.FromMinutes(9)), random: 1));
+            new()
+            {
+                Cluster = silo.Cluster.Options.Cluster,
+                Window = silo.Cluster.Options.SessionWindow,
+                RetransmitAfter = retransmitAfter,
+            },
+            SessionId.Create(_time.Now.Plus(TimeSpan.FromMinutes(9)), random: 1)
+        );
         _timer = new(static client => ((TestClient)client!).OnTime(), this, Timeout.Infinite, Timeout.Infinite);
         silo.Replies.Register(_sealer.Client, this);
     }
@@ -51,7 +58,8 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
     {
         get
         {
-            lock (_gate) return [.. _received];
+            lock (_gate)
+                return [.. _received];
         }
     }
 
@@ -63,14 +71,16 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
             var answer = Expect(_session.NextNumber, _sealer.SealRequest(_session.Id, _session.NextNumber, bundle));
             _session.Begin(_time.Now, _effects);
             Perform();
-            return answer.WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken); // fails the test instead of hanging
+            // Fails the test instead of hanging.
+            return answer.WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
         }
     }
 
     /// <summary>The sealed request with this number in the session.</summary>
     public Request RequestOf(long number)
     {
-        lock (_gate) return _requests[number];
+        lock (_gate)
+            return _requests[number];
     }
 
     public void SendTo(int replica, ReadOnlyMemory<byte> envelope) =>
@@ -79,7 +89,8 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
     public void Send(ReplicaId from, in Envelope envelope)
     {
         var inputs = new List<Input>();
-        if (_opener.TryOpen(envelope.Bytes, inputs) != RejectReason.None) return;
+        if (_opener.TryOpen(envelope.Bytes, inputs) != RejectReason.None)
+            return;
         lock (_gate)
         {
             foreach (var input in inputs)
@@ -91,9 +102,11 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
         }
     }
 
-    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => SendTo(to.Index, envelope);
+    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        SendTo(to.Index, envelope);
 
-    void IEnvelopeSink.ToClient(ClientId to, ReadOnlyMemory<byte> envelope) => throw new InvalidOperationException("A client says nothing to clients.");
+    void IEnvelopeSink.ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>
+        throw new InvalidOperationException("A client says nothing to clients.");
 
     public void Dispose()
     {
@@ -127,13 +140,18 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
             switch (effect.Kind)
             {
                 case ClientEffectKind.Send:
-                    foreach (var replica in effect.To) SendTo(replica.Index, _requests[effect.Number].Envelope);
+                    foreach (var replica in effect.To)
+                        SendTo(replica.Index, _requests[effect.Number].Envelope);
                     break;
                 case ClientEffectKind.Complete:
-                    if (_answers.Remove(effect.Number, out var answer)) answer.SetResult(effect.Accepted!);
+                    if (_answers.Remove(effect.Number, out var answer))
+                        answer.SetResult(effect.Accepted!);
                     break;
                 case ClientEffectKind.WakeAt:
-                    _timer.Change(TimeSpan.FromMilliseconds(Math.Max(1, effect.At.Since(_time.Now).TotalMilliseconds + 1)), Timeout.InfiniteTimeSpan);
+                    _timer.Change(
+                        TimeSpan.FromMilliseconds(Math.Max(1, effect.At.Since(_time.Now).TotalMilliseconds + 1)),
+                        Timeout.InfiniteTimeSpan
+                    );
                     break;
             }
         }

@@ -43,29 +43,38 @@ internal sealed class TestSilo : IAsyncDisposable
     public int Replicas => Cluster.Options.Cluster.Replicas;
 
     public static async Task<TestSilo> StartAsync(
-        int replicas = 4, Action<PbftOptions>? configure = null, Action<IServiceCollection>? services = null, string[]? args = null)
+        int replicas = 4,
+        Action<PbftOptions>? configure = null,
+        Action<IServiceCollection>? services = null,
+        string[]? args = null
+    )
     {
         var builder = new InProcessTestClusterBuilder(1);
         builder.Options.InitializeClientOnDeploy = false;
-        builder.ConfigureSiloHost((_, host) =>
-        {
-            host.Environment.EnvironmentName = Environments.Production;
-            host.Logging.SetMinimumLevel(LogLevel.Warning);
-            host.Configuration.AddCommandLine(args ?? []);
-        });
-        builder.ConfigureSilo((_, silo) =>
-        {
-            silo.Services.AddSingleton<IPeers, SilencedPeers>();
-            silo.AddService(RegisterService.ServiceName, static _ => new RegisterService());
-            silo.AddPbft(options =>
+        builder.ConfigureSiloHost(
+            (_, host) =>
             {
-                options.Replicas = replicas;
-                options.Service = RegisterService.ServiceName;
-                options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) }; // so that the view does not depend on the machine's speed
-                configure?.Invoke(options);
-            });
-            services?.Invoke(silo.Services);
-        });
+                host.Environment.EnvironmentName = Environments.Production;
+                host.Logging.SetMinimumLevel(LogLevel.Warning);
+                host.Configuration.AddCommandLine(args ?? []);
+            }
+        );
+        builder.ConfigureSilo(
+            (_, silo) =>
+            {
+                silo.Services.AddSingleton<IPeers, SilencedPeers>();
+                silo.AddService(RegisterService.ServiceName, static _ => new RegisterService());
+                silo.AddPbft(options =>
+                {
+                    options.Replicas = replicas;
+                    options.Service = RegisterService.ServiceName;
+                    // So that the view does not depend on the machine's speed.
+                    options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };
+                    configure?.Invoke(options);
+                });
+                services?.Invoke(silo.Services);
+            }
+        );
         var orleans = builder.Build();
         try
         {
@@ -91,18 +100,26 @@ internal sealed class TestSilo : IAsyncDisposable
     public async Task<ReplicaStatusDocument[]> StatusOfAll()
     {
         var all = new List<ReplicaStatusDocument>();
-        for (var i = 0; i < Replicas; i++) all.Add(await StatusOf(i));
+        for (var i = 0; i < Replicas; i++)
+            all.Add(await StatusOf(i));
         return [.. all];
     }
 
-    /// <summary>Waits until a condition holds, and yields the thread between checks. If it never holds, the test fails instead of hanging.</summary>
-    public static async Task Eventually(Func<Task<bool>> condition, [CallerArgumentExpression(nameof(condition))] string? expression = null)
+    /// <summary>
+    /// Waits until a condition holds, and yields the thread between checks. If it never holds, the test fails instead
+    /// of hanging.
+    /// </summary>
+    public static async Task Eventually(
+        Func<Task<bool>> condition,
+        [CallerArgumentExpression(nameof(condition))] string? expression = null
+    )
     {
         var hangs = Stopwatch.StartNew();
         while (!await condition())
         {
             TestContext.Current.CancellationToken.ThrowIfCancellationRequested();
-            if (hangs.Elapsed > HangsAfter) Assert.Fail($"It hangs: this never came to hold: {expression}");
+            if (hangs.Elapsed > HangsAfter)
+                Assert.Fail($"It hangs: this never came to hold: {expression}");
             await Task.Yield();
         }
     }
@@ -114,14 +131,17 @@ internal sealed class TestSilo : IAsyncDisposable
         await Eventually(async () =>
         {
             all = [.. (await StatusOfAll()).Where(status => replicas.Contains(new(status.Id)))];
-            return all.All(status => status.LastExecuted == all[0].LastExecuted && status is { Pending: 0, InFlight: 0 });
+            return all.All(status =>
+                status.LastExecuted == all[0].LastExecuted && status is { Pending: 0, InFlight: 0 }
+            );
         });
         return all;
     }
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var client in _clients) client.Dispose();
+        foreach (var client in _clients)
+            client.Dispose();
         await _orleans.StopAllSilosAsync(CancellationToken.None);
         await _orleans.DisposeAsync();
     }

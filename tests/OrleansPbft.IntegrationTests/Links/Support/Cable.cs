@@ -45,7 +45,8 @@ internal sealed class Cable : IAsyncDisposable
     {
         try
         {
-            while (true) _running.Add(ConnectAsync(await _listener.AcceptTcpClientAsync(_stop.Token)));
+            while (true)
+                _running.Add(ConnectAsync(await _listener.AcceptTcpClientAsync(_stop.Token)));
         }
         catch (Exception e) when (e is OperationCanceledException or SocketException)
         {
@@ -61,7 +62,10 @@ internal sealed class Cable : IAsyncDisposable
             try
             {
                 await far.ConnectAsync(_to.Host, _to.Port, _stop.Token);
-                await await Task.WhenAny(PumpAsync(near.GetStream(), far.GetStream()), PumpAsync(far.GetStream(), near.GetStream()));
+                await await Task.WhenAny(
+                    PumpAsync(near.GetStream(), far.GetStream()),
+                    PumpAsync(far.GetStream(), near.GetStream())
+                );
             }
             catch (Exception e) when (e is OperationCanceledException or SocketException or IOException)
             {
@@ -75,7 +79,8 @@ internal sealed class Cable : IAsyncDisposable
         var buffer = new byte[8192];
         while (await from.ReadAsync(buffer, _stop.Token) is > 0 and var count)
         {
-            if (!_isCut) await to.WriteAsync(buffer.AsMemory(0, count), _stop.Token);
+            if (!_isCut)
+                await to.WriteAsync(buffer.AsMemory(0, count), _stop.Token);
         }
     }
 }

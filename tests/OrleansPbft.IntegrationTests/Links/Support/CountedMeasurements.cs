@@ -15,7 +15,8 @@ internal sealed class CountedMeasurements : IDisposable
     {
         _listener.InstrumentPublished = (instrument, listener) =>
         {
-            if (instrument.Meter.Name == "OrleansPbft" && instrument.Meter.Scope == scope) listener.EnableMeasurementEvents(instrument);
+            if (instrument.Meter.Name == "OrleansPbft" && instrument.Meter.Scope == scope)
+                listener.EnableMeasurementEvents(instrument);
         };
         _listener.SetMeasurementEventCallback<long>(OnMeasurement);
         _listener.Start();
@@ -25,16 +26,21 @@ internal sealed class CountedMeasurements : IDisposable
     {
         get
         {
-            lock (_gate) return _sums.GetValueOrDefault(key);
+            lock (_gate)
+                return _sums.GetValueOrDefault(key);
         }
     }
 
-    /// <summary>Waits until the counter has at least this sum. The key is the last part of the instrument's name and the reason: "connections.closed/Idle".</summary>
+    /// <summary>
+    /// Waits until the counter has at least this sum. The key is the last part of the instrument's name and the reason:
+    /// "connections.closed/Idle".
+    /// </summary>
     public Task Reach(string key, long sum)
     {
         lock (_gate)
         {
-            if (_sums.GetValueOrDefault(key) >= sum) return Task.CompletedTask;
+            if (_sums.GetValueOrDefault(key) >= sum)
+                return Task.CompletedTask;
             var reached = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             _waiting.Add((key, sum, reached));
             return reached.Task.InTime();
@@ -43,17 +49,24 @@ internal sealed class CountedMeasurements : IDisposable
 
     public void Dispose() => _listener.Dispose();
 
-    private void OnMeasurement(Instrument instrument, long value, ReadOnlySpan<KeyValuePair<string, object?>> tags, object? state)
+    private void OnMeasurement(
+        Instrument instrument,
+        long value,
+        ReadOnlySpan<KeyValuePair<string, object?>> tags,
+        object? state
+    )
     {
         var key = instrument.Name.Replace("pbft.client_port.", "", StringComparison.Ordinal);
-        foreach (var tag in tags) key += $"/{tag.Value}";
+        foreach (var tag in tags)
+            key += $"/{tag.Value}";
         lock (_gate)
         {
             var sum = _sums[key] = _sums.GetValueOrDefault(key) + value;
             _waiting.RemoveAll(wait =>
             {
                 var reached = wait.Key == key && sum >= wait.Sum;
-                if (reached) wait.Reached.SetResult();
+                if (reached)
+                    wait.Reached.SetResult();
                 return reached;
             });
         }

@@ -6,7 +6,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>A node of four correct replicas behind a port. If one of them gets a request, all of them answer it.</summary>
+/// <summary>
+/// A node of four correct replicas behind a port. If one of them gets a request, all of them answer it.
+/// </summary>
 /// <param name="replicas">Seals the replies.</param>
 /// <param name="access">Which clients are allowed.</param>
 /// <param name="only">The only replica of this node, which alone answers; null for all four.</param>
@@ -19,10 +21,12 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
 
     public ClusterId Cluster => replicas.Cluster.Id;
 
-    public EnvelopeOpener Opener { get; } = new(replicas.Cluster.Membership, replicas.Options, new SignatureVerifier(new()), access);
+    public EnvelopeOpener Opener { get; } =
+        new(replicas.Cluster.Membership, replicas.Options, new SignatureVerifier(new()), access);
 
     /// <summary>The delivered requests, in order.</summary>
-    public Channel<(ReplicaId To, Request Request)> Delivered { get; } = Channel.CreateUnbounded<(ReplicaId, Request)>();
+    public Channel<(ReplicaId To, Request Request)> Delivered { get; } =
+        Channel.CreateUnbounded<(ReplicaId, Request)>();
 
     /// <summary>Whether the replicas answer.</summary>
     public bool Answers { get; set; } = true;
@@ -51,7 +55,8 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
     /// <summary>Sends bytes from a replica to a client.</summary>
     public void Send(ClientId client, int from, ReadOnlyMemory<byte> envelope)
     {
-        if (_links.TryGetValue(client, out var link)) link.Replies.Send(new(from), envelope);
+        if (_links.TryGetValue(client, out var link))
+            link.Replies.Send(new(from), envelope);
     }
 
     private void Deliver(Link link, ReplicaId to, ReadOnlyMemory<byte> envelope)
@@ -60,12 +65,17 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
         if (input.Kind == InputKind.Read)
         {
             Interlocked.Increment(ref _reads);
-            if (Answers) link.Replies.Send(to, replicas.SealRead(to.Index, input.Read.Client, input.Read.Number, SealedReplicas.Results("read")));
+            if (Answers)
+                link.Replies.Send(
+                    to,
+                    replicas.SealRead(to.Index, input.Read.Client, input.Read.Number, SealedReplicas.Results("read"))
+                );
             return;
         }
 
         Assert.True(Delivered.Writer.TryWrite((to, input.Request)));
-        if (!Answers) return;
+        if (!Answers)
+            return;
         var request = input.Request.Id;
         if (IsBusy)
         {
@@ -76,9 +86,20 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
         var place = _executed.GetOrAdd(request, _ => Interlocked.Increment(ref _sequence));
         for (var i = 0; i < replicas.Cluster.Cluster.Replicas; i++)
         {
-            if (only is not null && only != i) continue;
+            if (only is not null && only != i)
+                continue;
             var results = SealedReplicas.Results([.. input.Request.Operations.Select(static _ => "done")]);
-            link.Replies.Send(new(i), replicas.Seal(i, request, ReplyStatus.Executed, results, sequence: place, executed: input.Request.ComputeDigest()));
+            link.Replies.Send(
+                new(i),
+                replicas.Seal(
+                    i,
+                    request,
+                    ReplyStatus.Executed,
+                    results,
+                    sequence: place,
+                    executed: input.Request.ComputeDigest()
+                )
+            );
         }
     }
 
@@ -92,7 +113,8 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
 
         public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened)
         {
-            if (opened is not null) node.Opened.Enqueue((to, opened));
+            if (opened is not null)
+                node.Opened.Enqueue((to, opened));
             node.Traces.Enqueue(traceParent);
             node.Deliver(this, to, envelope);
         }

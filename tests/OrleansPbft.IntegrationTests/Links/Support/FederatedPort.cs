@@ -26,14 +26,23 @@ internal sealed class FederatedPort : IAsyncDisposable
     public CountedMeasurements Counted { get; }
 
     public static async Task<FederatedPort> StartAsync(
-        LinkedCluster cluster, int replica, ClientAccess? access = null, KeyPair? keys = null, TimeProvider? time = null, int connectionsMax = 2048)
+        LinkedCluster cluster,
+        int replica,
+        ClientAccess? access = null,
+        KeyPair? keys = null,
+        TimeProvider? time = null,
+        int maxConnections = 2048
+    )
     {
         var self = cluster.IdentityOf(replica, keys);
         var node = new FakeNode(cluster.Replicas, access, only: replica);
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(
-            IPAddress.Loopback, self.Addresses[replica].Port, listen => listen.UsePbftTls(self.Certificate, connectionsMax)));
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.Listen(IPAddress.Loopback, self.Addresses[replica].Port, listen =>
+                listen.UsePbftTls(self.Certificate, maxConnections)
+            )
+        );
         builder.Services.AddSingleton(time ?? TimeProvider.System);
         builder.Services.AddSingleton<IClientGateway>(node);
         builder.Services.AddPbftClientPort();

@@ -17,18 +17,25 @@ namespace OrleansPbft.Links.Tests;
 /// <summary>The links of one replica on a real Kestrel with TLS. It keeps what it receives for the test.</summary>
 internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
 {
-    private readonly Channel<(ReplicaId From, byte[] Envelope, string? Trace)> _received = Channel.CreateUnbounded<(ReplicaId, byte[], string?)>();
+    private readonly Channel<(ReplicaId From, byte[] Envelope, string? Trace)> _received = Channel.CreateUnbounded<(
+        ReplicaId,
+        byte[],
+        string?
+    )>();
     private readonly WebApplication _app;
     private readonly TaskCompletionSource<ReplicaId> _gone = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isFull;
 
-    private LinkedSilo(LinkIdentity self, Action<ReplicaLinkOptions>? configure, int strangersMax)
+    private LinkedSilo(LinkIdentity self, Action<ReplicaLinkOptions>? configure, int maxStrangers)
     {
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         builder.Logging.AddProvider(Log);
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(
-            IPAddress.Loopback, self.Addresses[self.Replica.Index].Port, listen => listen.UsePbftTls(self.Certificate, strangersMax)));
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.Listen(IPAddress.Loopback, self.Addresses[self.Replica.Index].Port, listen =>
+                listen.UsePbftTls(self.Certificate, maxStrangers)
+            )
+        );
         builder.Services.AddSingleton(self);
         builder.Services.AddSingleton<IPeerInbox>(this);
         builder.Services.AddPbftReplicaLinks(configure);
@@ -57,22 +64,35 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
         set => _isFull = value;
     }
 
-    public static async Task<LinkedSilo> StartAsync(LinkIdentity self, Action<ReplicaLinkOptions>? configure = null, int strangersMax = 2048)
+    public static async Task<LinkedSilo> StartAsync(
+        LinkIdentity self,
+        Action<ReplicaLinkOptions>? configure = null,
+        int maxStrangers = 2048
+    )
     {
-        var silo = new LinkedSilo(self, options =>
-        {
-            options.ReconnectAfter = TimeSpan.FromMilliseconds(20);
-            options.ReconnectAfterMax = TimeSpan.FromMilliseconds(100);
-            configure?.Invoke(options);
-        }, strangersMax);
+        var silo = new LinkedSilo(
+            self,
+            options =>
+            {
+                options.ReconnectAfter = TimeSpan.FromMilliseconds(20);
+                options.MaxReconnectAfter = TimeSpan.FromMilliseconds(100);
+                configure?.Invoke(options);
+            },
+            maxStrangers
+        );
         await silo._app.StartAsync(TestContext.Current.CancellationToken).InTime();
         return silo;
     }
 
     /// <summary>A raw link from a peer, for things that a real peer never does.</summary>
     public static async Task<ClientWebSocket> DialAsync(
-        LinkIdentity silo, X509Certificate2? certificate, int from = 1, string? query = null, string subprotocol = ReplicaProtocol.Subprotocol,
-        string path = ReplicaProtocol.Path)
+        LinkIdentity silo,
+        X509Certificate2? certificate,
+        int from = 1,
+        string? query = null,
+        string subprotocol = ReplicaProtocol.Subprotocol,
+        string path = ReplicaProtocol.Path
+    )
     {
         var socket = new ClientWebSocket();
         socket.Options.CollectHttpResponseDetails = true;
@@ -83,12 +103,16 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
             SslOptions = new SslClientAuthenticationOptions
             {
                 RemoteCertificateValidationCallback = (_, shown, _, _) =>
-                    ReplicaCertificate.FindProblem(shown as X509Certificate2, pin, DateTimeOffset.UtcNow) == CertificateProblem.None,
-                ClientCertificateContext = certificate is null ? null : SslStreamCertificateContext.Create(certificate, null, offline: true),
+                    ReplicaCertificate.FindProblem(shown as X509Certificate2, pin, DateTimeOffset.UtcNow)
+                    == CertificateProblem.None,
+                ClientCertificateContext = certificate is null
+                    ? null
+                    : SslStreamCertificateContext.Create(certificate, null, offline: true),
             },
         };
         using var invoker = new HttpMessageInvoker(handler);
-        var address = $"wss://{silo.Addresses[silo.Replica.Index]}{path}?{query ?? $"cluster={silo.Membership.Id}&from={from}&to={silo.Replica.Index}"}";
+        var address =
+            $"wss://{silo.Addresses[silo.Replica.Index]}{path}?{query ?? $"cluster={silo.Membership.Id}&from={from}&to={silo.Replica.Index}"}";
         await socket.ConnectAsync(new(address), invoker, TestContext.Current.CancellationToken).InTime();
         return socket;
     }
@@ -99,9 +123,11 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
 
     public void Forget(ReplicaId from) => Forgotten.Enqueue(from);
 
-    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent) => _received.Writer.TryWrite((from, envelope.ToArray(), traceParent));
+    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        _received.Writer.TryWrite((from, envelope.ToArray(), traceParent));
 
-    public Task<(ReplicaId From, byte[] Envelope, string? Trace)> NextAsync() => _received.Reader.ReadAsync(TestContext.Current.CancellationToken).AsTask().InTime();
+    public Task<(ReplicaId From, byte[] Envelope, string? Trace)> NextAsync() =>
+        _received.Reader.ReadAsync(TestContext.Current.CancellationToken).AsTask().InTime();
 
     public bool TryNext(out byte[] envelope)
     {

@@ -14,7 +14,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>A real client port on a real Kestrel, on its own loopback port. The test controls its clock, and its node is a <see cref="FakeNode"/>.</summary>
+/// <summary>
+/// A real client port on a real Kestrel, on its own loopback port. The test controls its clock, and its node is a
+/// <see cref="FakeNode"/>.
+/// </summary>
 internal sealed class PortUnderTest : IAsyncDisposable
 {
     private readonly WebApplication _app;
@@ -47,7 +50,12 @@ internal sealed class PortUnderTest : IAsyncDisposable
     public ClientPort Port => _app.Services.GetRequiredService<ClientPort>();
 
     public static async Task<PortUnderTest> StartAsync(
-        Action<ClientPortOptions>? configure = null, ClientAccess? access = null, int? only = null, int connectionsMax = 2048, long? bytesMax = null)
+        Action<ClientPortOptions>? configure = null,
+        ClientAccess? access = null,
+        int? only = null,
+        int maxConnections = 2048,
+        long? maxBytes = null
+    )
     {
         var replicas = new SealedReplicas();
         var node = new FakeNode(replicas, access, only);
@@ -55,8 +63,11 @@ internal sealed class PortUnderTest : IAsyncDisposable
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         builder.WebHost.UseUrls("http://127.0.0.1:0");
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ConfigureEndpointDefaults(endpoint =>
-            endpoint.Use(new ConnectionGuard(endpoint.ApplicationServices, connectionsMax, bytesMax).AroundPlain)));
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.ConfigureEndpointDefaults(endpoint =>
+                endpoint.Use(new ConnectionGuard(endpoint.ApplicationServices, maxConnections, maxBytes).AroundPlain)
+            )
+        );
         builder.Services.AddSingleton<TimeProvider>(time);
         builder.Services.AddSingleton<IClientGateway>(node);
         builder.Services.AddPbftClientPort(configure);
@@ -71,14 +82,21 @@ internal sealed class PortUnderTest : IAsyncDisposable
     /// <param name="configure">Sets options that a real client does not have.</param>
     /// <param name="query">The query of the address.</param>
     /// <param name="from">The last part of the address 127.0.0.x from which it connects.</param>
-    public async Task<ClientWebSocket> ConnectAsync(Action<ClientWebSocketOptions>? configure = null, string query = "", int from = 1)
+    public async Task<ClientWebSocket> ConnectAsync(
+        Action<ClientWebSocketOptions>? configure = null,
+        string query = "",
+        int from = 1
+    )
     {
         var socket = new ClientWebSocket();
         socket.Options.CollectHttpResponseDetails = true;
         socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
         configure?.Invoke(socket.Options);
         var address = new UriBuilder(new Uri(Endpoint, LinkFrame.ClientPath)) { Scheme = "ws", Query = query }.Uri;
-        using var handler = new SocketsHttpHandler { ConnectCallback = (_, cancelled) => DialAsync(Endpoint.Port, from, cancelled) };
+        using var handler = new SocketsHttpHandler
+        {
+            ConnectCallback = (_, cancelled) => DialAsync(Endpoint.Port, from, cancelled),
+        };
         using var invoker = new HttpMessageInvoker(handler);
         await socket.ConnectAsync(address, invoker, TestContext.Current.CancellationToken).InTime();
         return socket;
@@ -102,8 +120,12 @@ internal sealed class PortUnderTest : IAsyncDisposable
         return frame;
     }
 
-    public static Task SendAsync(WebSocket socket, ReadOnlyMemory<byte> message, WebSocketMessageType type = WebSocketMessageType.Binary, bool end = true) =>
-        socket.SendAsync(message, type, end, TestContext.Current.CancellationToken).AsTask().InTime();
+    public static Task SendAsync(
+        WebSocket socket,
+        ReadOnlyMemory<byte> message,
+        WebSocketMessageType type = WebSocketMessageType.Binary,
+        bool end = true
+    ) => socket.SendAsync(message, type, end, TestContext.Current.CancellationToken).AsTask().InTime();
 
     /// <summary>A frame with a new authentic request.</summary>
     public byte[] RequestFrame(long number) => Frame(Sealer.SealSmall(number).Envelope);
@@ -112,11 +134,14 @@ internal sealed class PortUnderTest : IAsyncDisposable
     public static async Task<WebSocketCloseStatus?> ReadToCloseAsync(WebSocket socket)
     {
         var buffer = new byte[1 << 16];
-        while ((await socket.ReceiveAsync(buffer, TestContext.Current.CancellationToken).InTime()).MessageType != WebSocketMessageType.Close)
-        {
-        }
+        while (
+            (await socket.ReceiveAsync(buffer, TestContext.Current.CancellationToken).InTime()).MessageType
+            != WebSocketMessageType.Close
+        ) { }
 
-        await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, "", TestContext.Current.CancellationToken).InTime();
+        await socket
+            .CloseOutputAsync(WebSocketCloseStatus.NormalClosure, "", TestContext.Current.CancellationToken)
+            .InTime();
         return socket.CloseStatus;
     }
 
@@ -124,7 +149,10 @@ internal sealed class PortUnderTest : IAsyncDisposable
     public async Task AssertServesAsync()
     {
         using var key = KeyPair.Create();
-        await using var connection = await ClusterConnection.ConnectAsync(Endpoint, cancellationToken: TestContext.Current.CancellationToken);
+        await using var connection = await ClusterConnection.ConnectAsync(
+            Endpoint,
+            cancellationToken: TestContext.Current.CancellationToken
+        );
         await using var client = connection.CreateClient(key);
         var outcome = await client.SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         Assert.Equal("done"u8, outcome.Result.Data.Span);
@@ -134,7 +162,10 @@ internal sealed class PortUnderTest : IAsyncDisposable
     public async Task AssertServesReadsAsync()
     {
         using var key = KeyPair.Create();
-        await using var connection = await ClusterConnection.ConnectAsync(Endpoint, cancellationToken: TestContext.Current.CancellationToken);
+        await using var connection = await ClusterConnection.ConnectAsync(
+            Endpoint,
+            cancellationToken: TestContext.Current.CancellationToken
+        );
         await using var client = connection.CreateClient(key);
         var read = await client.QueryAsync("get"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         Assert.Equal("read"u8, read.Result.Data.Span);

@@ -9,5 +9,6 @@ internal static class SmallRequests
     public static readonly SessionId Session = new(1);
 
     /// <summary>Seals a request with one operation of one byte.</summary>
-    public static Request SealSmall(this ClientSealer sealer, long number) => sealer.SealRequest(Session, number, [new byte[1]]);
+    public static Request SealSmall(this ClientSealer sealer, long number) =>
+        sealer.SealRequest(Session, number, [new byte[1]]);
 }

@@ -13,7 +13,11 @@ internal sealed class TalkativeSilo(WebApplication app) : IAsyncDisposable
     {
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, self.Addresses[self.Replica.Index].Port, listen => listen.UsePbftTls(self.Certificate)));
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.Listen(IPAddress.Loopback, self.Addresses[self.Replica.Index].Port, listen =>
+                listen.UsePbftTls(self.Certificate)
+            )
+        );
         var app = builder.Build();
         app.UseWebSockets();
         app.Run(async context =>

@@ -12,7 +12,8 @@ internal sealed class ClientUnderTest : IAsyncDisposable
 
     public ClientUnderTest(PbftClientOptions? options = null, int window = 4, bool sharesRequests = false)
     {
-        options = (options ?? new()) with { SharesRequests = sharesRequests }; // most tests are about the window, and need a request for each call
+        // Most tests are about the window, and need a request for each call.
+        options = (options ?? new()) with { SharesRequests = sharesRequests };
         Replicas = new(window: window);
         Transport = new(new WireLimits(Replicas.Options));
         Replicas.DigestOf = Transport.DigestOf;
@@ -33,7 +34,8 @@ internal sealed class ClientUnderTest : IAsyncDisposable
 
     public Task<OperationOutcome> Submit(string operation = "op") => Submit(CancellationToken.None, operation);
 
-    public Task<OperationOutcome> Submit(CancellationToken cancel, string operation = "op") => Client.SubmitAsync(Bytes(operation), cancel);
+    public Task<OperationOutcome> Submit(CancellationToken cancel, string operation = "op") =>
+        Client.SubmitAsync(Bytes(operation), cancel);
 
     /// <summary>Submits an operation, and returns the request that is sent for it.</summary>
     public async Task<(Task<OperationOutcome> Task, Sent Sent)> SubmitNextAsync()
@@ -43,9 +45,17 @@ internal sealed class ClientUnderTest : IAsyncDisposable
     }
 
     /// <summary>Lets replicas answer a request. If no results are given, the result is "r".</summary>
-    public void Reply(Sent to, ReplyStatus status, int[] replicas, byte[]? results = null, long view = 0, long sequence = 7)
+    public void Reply(
+        Sent to,
+        ReplyStatus status,
+        int[] replicas,
+        byte[]? results = null,
+        long view = 0,
+        long sequence = 7
+    )
     {
-        if (status == ReplyStatus.Executed) results ??= SealedReplicas.Results("r");
+        if (status == ReplyStatus.Executed)
+            results ??= SealedReplicas.Results("r");
         foreach (var replica in replicas)
         {
             Transport.Deliver(Replicas.Seal(replica, to.Request, status, results, sequence, view));
@@ -53,7 +63,8 @@ internal sealed class ClientUnderTest : IAsyncDisposable
     }
 
     /// <summary>Lets two replicas refuse a request's session, and tell the agreed time.</summary>
-    public void RefuseSession(Sent to, ReplyStatus status, Instant agreed) => Reply(to, status, replicas: [0, 1], TimeHint.Encode(agreed, Replicas.Options), sequence: 0);
+    public void RefuseSession(Sent to, ReplyStatus status, Instant agreed) =>
+        Reply(to, status, replicas: [0, 1], TimeHint.Encode(agreed, Replicas.Options), sequence: 0);
 
     /// <summary>Starts a read, and returns it with the message that was sent.</summary>
     public Task<(Task<OperationOutcome> Task, Sent Sent)> QueryAsync() => QueryWithAsync(CancellationToken.None);
@@ -68,11 +79,28 @@ internal sealed class ClientUnderTest : IAsyncDisposable
     }
 
     /// <summary>Lets replicas answer a read. If no result is given, it is "r".</summary>
-    public void ReplyToRead(Sent to, int[] replicas, string result = "r", long executed = 7, long? prepared = null, long view = 0)
+    public void ReplyToRead(
+        Sent to,
+        int[] replicas,
+        string result = "r",
+        long executed = 7,
+        long? prepared = null,
+        long view = 0
+    )
     {
         foreach (var i in replicas)
         {
-            Transport.Deliver(Replicas.SealRead(i, to.Request.Client, to.Request.Number, SealedReplicas.Results(result), executed, prepared, view: view));
+            Transport.Deliver(
+                Replicas.SealRead(
+                    i,
+                    to.Request.Client,
+                    to.Request.Number,
+                    SealedReplicas.Results(result),
+                    executed,
+                    prepared,
+                    view: view
+                )
+            );
         }
     }
 

@@ -4,7 +4,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>Four replicas in mode Macs that answer every request at once, with the network between them and their clients.</summary>
+/// <summary>
+/// Four replicas in mode Macs that answer every request at once, with the network between them and their clients.
+/// </summary>
 internal sealed class MacReplicas : IClusterTransport, IDisposable
 {
     private readonly KeyPair[] _keys = [.. Enumerable.Range(1, 4).Select(SealedReplicas.KeyOf)];
@@ -15,7 +17,11 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
     public MacReplicas()
     {
         var options = new ProtocolOptions { Cluster = new(4), Authentication = AuthenticationMode.Macs };
-        Cluster = new(new Membership([.. _keys.Select(static key => key.PublicKey)], ClusterParameters.DigestOf("s", options)), options, "s");
+        Cluster = new(
+            new Membership([.. _keys.Select(static key => key.PublicKey)], ClusterParameters.DigestOf("s", options)),
+            options,
+            "s"
+        );
         _replicas = [.. Enumerable.Range(0, 4).Select(i => new Replica(this, new(i)))];
     }
 
@@ -45,7 +51,8 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
         var isOrdered = envelope.Span[1] == (byte)MessageKind.Request; // then all replicas get it from the primary
         lock (_gate)
         {
-            foreach (var replica in isOrdered ? Cluster.Cluster.All : to) _replicas[replica.Index].Receive(envelope);
+            foreach (var replica in isOrdered ? Cluster.Cluster.All : to)
+                _replicas[replica.Index].Receive(envelope);
         }
 
         return true;
@@ -69,16 +76,21 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
 
     public void Dispose()
     {
-        foreach (var replica in _replicas) replica.Dispose();
-        foreach (var key in _keys) key.Dispose();
+        foreach (var replica in _replicas)
+            replica.Dispose();
+        foreach (var key in _keys)
+            key.Dispose();
     }
 
     private void Deliver(ReadOnlyMemory<byte> envelope)
     {
         Assert.Equal(RejectReason.None, EnvelopeFrame.TryRead(envelope, new(Cluster.Options), out var frame));
-        if (frame.Kind != MessageKind.SessionKey) Answers.Add(frame.SealType);
-        if (frame.Kind != MessageKind.SessionKey && LosesAnswers) return;
-        foreach (var receiver in _receivers.ToArray()) receiver.OnEnvelope(envelope);
+        if (frame.Kind != MessageKind.SessionKey)
+            Answers.Add(frame.SealType);
+        if (frame.Kind != MessageKind.SessionKey && LosesAnswers)
+            return;
+        foreach (var receiver in _receivers.ToArray())
+            receiver.OnEnvelope(envelope);
     }
 
     private sealed class Replica : IEnvelopeSink, IDisposable
@@ -104,7 +116,8 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
         {
             var inputs = new List<Input>();
             var reason = _opener.TryOpen(envelope, inputs);
-            if (reason != RejectReason.None) _all.Rejected.Add(reason);
+            if (reason != RejectReason.None)
+                _all.Rejected.Add(reason);
             foreach (var input in inputs)
             {
                 _executed = 7;
@@ -113,13 +126,31 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
                     var read = input.Read;
                     var executed = new SequenceNumber(_executed);
                     var value = SealedReplicas.Results("r");
-                    _outgoing.Answer([], [new(new(0), read.Client, read.Number, executed, executed, ReadStatus.Answered, value, _id) { KeyEpoch = read.KeyEpoch }]);
+                    _outgoing.Answer(
+                        [],
+                        [
+                            new(new(0), read.Client, read.Number, executed, executed, ReadStatus.Answered, value, _id)
+                            {
+                                KeyEpoch = read.KeyEpoch,
+                            },
+                        ]
+                    );
                     continue;
                 }
 
                 var request = input.Request;
-                var reply = new Reply(new(0), request.Id, new(_executed), ReplyStatus.Executed, SealedReplicas.Results("r"), _id);
-                _outgoing.Answer([reply with { RequestDigest = request.ComputeDigest(), KeyEpoch = request.KeyEpoch }], []);
+                var reply = new Reply(
+                    new(0),
+                    request.Id,
+                    new(_executed),
+                    ReplyStatus.Executed,
+                    SealedReplicas.Results("r"),
+                    _id
+                );
+                _outgoing.Answer(
+                    [reply with { RequestDigest = request.ComputeDigest(), KeyEpoch = request.KeyEpoch }],
+                    []
+                );
             }
         }
 

@@ -7,13 +7,21 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Client.Tests;
 
 /// <summary>An envelope that a client sent.</summary>
-internal sealed record Sent(RequestId Request, ReplicaSet To, ReadOnlyMemory<byte> Envelope, bool IsRead = false, string? TraceParent = null)
+internal sealed record Sent(
+    RequestId Request,
+    ReplicaSet To,
+    ReadOnlyMemory<byte> Envelope,
+    bool IsRead = false,
+    string? TraceParent = null
+)
 {
     /// <summary>The operations of a request, as texts.</summary>
     public string[] Operations { get; init; } = [];
 }
 
-/// <summary>A network in memory. The test sees what is sent, and decides what arrives and when there is a connection.</summary>
+/// <summary>
+/// A network in memory. The test sees what is sent, and decides what arrives and when there is a connection.
+/// </summary>
 internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
 {
     private readonly Channel<Sent> _sent = Channel.CreateUnbounded<Sent>();
@@ -29,24 +37,40 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
 
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
-        if (State != TransportState.Connected) return false;
+        if (State != TransportState.Connected)
+            return false;
         Assert.Equal(RejectReason.None, EnvelopeFrame.TryRead(envelope, limits, out var frame));
-        var sent = (frame.Kind == MessageKind.Read ? ReadOf(frame, to) : RequestOf(frame, to)) with { TraceParent = traceParent };
-        if (Answer is null) Assert.True(_sent.Writer.TryWrite(sent));
-        else foreach (var reply in Answer(sent)) Deliver(reply);
+        var sent = (frame.Kind == MessageKind.Read ? ReadOf(frame, to) : RequestOf(frame, to)) with
+        {
+            TraceParent = traceParent,
+        };
+        if (Answer is null)
+            Assert.True(_sent.Writer.TryWrite(sent));
+        else
+            foreach (var reply in Answer(sent))
+                Deliver(reply);
         return true;
     }
 
     private Sent RequestOf(in EnvelopeFrame frame, ReplicaSet to)
     {
-        Assert.Equal(RejectReason.None, MessageEncoding.TryReadRequest(frame, limits, ClientId.Of(frame.ClientKey.Span), out var request));
+        Assert.Equal(
+            RejectReason.None,
+            MessageEncoding.TryReadRequest(frame, limits, ClientId.Of(frame.ClientKey.Span), out var request)
+        );
         _digests[request!.Id] = request.ComputeDigest();
-        return new(request.Id, to, frame.Envelope) { Operations = [.. request.Operations.Select(static one => Encoding.UTF8.GetString(one.Span))] };
+        return new(request.Id, to, frame.Envelope)
+        {
+            Operations = [.. request.Operations.Select(static one => Encoding.UTF8.GetString(one.Span))],
+        };
     }
 
     private Sent ReadOf(in EnvelopeFrame frame, ReplicaSet to)
     {
-        Assert.Equal(RejectReason.None, MessageEncoding.TryReadRead(frame, limits, ClientId.Of(frame.ClientKey.Span), out var read));
+        Assert.Equal(
+            RejectReason.None,
+            MessageEncoding.TryReadRead(frame, limits, ClientId.Of(frame.ClientKey.Span), out var read)
+        );
         return new(new(read!.Client, SessionId.None, read.Number), to, frame.Envelope, IsRead: true);
     }
 
@@ -60,7 +84,8 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
     {
         foreach (var envelope in envelopes)
         {
-            foreach (var receiver in _receivers.ToArray()) receiver.OnEnvelope(envelope);
+            foreach (var receiver in _receivers.ToArray())
+                receiver.OnEnvelope(envelope);
         }
     }
 
@@ -68,23 +93,27 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
     public void Connect(ReplicaSet? replicas = null)
     {
         State = TransportState.Connected;
-        foreach (var receiver in _receivers.ToArray()) receiver.OnConnected(replicas ?? ReplicaSet.FirstN(limits.Replicas));
+        foreach (var receiver in _receivers.ToArray())
+            receiver.OnConnected(replicas ?? ReplicaSet.FirstN(limits.Replicas));
     }
 
     public void Lose(int replica)
     {
-        foreach (var receiver in _receivers.ToArray()) receiver.OnLost(ReplicaSet.Empty.With(new(replica)));
+        foreach (var receiver in _receivers.ToArray())
+            receiver.OnLost(ReplicaSet.Empty.With(new(replica)));
     }
 
     public void SayNotListed()
     {
-        foreach (var receiver in _receivers.ToArray()) receiver.OnNotListed();
+        foreach (var receiver in _receivers.ToArray())
+            receiver.OnNotListed();
     }
 
     public void Close(string problem)
     {
         (State, Problem) = (TransportState.Closed, problem);
-        foreach (var receiver in _receivers.ToArray()) receiver.OnClosed();
+        foreach (var receiver in _receivers.ToArray())
+            receiver.OnClosed();
     }
 
     /// <summary>The next envelope that was sent, in order.</summary>

@@ -9,18 +9,28 @@ public sealed class DisputeTests
     [Theory]
     [InlineData(0)]
     [InlineData(3)]
-    public void A_Byzantine_replica_cannot_hide_it(int faulty) => Assert.Equal(0, Find(i => i == faulty ? [0xFF] : [1, 0, 0, 0, 0, 1, 0, 0, 0, (byte)i])); // one operation, done, one byte
+    // One operation, done, one byte.
+    public void A_Byzantine_replica_cannot_hide_it(int faulty) =>
+        Assert.Equal(0, Find(i => i == faulty ? [0xFF] : [1, 0, 0, 0, 0, 1, 0, 0, 0, (byte)i]));
 
     [Theory]
     [InlineData(0)]
     [InlineData(3)]
     public void A_Byzantine_replica_cannot_put_the_blame_on_another_operation(int faulty) =>
-        Assert.Equal(1, Find(i => [2, 0, 0, 0, 0, 1, 0, 0, 0, i == faulty ? (byte)99 : (byte)1, 0, 1, 0, 0, 0, (byte)i]));
+        Assert.Equal(
+            1,
+            Find(i => [2, 0, 0, 0, 0, 1, 0, 0, 0, i == faulty ? (byte)99 : (byte)1, 0, 1, 0, 0, 0, (byte)i])
+        );
 
     private int? Find(Func<int, byte[]> answer)
     {
         var number = _session.Begin(Make.Noon, _effects);
-        for (var i = 0; i < 4; i++) _session.OnReply(Make.Noon, new(View.Initial, Make.Id(number), new(1), ReplyStatus.Executed, answer(i), new(i)), _effects);
+        for (var i = 0; i < 4; i++)
+            _session.OnReply(
+                Make.Noon,
+                new(View.Initial, Make.Id(number), new(1), ReplyStatus.Executed, answer(i), new(i)),
+                _effects
+            );
         return _session.FindDisagreement(number, out _);
     }
 }

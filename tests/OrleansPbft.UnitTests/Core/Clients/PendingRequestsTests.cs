@@ -3,10 +3,13 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>The requests that wait at a replica are limited and shared fairly.</summary>
 public sealed class PendingRequestsTests
 {
-    private static readonly ProtocolOptions Options = new() { Cluster = new(4), PendingMax = 16 };
+    private static readonly ProtocolOptions Options = new() { Cluster = new(4), MaxPendingRequests = 16 };
     private static readonly int Size = Make.Request(1).Envelope.Length; // the size of each request here
 
-    /// <summary>A client may have as many places as are still free. That is half of all if it is alone, and less if there are others.</summary>
+    /// <summary>
+    /// A client may have as many places as are still free. That is half of all if it is alone, and less if there are
+    /// others.
+    /// </summary>
     [Fact]
     public void A_client_gets_no_more_places_than_are_still_free()
     {
@@ -16,7 +19,8 @@ public sealed class PendingRequestsTests
         Add(pending, 1, 8);
         Assert.False(Admits(pending, 1)); // it has 8, and 8 are free
         Assert.True(Admits(pending, 2));
-        for (var number = 1; number <= 3; number++) Add(pending, 2, number);
+        for (var number = 1; number <= 3; number++)
+            Add(pending, 2, number);
         Assert.True(Admits(pending, 2)); // it has 3, and 5 are free
         Add(pending, 2, 4);
         Assert.False(Admits(pending, 2)); // it has 4, and 4 are free
@@ -27,12 +31,16 @@ public sealed class PendingRequestsTests
         Assert.True(Admits(pending, 4)); // the first request of another client
     }
 
-    /// <summary>A session may have as many places as its client may still get. Another session gets a first place as long as its client may have one.</summary>
+    /// <summary>
+    /// A session may have as many places as its client may still get. Another session gets a first place as long as its
+    /// client may have one.
+    /// </summary>
     [Fact]
     public void A_session_gets_no_more_places_than_its_client_may_still_get()
     {
         var pending = new PendingRequests(Options);
-        for (var number = 1; number <= 5; number++) AddTo(pending, session: 1, number);
+        for (var number = 1; number <= 5; number++)
+            AddTo(pending, session: 1, number);
         Assert.True(pending.HasRoom(Make.Id(9, session: 1), Size)); // it has 5, and its client may get 11 - 5 more
         AddTo(pending, session: 1, 6);
         Assert.False(pending.HasRoom(Make.Id(9, session: 1), Size)); // it has 6, and its client may get 10 - 6 more
@@ -42,7 +50,8 @@ public sealed class PendingRequestsTests
         AddTo(pending, session: 3, 1);
         Assert.False(pending.HasRoom(Make.Id(9, session: 4), Size)); // the client has 8, and 8 are free
 
-        for (var number = 1; number <= 6; number++) pending.Remove(Make.Id(number));
+        for (var number = 1; number <= 6; number++)
+            pending.Remove(Make.Id(number));
         Assert.True(pending.HasRoom(Make.Id(9, session: 1), Size)); // none of its requests waits any more
     }
 
@@ -61,10 +70,24 @@ public sealed class PendingRequestsTests
     [Fact]
     public void Bytes_are_limited_and_shared_like_places()
     {
-        var shared = Filled(Options with { PendingBytesMax = 6 * Size }, (Client: 1, Requests: 3), (Client: 2, Requests: 1));
+        var shared = Filled(
+            Options with
+            {
+                MaxPendingBytes = 6 * Size,
+            },
+            (Client: 1, Requests: 3),
+            (Client: 2, Requests: 1)
+        );
         Assert.False(Admits(shared, 1)); // it would have 4, and 2 are free
         Assert.True(Admits(shared, 2)); // it would have 2, and 2 are free
-        var less = Filled(Options with { PendingBytesMax = (6 * Size) - 1 }, (Client: 1, Requests: 3), (Client: 2, Requests: 1));
+        var less = Filled(
+            Options with
+            {
+                MaxPendingBytes = (6 * Size) - 1,
+            },
+            (Client: 1, Requests: 3),
+            (Client: 2, Requests: 1)
+        );
         Assert.False(Admits(less, 2)); // one byte too few
 
         Add(shared, 3, 1);
@@ -89,7 +112,7 @@ public sealed class PendingRequestsTests
         others.Remove(IdOf(1, 2));
         Assert.True(Admits(others, 2));
 
-        var bytes = Filled(Options with { PendingBytesMax = 2 * Size }, (Client: 1, Requests: 2));
+        var bytes = Filled(Options with { MaxPendingBytes = 2 * Size }, (Client: 1, Requests: 2));
         Assert.False(Admits(bytes, 2));
         bytes.Remove(IdOf(1, 1));
         bytes.Remove(IdOf(1, 1)); // the second call changes nothing
@@ -114,7 +137,8 @@ public sealed class PendingRequestsTests
         var pending = new PendingRequests(options);
         foreach (var (client, requests) in waiting)
         {
-            for (var number = 1; number <= requests; number++) Add(pending, client, number);
+            for (var number = 1; number <= requests; number++)
+                Add(pending, client, number);
         }
 
         return pending;
@@ -123,15 +147,16 @@ public sealed class PendingRequestsTests
     /// <summary>Each request has its own session, so only the client's limit matters.</summary>
     private static RequestId IdOf(int client, int number) => Make.Id(number, session: number, client);
 
-    private static bool Admits(PendingRequests pending, int client, int? size = null) => pending.HasRoom(IdOf(client, number: 1000), size ?? Size);
+    private static bool Admits(PendingRequests pending, int client, int? size = null) =>
+        pending.HasRoom(IdOf(client, number: 1000), size ?? Size);
 
-    private void Add(PendingRequests pending, int client, int number)
+    private static void Add(PendingRequests pending, int client, int number)
     {
         var request = new Request(IdOf(client, number), [], new byte[Size]);
         pending.Add(request, Make.Noon);
         Assert.True(pending.Contains(request.Id));
     }
 
-    private void AddTo(PendingRequests pending, long session, int number) =>
+    private static void AddTo(PendingRequests pending, long session, int number) =>
         pending.Add(new(Make.Id(number, session), [], new byte[Size]), Make.Noon);
 }

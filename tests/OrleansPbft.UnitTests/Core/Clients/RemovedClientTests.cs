@@ -2,7 +2,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A client is taken off the list while its requests are on the way. The primary takes none of them any more, and is to blame for nothing.</summary>
+/// <summary>
+/// A client is taken off the list while its requests are on the way. The primary takes none of them any more, and is to
+/// blame for nothing.
+/// </summary>
 public sealed class RemovedClientTests
 {
     private const int Operator = 1;
@@ -18,12 +21,16 @@ public sealed class RemovedClientTests
     {
         var cluster = Start(replicas, held: Enumerable.Range(0, replicas).TakeLast(((replicas - 1) / 3) + 1));
 
-        for (var i = 0; i < 600; i++) Work(cluster, i, TimeSpan.FromMilliseconds(50));
+        for (var i = 0; i < 600; i++)
+            Work(cluster, i, TimeSpan.FromMilliseconds(50));
 
         Assert.Equal(View.Initial, cluster[0].Replica.View);
     }
 
-    /// <summary>Only one backup has the request. If it suspected every primary for that, one Byzantine replica could end views at will.</summary>
+    /// <summary>
+    /// Only one backup has the request. If it suspected every primary for that, one Byzantine replica could end views
+    /// at will.
+    /// </summary>
     [Fact]
     public void A_backup_does_not_suspect_for_ever()
     {
@@ -31,7 +38,8 @@ public sealed class RemovedClientTests
 
         for (var i = 0; i < 600; i++)
         {
-            if (i % 10 == 0) cluster.Suspect(cluster[0].Replica.View, 1);
+            if (i % 10 == 0)
+                cluster.Suspect(cluster[0].Replica.View, 1);
             Work(cluster, i, TimeSpan.FromMilliseconds(100));
         }
 
@@ -39,7 +47,22 @@ public sealed class RemovedClientTests
         Assert.Equal(View.Initial, cluster[0].Replica.View);
     }
 
-    /// <summary>The refusal is not final, so the client must not be told that its session has expired. It would then do the same in another one.</summary>
+    /// <summary>No other request makes progress here, so a request that kept waiting would end the view.</summary>
+    [Fact]
+    public void The_request_of_a_removed_client_stops_waiting()
+    {
+        var cluster = Start(replicas: 4, held: [2, 3]);
+        Assert.Equal(1, cluster[3].Replica.Pending);
+
+        cluster.Pass(2 * cluster[3].Options.RequestTimeout);
+
+        Assert.Equal((0, View.Initial), (cluster[3].Replica.Pending, cluster[3].Replica.View));
+    }
+
+    /// <summary>
+    /// The refusal is not final, so the client must not be told that its session has expired. It would then do the same
+    /// in another one.
+    /// </summary>
     [Fact]
     public void A_request_that_was_refused_is_executed_at_most_once_when_its_client_is_allowed_again()
     {
@@ -77,18 +100,28 @@ public sealed class RemovedClientTests
         return _lists[^1];
     }
 
-    /// <summary>Makes a cluster that has just removed Alice. Some backups still have a request of hers, which reached the primary after that.</summary>
+    /// <summary>
+    /// Makes a cluster that has just removed Alice. Some backups still have a request of hers, which reached the
+    /// primary after that.
+    /// </summary>
     private ClusterUnderTest Start(int replicas, IEnumerable<int> held)
     {
-        var cluster = new ClusterUnderTest(replicas, static o => o with { CheckpointInterval = 64, LogWindow = 128, PrimaryTerm = TimeSpan.FromDays(1) }, createSecond: CreateList);
+        var cluster = new ClusterUnderTest(
+            replicas,
+            static o => o with { CheckpointInterval = 64, LogWindow = 128, PrimaryTerm = TimeSpan.FromDays(1) },
+            createSecond: CreateList
+        );
         var forwards = true;
-        cluster.Loses = (from, to, input) => input.Kind == InputKind.Request
-            && (!_lists[to].Allows(input.Request.Id.Client) || (!forwards && from >= 0)); // the opener refuses those of strangers
+        cluster.Loses = (from, to, input) =>
+            input.Kind == InputKind.Request
+            // The opener refuses those of strangers.
+            && (!_lists[to].Allows(input.Request.Id.Client) || (!forwards && from >= 0));
         cluster.Submit(Make.Ping(client: Operator));
         cluster.Submit(Allow(1));
         cluster.Submit(Make.Ping(client: Alice));
         forwards = false;
-        foreach (var replica in held) cluster.Submit(Ask(1, Alice, session: 2, To(0, [1])), replica);
+        foreach (var replica in held)
+            cluster.Submit(Ask(1, Alice, session: 2, To(0, [1])), replica);
         cluster.Settle();
         cluster.Submit(Remove(2));
         forwards = true;
@@ -108,9 +141,11 @@ public sealed class RemovedClientTests
 
     private static Request Remove(long number) => Change(number, new RemoveClient($"{Make.Client(Alice)}"));
 
-    private static Request Change(long number, ClientCommand command) => Ask(number, Operator, session: 1, To(1, StateMachine<ClientCommand, ListedEntry[]>.Encode(command)));
+    private static Request Change(long number, ClientCommand command) =>
+        Ask(number, Operator, session: 1, To(1, StateMachine<ClientCommand, ListedEntry[]>.Encode(command)));
 
-    private static ReadOnlyMemory<byte> To(int service, byte[] operation) => ServiceAddress.Add(operation, service, services: 2);
+    private static ReadOnlyMemory<byte> To(int service, byte[] operation) =>
+        ServiceAddress.Add(operation, service, services: 2);
 
     private static Request Ask(long number, int client, long session, ReadOnlyMemory<byte> operation) =>
         new(Make.Id(number, session, client), [operation], Make.Bytes($"request {client} {session} {number}"));

@@ -3,11 +3,32 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Every relative link in a Markdown file, and every document that a source file names, leads somewhere.</summary>
+/// <summary>
+/// Every relative link in a Markdown file, and every document that a source file names, leads somewhere.
+/// </summary>
 public sealed partial class LinkTests
 {
-    private static readonly string[] SkippedFolders = [".git", "artifacts", "bin", "obj", "node_modules", "StrykerOutput"];
-    private static readonly string[] SourceExtensions = [".cs", ".csproj", ".props", ".targets", ".json", ".js", ".html", ".sh", ".txt"];
+    private static readonly string[] SkippedFolders =
+    [
+        ".git",
+        "artifacts",
+        "bin",
+        "obj",
+        "node_modules",
+        "StrykerOutput",
+    ];
+    private static readonly string[] SourceExtensions =
+    [
+        ".cs",
+        ".csproj",
+        ".props",
+        ".targets",
+        ".json",
+        ".js",
+        ".html",
+        ".sh",
+        ".txt",
+    ];
     private static readonly string[] AllFiles = [.. FilesBelow(Repository.Root)];
 
     [Fact]
@@ -50,7 +71,10 @@ public sealed partial class LinkTests
 
     private static void AssertAllExist((string File, string Target, bool Exists)[] references)
     {
-        var broken = references.Where(static one => !one.Exists).Select(static one => $"{Path.GetRelativePath(Repository.Root, one.File)}: {one.Target}").ToArray();
+        var broken = references
+            .Where(static one => !one.Exists)
+            .Select(static one => $"{Path.GetRelativePath(Repository.Root, one.File)}: {one.Target}")
+            .ToArray();
 
         Assert.True(broken.Length == 0, string.Join('\n', broken));
         Assert.True(references.Length > 10, $"Only {references.Length} references were found.");
@@ -60,17 +84,30 @@ public sealed partial class LinkTests
     {
         var parts = target.Split('#', 2);
         var path = parts[0].Length == 0 ? page : Path.Combine(Path.GetDirectoryName(page)!, parts[0]);
-        return parts is [_, var anchor] ? File.Exists(path) && Anchors(path).Contains(anchor, StringComparer.Ordinal) : Path.Exists(path);
+        return parts is [_, var anchor]
+            ? File.Exists(path) && Anchors(path).Contains(anchor, StringComparer.Ordinal)
+            : Path.Exists(path);
     }
 
     /// <summary>The anchors that GitHub makes from a page's headings.</summary>
     private static IEnumerable<string> Anchors(string page) =>
-        Heading().Matches(ReadProse(page)).Select(static match => Punctuation().Replace(match.Groups["text"].Value.ToLowerInvariant(), "").Replace(' ', '-'));
+        Heading()
+            .Matches(ReadProse(page))
+            .Select(static match =>
+                Punctuation().Replace(match.Groups["text"].Value.ToLowerInvariant(), "").Replace(' ', '-')
+            );
 
     private static string ReadProse(string page) => CodeBlock().Replace(File.ReadAllText(page), "");
 
-    private static IEnumerable<string> FilesBelow(string folder) => Directory.EnumerateFiles(folder).Concat(
-        Directory.EnumerateDirectories(folder).Where(static child => !SkippedFolders.Contains(Path.GetFileName(child))).SelectMany(FilesBelow));
+    private static IEnumerable<string> FilesBelow(string folder) =>
+        Directory
+            .EnumerateFiles(folder)
+            .Concat(
+                Directory
+                    .EnumerateDirectories(folder)
+                    .Where(static child => !SkippedFolders.Contains(Path.GetFileName(child)))
+                    .SelectMany(FilesBelow)
+            );
 
     [GeneratedRegex(@"\]\((?<target>[^)\s]+)\)|\b(?:src|href)=""(?<target>[^""]+)""")]
     private static partial Regex Link();

@@ -3,7 +3,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>docs/internals/protocol.md names the code and the tests of each rule. Every type, member, file and test that it names exists.</summary>
+/// <summary>
+/// docs/internals/protocol.md names the code and the tests of each rule. Every type, member, file and test that it
+/// names exists.
+/// </summary>
 public sealed partial class ProtocolPageTests
 {
     private static readonly string[] Sources = [.. Files("src").Concat(Files("tests"))];
@@ -26,7 +29,8 @@ public sealed partial class ProtocolPageTests
                 foreach (var name in Name().Matches(cell).Select(static match => match.Groups[1].Value))
                 {
                     names++;
-                    if (!Exists(name, ref type)) wrong.Add($"{row.Rule}: `{name}`");
+                    if (!Exists(name, ref type))
+                        wrong.Add($"{row.Rule}: `{name}`");
                 }
             }
         }
@@ -41,7 +45,11 @@ public sealed partial class ProtocolPageTests
         var rules = Rows().ToArray();
 
         Assert.True(rules.Length > 40);
-        Assert.Empty(rules.Where(static row => !Name().IsMatch(row.Where) || !Name().IsMatch(row.Tests)).Select(static row => row.Rule));
+        Assert.Empty(
+            rules
+                .Where(static row => !Name().IsMatch(row.Where) || !Name().IsMatch(row.Tests))
+                .Select(static row => row.Rule)
+        );
     }
 
     /// <summary>Shows that the check can fail.</summary>
@@ -63,16 +71,21 @@ public sealed partial class ProtocolPageTests
         Assert.Equal(exists, Exists(name, ref type));
     }
 
-    /// <summary>Whether this file, type or member exists. If a name is not a type, it is a member of the type that was named before it.</summary>
+    /// <summary>
+    /// Whether this file, type or member exists. If a name is not a type, it is a member of the type that was named
+    /// before it.
+    /// </summary>
     private static bool Exists(string name, ref string? type)
     {
-        if (name.EndsWith(".cs", StringComparison.Ordinal)) return Array.Exists(Sources, file => Path.GetFileName(file) == name);
+        if (name.EndsWith(".cs", StringComparison.Ordinal))
+            return Array.Exists(Sources, file => Path.GetFileName(file) == name);
 
         var parts = name.Split('<')[0].Split('.');
         if (TextsByType.ContainsKey(parts[0]))
         {
             type = parts[0];
-            if (parts.Length == 1) return true;
+            if (parts.Length == 1)
+                return true;
         }
         else if (parts.Length > 1 || type is null)
         {
@@ -80,8 +93,11 @@ public sealed partial class ProtocolPageTests
         }
 
         var member = parts[^1];
-        if (member == "*") return true;
-        var declared = new Regex($@"[\w>?\]] {Regex.Escape(member.TrimEnd('*'))}{(member.EndsWith('*') ? @"\w*" : "")}(\(| =>|;| {{|\r?\n)");
+        if (member == "*")
+            return true;
+        var declared = new Regex(
+            $@"[\w>?\]] {Regex.Escape(member.TrimEnd('*'))}{(member.EndsWith('*') ? @"\w*" : "")}(\(| =>|;| {{|\r?\n)"
+        );
         return Array.Exists(TextsByType[type], text => declared.IsMatch(text));
     }
 
@@ -94,7 +110,8 @@ public sealed partial class ProtocolPageTests
         select (cells[0], cells[2], cells[3]);
 
     private static IEnumerable<string> Files(string folder) =>
-        Directory.EnumerateFiles(Path.Combine(Repository.Root, folder), "*.cs", SearchOption.AllDirectories)
+        Directory
+            .EnumerateFiles(Path.Combine(Repository.Root, folder), "*.cs", SearchOption.AllDirectories)
             .Where(static file => !file.Split(Path.DirectorySeparatorChar).Any(static part => part is "bin" or "obj"));
 
     [GeneratedRegex("`([^`]+)`")]

@@ -5,7 +5,15 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>A batch has one encoding, and its digest covers all of it.</summary>
 public sealed class BatchEncodingTests
 {
-    private static readonly WireLimits Limits = new(new() { Cluster = new(4), BatchMax = 4, BatchBytesMax = 2048, RequestBytesMax = 1024 });
+    private static readonly WireLimits Limits = new(
+        new()
+        {
+            Cluster = new(4),
+            MaxBatchSize = 4,
+            MaxBatchBytes = 2048,
+            MaxRequestBytes = 1024,
+        }
+    );
 
     [Theory]
     [InlineData(0)]
@@ -42,7 +50,15 @@ public sealed class BatchEncodingTests
     public void Batches_that_split_the_same_bytes_differently_have_different_digests()
     {
         Assert.NotEqual(Encode(1, [1, 2], [3]).Digest, Encode(1, [1], [2, 3]).Digest);
-        Assert.NotEqual(Encode(1, [[]]).Digest, Encode(1).Digest);
+        Assert.NotEqual(
+            Encode(
+                1,
+                [
+                    [],
+                ]
+            ).Digest,
+            Encode(1).Digest
+        );
     }
 
     [Fact]
@@ -50,11 +66,12 @@ public sealed class BatchEncodingTests
     {
         var encoding = Encode(1, [1, 2, 3], [4]).Encoding.ToArray();
 
-        for (var length = 0; length < encoding.Length; length++) Expect(RejectReason.Malformed, encoding[..length]);
+        for (var length = 0; length < encoding.Length; length++)
+            Expect(RejectReason.Malformed, encoding[..length]);
         Expect(RejectReason.Malformed, [.. encoding, 0]);
         Expect(RejectReason.Malformed, Encode(-1).Encoding.ToArray());
-        Expect(RejectReason.Malformed, Encode(WireLimits.TimestampMax + 1).Encoding.ToArray());
-        Expect(RejectReason.None, Encode(WireLimits.TimestampMax).Encoding.ToArray());
+        Expect(RejectReason.Malformed, Encode(WireLimits.MaxTimestamp + 1).Encoding.ToArray());
+        Expect(RejectReason.None, Encode(WireLimits.MaxTimestamp).Encoding.ToArray());
     }
 
     [Fact]
@@ -69,10 +86,19 @@ public sealed class BatchEncodingTests
     /// <summary>The difference of any two valid timestamps is a valid time span, so no step can overflow.</summary>
     [Fact]
     public void The_difference_of_two_timestamps_cannot_overflow() =>
-        Assert.True(new Instant(WireLimits.TimestampMax).Since(new Instant(0)) > TimeSpan.Zero);
+        Assert.True(new Instant(WireLimits.MaxTimestamp).Since(new Instant(0)) > TimeSpan.Zero);
 
     private static Batch Encode(long timestamp, params byte[][] envelopes) =>
-        BatchEncoding.Encode(new(timestamp), [.. envelopes.Select(envelope => new Request(default, ImmutableArray<ReadOnlyMemory<byte>>.Empty, envelope))]);
+        BatchEncoding.Encode(
+            new(timestamp),
+            [
+                .. envelopes.Select(envelope => new Request(
+                    default,
+                    ImmutableArray<ReadOnlyMemory<byte>>.Empty,
+                    envelope
+                )),
+            ]
+        );
 
     private static void Expect(RejectReason expected, byte[] encoding) =>
         Assert.Equal(expected, BatchEncoding.TryRead(encoding, Limits, out _, out _));

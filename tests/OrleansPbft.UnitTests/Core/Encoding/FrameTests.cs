@@ -34,19 +34,21 @@ public sealed class FrameTests
     {
         var reader = new WireReader(bytes);
 
-        Assert.Equal(expected, LinkFrame.TryRead(ref reader, replicas: 4, envelopeBytesMax: 100, out _, out _));
+        Assert.Equal(expected, LinkFrame.TryRead(ref reader, replicas: 4, maxEnvelopeBytes: 100, out _, out _));
     }
 
     /// <summary>The bytes that wait are limited. The oldest frames make room for new ones.</summary>
     [Fact]
     public void The_oldest_frames_make_room_for_the_newest()
     {
-        var frames = new OutgoingFrames(bytesMax: 3 * LinkFrame.BytesOf(10));
-        for (byte i = 0; i < 3; i++) Assert.True(frames.TryAdd(new(i), new byte[10]));
+        var frames = new OutgoingFrames(maxBytes: 3 * LinkFrame.BytesOf(10));
+        for (byte i = 0; i < 3; i++)
+            Assert.True(frames.TryAdd(new(i), new byte[10]));
         Assert.False(frames.TryAdd(new(3), new byte[10]));
 
         Assert.Equal(2, frames.AddDroppingOldest(new(3), new byte[20]));
-        Assert.Equal(1, frames.AddDroppingOldest(new(4), new byte[1000])); // it can never fit, so no other frame is dropped for it
+        // It can never fit, so no other frame is dropped for it.
+        Assert.Equal(1, frames.AddDroppingOldest(new(4), new byte[1000]));
 
         var message = new byte[frames.NextMessageBytes(1000)];
         frames.TakeMessage(message);
@@ -58,8 +60,9 @@ public sealed class FrameTests
     [Fact]
     public void Frames_are_packed_up_to_the_size_of_a_message()
     {
-        var frames = new OutgoingFrames(bytesMax: 10_000);
-        foreach (var bytes in new[] { 10, 10, 500, 10 }) Assert.True(frames.TryAdd(new(0), new byte[bytes]));
+        var frames = new OutgoingFrames(maxBytes: 10_000);
+        foreach (var bytes in new[] { 10, 10, 500, 10 })
+            Assert.True(frames.TryAdd(new(0), new byte[bytes]));
 
         var messages = new List<int>();
         while (frames.Count > 0)
@@ -71,7 +74,10 @@ public sealed class FrameTests
         Assert.Equal([2 * LinkFrame.BytesOf(10), LinkFrame.BytesOf(500), LinkFrame.BytesOf(10)], messages);
     }
 
-    /// <summary>docs/reference/wire-format.md: 17, 0, 0, 0 ‖ 255 ‖ 1 ‖ the client's id. Bytes that are cut short or differ are neither a notice nor a frame.</summary>
+    /// <summary>
+    /// docs/reference/wire-format.md: 17, 0, 0, 0 ‖ 255 ‖ 1 ‖ the client's id. Bytes that are cut short or differ are
+    /// neither a notice nor a frame.
+    /// </summary>
     [Fact]
     public void A_notice_is_read_as_a_notice_and_never_as_an_envelope()
     {
@@ -83,8 +89,12 @@ public sealed class FrameTests
         Assert.Equal([17, 0, 0, 0, 255, 1], message[..6]);
         Assert.True(LinkNotice.TryReadNotListed(ref reader, out var told));
         Assert.Equal((client, 0), (told, reader.Remaining));
-        Assert.Equal(RejectReason.SenderNotInCluster, LinkFrame.TryRead(ref asFrame, ClusterSize.ReplicasMax, 100, out _, out _));
-        for (var length = 0; length < message.Length; length++) ExpectNone(message[..length]);
+        Assert.Equal(
+            RejectReason.SenderNotInCluster,
+            LinkFrame.TryRead(ref asFrame, ClusterSize.MaxReplicas, 100, out _, out _)
+        );
+        for (var length = 0; length < message.Length; length++)
+            ExpectNone(message[..length]);
         for (var i = 0; i < 6; i++)
         {
             var other = (byte[])message.Clone();
@@ -104,8 +114,9 @@ public sealed class FrameTests
     [Fact]
     public void The_oldest_frames_are_dropped_until_the_rest_is_within_the_limit()
     {
-        var frames = new OutgoingFrames(bytesMax: 1000);
-        for (byte i = 0; i < 4; i++) Assert.True(frames.TryAdd(new(i), new byte[10]));
+        var frames = new OutgoingFrames(maxBytes: 1000);
+        for (byte i = 0; i < 4; i++)
+            Assert.True(frames.TryAdd(new(i), new byte[10]));
 
         Assert.Equal(0, frames.DropOldest(4 * LinkFrame.BytesOf(10)));
         Assert.Equal(2, frames.DropOldest((3 * LinkFrame.BytesOf(10)) - 1));
@@ -119,18 +130,20 @@ public sealed class FrameTests
     [Fact]
     public void Room_is_counted_to_the_byte()
     {
-        var frames = new OutgoingFrames(bytesMax: LinkFrame.BytesOf(10) + LinkFrame.BytesOf(5));
+        var frames = new OutgoingFrames(maxBytes: LinkFrame.BytesOf(10) + LinkFrame.BytesOf(5));
         Assert.True(frames.TryAdd(new(0), new byte[10]));
         Assert.False(frames.HasRoom(6));
         Assert.True(frames.HasRoom(5));
         Assert.Equal(0, frames.AddDroppingOldest(new(1), new byte[5]));
-        Assert.Equal(2, frames.AddDroppingOldest(new(2), new byte[15 + LinkFrame.HeaderBytes])); // exactly as large as all the room
+        // Exactly as large as all the room.
+        Assert.Equal(2, frames.AddDroppingOldest(new(2), new byte[15 + LinkFrame.HeaderBytes]));
         Assert.Equal((1, LinkFrame.BytesOf(10) + LinkFrame.BytesOf(5)), (frames.Count, frames.Bytes));
 
         frames.Clear();
         Assert.Equal((0, 0, 0), (frames.Count, frames.Bytes, frames.NextMessageBytes(100)));
         Assert.True(frames.TryAdd(new(0), new byte[10]));
-        Assert.Equal(LinkFrame.BytesOf(10), frames.NextMessageBytes(LinkFrame.BytesOf(10))); // a frame that just fits is included
+        // A frame that just fits is included.
+        Assert.Equal(LinkFrame.BytesOf(10), frames.NextMessageBytes(LinkFrame.BytesOf(10)));
         Assert.True(frames.TryAdd(new(0), new byte[5]));
         Assert.Equal(frames.Bytes, frames.NextMessageBytes(frames.Bytes));
         Assert.Equal(LinkFrame.BytesOf(10), frames.NextMessageBytes(frames.Bytes - 1));
@@ -146,7 +159,10 @@ public sealed class FrameTests
         Assert.Equal((3, 100), (replica.Index, envelope.Length));
     }
 
-    /// <summary>docs/reference/wire-format.md: 56, 0, 0, 0 ‖ 255 ‖ 2 ‖ the trace parent in ASCII. Bytes that control a terminal are never accepted in one.</summary>
+    /// <summary>
+    /// docs/reference/wire-format.md: 56, 0, 0, 0 ‖ 255 ‖ 2 ‖ the trace parent in ASCII. Bytes that control a terminal
+    /// are never accepted in one.
+    /// </summary>
     [Fact]
     public void A_trace_is_read_as_a_trace_and_never_as_an_envelope()
     {
@@ -158,10 +174,16 @@ public sealed class FrameTests
         Assert.Equal([56, 0, 0, 0, 255, 2, (byte)'0'], message[..7]);
         Assert.True(LinkNotice.TryReadTrace(ref reader, out var told));
         Assert.Equal((Parent, 0), (told, reader.Remaining));
-        Assert.Equal(RejectReason.SenderNotInCluster, LinkFrame.TryRead(ref asFrame, ClusterSize.ReplicasMax, 100, out _, out _));
-        for (var length = 0; length < message.Length; length++) ExpectNone(message[..length]);
-        for (var i = 0; i < 6; i++) ExpectNone(With(i, (byte)(message[i] ^ 4)));
-        foreach (var steering in new byte[] { 0, 27, 31, 127, 128, 255 }) ExpectNone(With(20, steering));
+        Assert.Equal(
+            RejectReason.SenderNotInCluster,
+            LinkFrame.TryRead(ref asFrame, ClusterSize.MaxReplicas, 100, out _, out _)
+        );
+        for (var length = 0; length < message.Length; length++)
+            ExpectNone(message[..length]);
+        for (var i = 0; i < 6; i++)
+            ExpectNone(With(i, (byte)(message[i] ^ 4)));
+        foreach (var steering in new byte[] { 0, 27, 31, 127, 128, 255 })
+            ExpectNone(With(20, steering));
         Assert.Null(LinkNotice.OfTrace(Parent[1..]));
         Assert.Null(LinkNotice.OfTrace(Parent + "0"));
         Assert.Null(LinkNotice.OfTrace("é" + Parent[1..]));
@@ -181,12 +203,14 @@ public sealed class FrameTests
         }
     }
 
-    /// <summary>A notice without its envelope would be applied to the next envelope. So either both find room, or neither does.</summary>
+    /// <summary>
+    /// A notice without its envelope would be applied to the next envelope. So either both find room, or neither does.
+    /// </summary>
     [Fact]
     public void A_notice_and_its_envelope_are_queued_together_or_not_at_all()
     {
         var notice = new byte[6];
-        var frames = new OutgoingFrames(bytesMax: LinkFrame.BytesOf(10) + LinkFrame.BytesOf(notice.Length));
+        var frames = new OutgoingFrames(maxBytes: LinkFrame.BytesOf(10) + LinkFrame.BytesOf(notice.Length));
 
         Assert.False(frames.TryAdd(new(3), new byte[11], notice));
         Assert.Equal(0, frames.Count);

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The limits of the wire format follow from the options, and allow everything that a correct replica may send.</summary>
+/// <summary>
+/// The limits of the wire format follow from the options, and allow everything that a correct replica may send.
+/// </summary>
 public sealed class WireLimitsTests
 {
     [Fact]
@@ -11,32 +13,44 @@ public sealed class WireLimitsTests
             Cluster = new(64),
             CheckpointInterval = 1,
             LogWindow = 16_384,
-            BatchMax = 65_535,
-            BatchBytesMax = 128 << 20,
-            RequestBytesMax = 64 << 20,
-            OperationsMax = 65_535,
-            ResultBytesMax = 64 << 20,
-            SessionReplyBytesMax = 256 << 20,
-            PendingBytesMax = 64 << 20,
+            MaxBatchSize = 65_535,
+            MaxBatchBytes = 128 << 20,
+            MaxRequestBytes = 64 << 20,
+            MaxOperationsPerRequest = 65_535,
+            MaxResultBytes = 64 << 20,
+            MaxSessionReplyBytes = 256 << 20,
+            MaxPendingBytes = 64 << 20,
         };
         var limits = new WireLimits(options);
 
         Assert.Empty(options.Problems());
-        Assert.True(limits.BatchEncodingBytesMax > options.BatchBytesMax);
-        Assert.True(limits.EnvelopeBytesMax > limits.BatchEncodingBytesMax);
-        Assert.True(limits.EnvelopeBytesMax > limits.ResultsBytesMax);
-        Assert.True(limits.ChunkBytesMax > options.SessionReplyBytesMax);
-        Assert.True(limits.EnvelopeBytesMax > limits.ChunksBodyBytesMax && limits.ChunksBodyBytesMax > limits.ChunkBytesMax);
-        Assert.True(limits.EnvelopeBytesMax > limits.NewViewBodyBytesMax && limits.NewViewBodyBytesMax > 64L * limits.ViewChangeBodyBytesMax);
-        Assert.True(limits.ViewChangeBodyBytesMax > 5L * options.LogWindow * Digest.Bytes);
+        Assert.True(limits.MaxBatchEncodingBytes > options.MaxBatchBytes);
+        Assert.True(limits.MaxEnvelopeBytes > limits.MaxBatchEncodingBytes);
+        Assert.True(limits.MaxEnvelopeBytes > limits.MaxResultsBytes);
+        Assert.True(limits.MaxChunkBytes > options.MaxSessionReplyBytes);
+        Assert.True(
+            limits.MaxEnvelopeBytes > limits.MaxChunksBodyBytes && limits.MaxChunksBodyBytes > limits.MaxChunkBytes
+        );
+        Assert.True(
+            limits.MaxEnvelopeBytes > limits.MaxNewViewBodyBytes
+                && limits.MaxNewViewBodyBytes > 64L * limits.MaxViewChangeBodyBytes
+        );
+        Assert.True(limits.MaxViewChangeBodyBytes > 5L * options.LogWindow * Digest.Bytes);
     }
 
     [Fact]
     public void A_request_with_the_most_operations_allowed_can_always_be_answered()
     {
-        var options = new ProtocolOptions { Cluster = new(4), OperationsMax = 65_535, ResultBytesMax = 1024 };
+        var options = new ProtocolOptions
+        {
+            Cluster = new(4),
+            MaxOperationsPerRequest = 65_535,
+            MaxResultBytes = 1024,
+        };
 
-        Assert.True(new WireLimits(options).ResultsBytesMax >= OperationResults.BytesMin(options.OperationsMax));
+        Assert.True(
+            new WireLimits(options).MaxResultsBytes >= OperationResults.MinBytes(options.MaxOperationsPerRequest)
+        );
     }
 
     [Theory]
@@ -48,6 +62,6 @@ public sealed class WireLimitsTests
     public void No_path_is_longer_than_the_logarithm_of_its_leaves(int count, int longest)
     {
         Assert.Equal(longest, Enumerable.Range(0, count).Max(index => EnvelopeEncoding.PathLength(index, count)));
-        Assert.True(longest * Digest.Bytes <= EnvelopeEncoding.BatchSealBytesMax);
+        Assert.True(longest * Digest.Bytes <= EnvelopeEncoding.MaxBatchSealBytes);
     }
 }

@@ -10,8 +10,14 @@ public sealed class WireReaderTests
     {
         var reader = new WireReader(Written());
 
-        Assert.True(reader.TryReadByte(out var b) & reader.TryReadUInt16(out var u16) & reader.TryReadLength(out var u32));
-        Assert.True(reader.TryReadInt64(out var i64) & reader.TryReadIdentifier(out var u128) & reader.TryReadDigest(out var digest));
+        Assert.True(
+            reader.TryReadByte(out var b) & reader.TryReadUInt16(out var u16) & reader.TryReadLength(out var u32)
+        );
+        Assert.True(
+            reader.TryReadInt64(out var i64)
+                & reader.TryReadIdentifier(out var u128)
+                & reader.TryReadDigest(out var digest)
+        );
         Assert.True(reader.TryReadBytes(3, out var bytes));
         Assert.Equal((7, 0xA1B2, 0x01020304u, -2L, SomeDigest), (b, u16, u32, i64, digest));
         Assert.Equal((UInt128)1 << 120, u128);
@@ -23,8 +29,15 @@ public sealed class WireReaderTests
     public void Integers_are_little_endian_and_identifiers_are_big_endian()
     {
         Assert.Equal(
-            "07" + "b2a1" + "04030201" + "feffffffffffffff" + "01000000000000000000000000000000" + SomeDigest.ToHex() + "616263",
-            Convert.ToHexStringLower(Written()));
+            "07"
+                + "b2a1"
+                + "04030201"
+                + "feffffffffffffff"
+                + "01000000000000000000000000000000"
+                + SomeDigest.ToHex()
+                + "616263",
+            Convert.ToHexStringLower(Written())
+        );
     }
 
     [Fact]
@@ -34,8 +47,14 @@ public sealed class WireReaderTests
         for (var length = 0; length < written.Length; length++)
         {
             var reader = new WireReader(written.AsMemory(0, length));
-            var all = reader.TryReadByte(out _) && reader.TryReadUInt16(out _) && reader.TryReadLength(out _) && reader.TryReadInt64(out _)
-                && reader.TryReadIdentifier(out _) && reader.TryReadDigest(out _) && reader.TryReadBytes(3, out _);
+            var all =
+                reader.TryReadByte(out _)
+                && reader.TryReadUInt16(out _)
+                && reader.TryReadLength(out _)
+                && reader.TryReadInt64(out _)
+                && reader.TryReadIdentifier(out _)
+                && reader.TryReadDigest(out _)
+                && reader.TryReadBytes(3, out _);
 
             Assert.False(all);
             Assert.InRange(reader.Position, 0, length);

@@ -3,7 +3,11 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>The record of known incarnations reads as it was written, and nothing else reads.</summary>
 public sealed class KnownIncarnationsTests
 {
-    private static readonly KnownIncarnations Incarnations = new(77, IncarnationStage.Returned, [0, 5, long.MaxValue, 0]);
+    private static readonly KnownIncarnations Incarnations = new(
+        77,
+        IncarnationStage.Returned,
+        [0, 5, long.MaxValue, 0]
+    );
 
     [Fact]
     public void The_record_reads_as_it_was_written()
@@ -15,7 +19,10 @@ public sealed class KnownIncarnationsTests
         Assert.Equal(Incarnations.Known, read.Known);
         Assert.Equal("incarnation 77, Returned, 2 others known", read.ToString());
         Assert.Empty(KnownIncarnations.Read(Written(new(0, IncarnationStage.Unrecorded, [])))!.Known);
-        Assert.Equal(64, KnownIncarnations.Read(Written(new(1, IncarnationStage.Recovering, [.. new long[64]])))!.Known.Length);
+        Assert.Equal(
+            64,
+            KnownIncarnations.Read(Written(new(1, IncarnationStage.Recovering, [.. new long[64]])))!.Known.Length
+        );
     }
 
     [Fact]
@@ -24,7 +31,8 @@ public sealed class KnownIncarnationsTests
         var bytes = Written(Incarnations);
         for (var length = 0; length < bytes.Length; length++)
         {
-            if ((length - 1) % 8 != 0 || length < 9) Assert.Null(KnownIncarnations.Read(bytes.AsMemory(0, length)));
+            if ((length - 1) % 8 != 0 || length < 9)
+                Assert.Null(KnownIncarnations.Read(bytes.AsMemory(0, length)));
         }
 
         Assert.Null(KnownIncarnations.Read(With(0, 4))); // no such stage

@@ -19,7 +19,8 @@ public sealed class IncarnationReportsTests
         {
             Assert.False(reports.IsOriginal(All(replicas)));
             reports.Note(Vouching(i, All(replicas)));
-            if (i < needed) reports.Note(Vouching(i, All(replicas))); // repeated: does not count twice
+            if (i < needed)
+                reports.Note(Vouching(i, All(replicas))); // repeated: does not count twice
         }
 
         Assert.True(reports.IsOriginal(All(replicas)));
@@ -43,7 +44,9 @@ public sealed class IncarnationReportsTests
         Assert.True(reports.IsOriginal(All(4)));
     }
 
-    /// <summary>If too few replicas know a voucher, it could lose its disk, forget for whom it vouched, and vouch again.</summary>
+    /// <summary>
+    /// If too few replicas know a voucher, it could lose its disk, forget for whom it vouched, and vouch again.
+    /// </summary>
     [Fact]
     public void A_voucher_counts_only_if_q_minus_1_others_know_it()
     {
@@ -63,7 +66,11 @@ public sealed class IncarnationReportsTests
         Assert.True(reports.IsOriginal(All(4)));
         Assert.False(reports.IsOriginal(All(4).SetItem(1, 0).SetItem(3, 0))); // what it knows itself counts too
 
-        static Status Learning(int sender, ImmutableArray<long> incarnations) => Vouching(sender, incarnations) with { Incarnation = incarnations[sender] };
+        static Status Learning(int sender, ImmutableArray<long> incarnations) =>
+            Vouching(sender, incarnations) with
+            {
+                Incarnation = incarnations[sender],
+            };
     }
 
     /// <summary>A recovering replica may vouch, but it no longer knows how far it had come.</summary>
@@ -87,18 +94,22 @@ public sealed class IncarnationReportsTests
     [InlineData("12 10 12", 12L)]
     [InlineData("10 12 13", null)] // only one says 13
     [InlineData("0 0 0", 0L)]
-    [InlineData("7 7 1000000000000", null)] // one of three others lies, and the recovering replica is faulty too: more than f = 1
+    // One of three others lies, and the recovering replica is faulty too: more than f = 1.
+    [InlineData("7 7 1000000000000", null)]
     public void The_bound_needs_q_peers_and_f_plus_1_that_support_it(string prepared, long? expected)
     {
         var reports = new IncarnationReports(new(4), new(0));
         var i = 1;
-        foreach (var p in prepared.Split(' ')) reports.Note(Answer(i++, long.Parse(p, System.Globalization.CultureInfo.InvariantCulture)));
+        foreach (var p in prepared.Split(' '))
+            reports.Note(Answer(i++, long.Parse(p, System.Globalization.CultureInfo.InvariantCulture)));
 
         Assert.Equal(expected is { } n ? new SequenceNumber(n) : null, reports.HighestExecuted);
     }
 
-    /// <summary>One of six others lies. f = 2, and the recovering replica is the other faulty one. The Byzantine replica neither raises the bound nor lowers it below
-    /// what the correct ones say.</summary>
+    /// <summary>
+    /// One of six others lies. f = 2, and the recovering replica is the other faulty one. The Byzantine replica neither
+    /// raises the bound nor lowers it below what the correct ones say.
+    /// </summary>
     [Theory]
     [InlineData(long.MaxValue / 2)]
     [InlineData(0)]
@@ -106,12 +117,18 @@ public sealed class IncarnationReportsTests
     {
         var reports = new IncarnationReports(new(7), new(0));
         reports.Note(Answer(1, lie, view: lie));
-        for (var i = 2; i <= 6; i++) reports.Note(Answer(i, prepared: 40, view: 3));
+        for (var i = 2; i <= 6; i++)
+            reports.Note(Answer(i, prepared: 40, view: 3));
 
-        Assert.Equal((new SequenceNumber(40), new View(3)), (reports.HighestExecuted!.Value, reports.HighestView!.Value));
+        Assert.Equal(
+            (new SequenceNumber(40), new View(3)),
+            (reports.HighestExecuted!.Value, reports.HighestView!.Value)
+        );
     }
 
-    /// <summary>A peer that has come further since is no reason to wait longer. But it supports what another peer said first.</summary>
+    /// <summary>
+    /// A peer that has come further since is no reason to wait longer. But it supports what another peer said first.
+    /// </summary>
     [Fact]
     public void The_bound_comes_from_the_first_reports_and_later_ones_can_support_it()
     {
@@ -124,11 +141,17 @@ public sealed class IncarnationReportsTests
         reports.Note(Answer(1, prepared: 30, view: 6));
         reports.Note(Answer(1, prepared: 2, view: 0)); // late, or a lie: it stays at 30
 
-        Assert.Equal((new SequenceNumber(20), new View(1)), (reports.HighestExecuted!.Value, reports.HighestView!.Value));
+        Assert.Equal(
+            (new SequenceNumber(20), new View(1)),
+            (reports.HighestExecuted!.Value, reports.HighestView!.Value)
+        );
     }
 
-    /// <summary>The theorem behind it: whatever Byzantine replicas say, and whichever replicas are silent, no bound is below what a quorum with the lost incarnation in it
-    /// ever executed, and none is above what a correct replica has reached. Once all correct peers were heard and agree, there is a bound.</summary>
+    /// <summary>
+    /// The theorem behind it: whatever Byzantine replicas say, and whichever replicas are silent, no bound is below
+    /// what a quorum with the lost incarnation in it ever executed, and none is above what a correct replica has
+    /// reached. Once all correct peers were heard and agree, there is a bound.
+    /// </summary>
     [Fact]
     public void The_bound_is_never_too_low_or_above_what_correct_replicas_reached()
     {
@@ -144,10 +167,16 @@ public sealed class IncarnationReportsTests
             random.Shuffle(others);
             var correct = others[byzantine..];
 
-            // q replicas executed it together: the Byzantine replicas, the recovering replica, and correct ones for the rest.
-            var first = correct.Select((_, i) => i < q - 1 - byzantine ? random.Next(executed, executed + 9) : random.Next(0, executed + 9)).ToArray();
+            // q replicas executed it together: the Byzantine replicas, the recovering replica, and correct ones for the
+            // rest.
+            var first = correct
+                .Select(
+                    (_, i) => i < q - 1 - byzantine ? random.Next(executed, executed + 9) : random.Next(0, executed + 9)
+                )
+                .ToArray();
             var reports = new IncarnationReports(cluster, new(0));
-            foreach (var faulty in others[..byzantine]) reports.Note(Answer(faulty, random.Next(3) == 0 ? 0 : random.NextInt64(1L << 40)));
+            foreach (var faulty in others[..byzantine])
+                reports.Note(Answer(faulty, random.Next(3) == 0 ? 0 : random.NextInt64(1L << 40)));
             var order = Enumerable.Range(0, correct.Length).ToArray();
             random.Shuffle(order);
             foreach (var i in order)
@@ -156,35 +185,47 @@ public sealed class IncarnationReportsTests
                 Check();
             }
 
-            foreach (var i in order) reports.Note(Answer(correct[i], first.Max()));
+            foreach (var i in order)
+                reports.Note(Answer(correct[i], first.Max()));
             Check();
             Assert.NotNull(reports.HighestExecuted);
 
             void Check()
             {
-                if (reports.HighestExecuted is not { } bound) return;
+                if (reports.HighestExecuted is not { } bound)
+                    return;
                 bounds++;
                 Assert.True(bound.Value >= executed, $"run {run}: {bound} and {executed} was executed");
-                Assert.True(bound.Value <= first.Max(), $"run {run}: {bound}, and no correct replica is beyond {first.Max()}");
+                Assert.True(
+                    bound.Value <= first.Max(),
+                    $"run {run}: {bound}, and no correct replica is beyond {first.Max()}"
+                );
             }
         }
 
         Assert.True(bounds > 5000);
     }
 
-    /// <summary>q replicas gave up view 4, and the recovering replica may have left it. Liars and the fewest correct replicas that it takes were among them.</summary>
+    /// <summary>
+    /// q replicas gave up view 4, and the recovering replica may have left it. Liars and the fewest correct replicas
+    /// that it takes were among them.
+    /// </summary>
     [Fact]
     public void The_view_is_never_below_one_that_a_lost_incarnation_can_have_gone_to()
     {
-        for (var n = 4; n <= ClusterSize.ReplicasMax; n++)
+        for (var n = 4; n <= ClusterSize.MaxReplicas; n++)
         {
             var cluster = new ClusterSize(n);
-            var unaware = n - cluster.Quorum + (cluster.MaxFaulty - 1); // those that were not needed, and the Byzantine replicas
+            // Those that were not needed, and the Byzantine replicas.
+            var unaware = n - cluster.Quorum + (cluster.MaxFaulty - 1);
             var reports = new IncarnationReports(cluster, new(0));
             for (var i = 1; i < n; i++)
             {
                 reports.Note(Answer(i, view: 4) with { ViewsGivenUp = i <= unaware ? 0 : 1 });
-                Assert.True(reports.HighestView is null or { Number: 5 }, $"n = {n}: {reports.HighestView} after {i} answers");
+                Assert.True(
+                    reports.HighestView is null or { Number: 5 },
+                    $"n = {n}: {reports.HighestView} after {i} answers"
+                );
             }
 
             Assert.NotNull(reports.HighestView);
@@ -192,10 +233,20 @@ public sealed class IncarnationReportsTests
     }
 
     /// <summary>The incarnations of all replicas.</summary>
-    private static ImmutableArray<long> All(int replicas) => [.. Enumerable.Range(100, replicas).Select(static incarnation => (long)incarnation)];
+    private static ImmutableArray<long> All(int replicas) =>
+        [.. Enumerable.Range(100, replicas).Select(static incarnation => (long)incarnation)];
 
-    private static Status Vouching(int sender, ImmutableArray<long> incarnations) => Answer(sender) with { Vouches = true, Incarnations = incarnations };
+    private static Status Vouching(int sender, ImmutableArray<long> incarnations) =>
+        Answer(sender) with
+        {
+            Vouches = true,
+            Incarnations = incarnations,
+        };
 
     private static Status Answer(int sender, long prepared = 0, long view = 0) =>
-        new(new(view), true, SequenceNumber.Zero, SequenceNumber.Zero, new(sender)) { HighestPrepared = new(prepared), Echo = 1 };
+        new(new(view), true, SequenceNumber.Zero, SequenceNumber.Zero, new(sender))
+        {
+            HighestPrepared = new(prepared),
+            Echo = 1,
+        };
 }

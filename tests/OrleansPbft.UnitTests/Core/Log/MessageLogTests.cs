@@ -42,14 +42,18 @@ public sealed class MessageLogTests
     public void Slots_behind_the_window_are_cleared_at_once(long checkpoint)
     {
         var slots = Enumerable.Range(1, 2 * Window).Select(n => _log.At(new(n))).ToArray();
-        foreach (var slot in slots) slot.Accept(Make.PrePrepare(slot.Sequence.Value, Make.Request(1)), newView: null);
+        foreach (var slot in slots)
+            slot.Accept(Make.PrePrepare(slot.Sequence.Value, Make.Request(1)), newView: null);
 
         _log.Truncate(new(checkpoint));
 
         for (var n = 1; n <= slots.Length; n++)
         {
             var isKept = n > checkpoint;
-            Assert.Equal((isKept ? n : 0L, isKept, isKept ? 1 : 0), (slots[n - 1].Sequence.Value, slots[n - 1].Proposal is not null, slots[n - 1].PrePrepared.Count));
+            Assert.Equal(
+                (isKept ? n : 0L, isKept, isKept ? 1 : 0),
+                (slots[n - 1].Sequence.Value, slots[n - 1].Proposal is not null, slots[n - 1].PrePrepared.Count)
+            );
         }
     }
 
@@ -73,14 +77,24 @@ public sealed class MessageLogTests
     [Fact]
     public void Checkpoint_votes_are_kept_for_every_multiple_of_k_in_two_windows()
     {
-        var checkpoints = new CheckpointLog(new() { Cluster = new(4), CheckpointInterval = 2, LogWindow = Window });
+        var checkpoints = new CheckpointLog(
+            new()
+            {
+                Cluster = new(4),
+                CheckpointInterval = 2,
+                LogWindow = Window,
+            }
+        );
         Checkpoint At(int n) => new(new(n), Make.Digest($"{n}"), new(1));
 
-        for (var n = 2; n <= 2 * Window; n += 2) checkpoints.Add(At(n));
-        for (var n = 2; n <= 2 * Window; n += 2) Assert.Equal(At(n), checkpoints.Find(new(n), new(1)));
+        for (var n = 2; n <= 2 * Window; n += 2)
+            checkpoints.Add(At(n));
+        for (var n = 2; n <= 2 * Window; n += 2)
+            Assert.Equal(At(n), checkpoints.Find(new(n), new(1)));
 
         Assert.Null(checkpoints.Find(new(10), new(1)));
-        checkpoints.Add(At(12)); // it has the place of 2: there are five places, for four checkpoints and the one before
+        // It has the place of 2: there are five places, for four checkpoints and the one before.
+        checkpoints.Add(At(12));
         checkpoints.Add(At(2));
         Assert.Null(checkpoints.Find(new(2), new(1)));
         Assert.Equal(At(12), checkpoints.Find(new(12), new(1)));
@@ -93,14 +107,25 @@ public sealed class MessageLogTests
     [Fact]
     public void A_certificate_is_q_checkpoints_for_one_state_whatever_others_sign()
     {
-        var checkpoints = new CheckpointLog(new() { Cluster = new(4), CheckpointInterval = 2, LogWindow = Window });
+        var checkpoints = new CheckpointLog(
+            new()
+            {
+                Cluster = new(4),
+                CheckpointInterval = 2,
+                LogWindow = Window,
+            }
+        );
         var digest = Make.Digest("state");
-        foreach (var (n, sender) in new[] { (2, 3), (2, 0), (12, 1) }) checkpoints.Add(new(new(n), digest, new(sender)));
+        foreach (var (n, sender) in new[] { (2, 3), (2, 0), (12, 1) })
+            checkpoints.Add(new(new(n), digest, new(sender)));
         checkpoints.Add(new(new(2), Make.Digest("other"), new(2)));
         Assert.Null(checkpoints.FindCertificate(new(2)));
 
         checkpoints.Add(new(new(2), digest, new(2))); // it was repaired
 
-        Assert.Equal([0, 2, 3], checkpoints.FindCertificate(new(2))!.Checkpoints.Select(static one => one.Sender.Index));
+        Assert.Equal(
+            [0, 2, 3],
+            checkpoints.FindCertificate(new(2))!.Checkpoints.Select(static one => one.Sender.Index)
+        );
     }
 }

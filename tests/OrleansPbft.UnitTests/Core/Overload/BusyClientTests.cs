@@ -8,17 +8,20 @@ public sealed class BusyClientTests
         Cluster = new(4),
         Window = 64,
         RetransmitAfter = TimeSpan.FromSeconds(1),
-        RetransmitAfterMax = TimeSpan.FromSeconds(8),
+        MaxRetransmitAfter = TimeSpan.FromSeconds(8),
     };
 
     private readonly List<ClientEffect> _effects = [];
     private readonly ClientSession _session = new(Make.Client(), Options, Make.Session());
     private Instant _now = Make.Noon;
 
-    private IEnumerable<ReplicaSet> Sent => _effects.Where(static e => e.Kind == ClientEffectKind.Send).Select(static e => e.To);
+    private IEnumerable<ReplicaSet> Sent =>
+        _effects.Where(static e => e.Kind == ClientEffectKind.Send).Select(static e => e.To);
 
-    /// <summary>The client sends a refused request again to the primary only, at the time that the primary named. A replica that does not
-    /// know the request can not blame the primary for it.</summary>
+    /// <summary>
+    /// The client sends a refused request again to the primary only, at the time that the primary named. A replica that
+    /// does not know the request can not blame the primary for it.
+    /// </summary>
     [Fact]
     public void A_refused_request_is_sent_again_to_the_busy_primary_only()
     {
@@ -48,7 +51,10 @@ public sealed class BusyClientTests
         Assert.InRange(asked, 3, 12);
     }
 
-    /// <summary>The waits between refusals have a limit. A call without a time limit may be refused for as long as an overload lasts.</summary>
+    /// <summary>
+    /// The waits between refusals have a limit. A call without a time limit may be refused for as long as an overload
+    /// lasts.
+    /// </summary>
     [Fact]
     public void A_request_may_be_refused_for_an_hour()
     {
@@ -59,7 +65,8 @@ public sealed class BusyClientTests
         {
             Tick(TimeSpan.FromSeconds(1));
             silence++;
-            if (!Sent.Any(static to => to.Contains(new(0)))) continue;
+            if (!Sent.Any(static to => to.Contains(new(0))))
+                continue;
             Assert.InRange(silence, 1, 8);
             (asked, silence) = (asked + 1, 0);
             Busy(number, sender: 0);
@@ -85,7 +92,9 @@ public sealed class BusyClientTests
         Assert.Contains(Options.Cluster.All, Sent);
     }
 
-    /// <summary>From then on the client asks all replicas again on schedule. No answer of a busy primary delays that.</summary>
+    /// <summary>
+    /// From then on the client asks all replicas again on schedule. No answer of a busy primary delays that.
+    /// </summary>
     [Fact]
     public void A_busy_primary_does_not_delay_the_next_retry_to_all_replicas()
     {
@@ -106,7 +115,8 @@ public sealed class BusyClientTests
     public void Busy_backups_do_not_change_when_the_client_retries()
     {
         var number = Begin();
-        for (var sender = 1; sender < 4; sender++) Busy(number, sender);
+        for (var sender = 1; sender < 4; sender++)
+            Busy(number, sender);
 
         Tick(TimeSpan.FromMilliseconds(999));
         Assert.Empty(Sent);
@@ -120,12 +130,17 @@ public sealed class BusyClientTests
     public void An_answer_shortens_the_wait_of_earlier_requests()
     {
         Begin();
-        for (var i = 0; i < 4; i++) Tick(TimeSpan.FromSeconds(8));
+        for (var i = 0; i < 4; i++)
+            Tick(TimeSpan.FromSeconds(8));
         var later = Begin();
 
         for (var sender = 1; sender < 3; sender++)
         {
-            _session.OnReply(_now, new(View.Initial, Make.Id(later), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
+            _session.OnReply(
+                _now,
+                new(View.Initial, Make.Id(later), new(2), ReplyStatus.Executed, default, new(sender)),
+                _effects
+            );
         }
 
         Tick(TimeSpan.FromSeconds(1));
@@ -133,7 +148,9 @@ public sealed class BusyClientTests
         Assert.Equal([Options.Cluster.All], Sent);
     }
 
-    /// <summary>What waits goes to all replicas when the primary is lost, once. So do new requests, until it is reached again.</summary>
+    /// <summary>
+    /// What waits goes to all replicas when the primary is lost, once. So do new requests, until it is reached again.
+    /// </summary>
     [Fact]
     public void Requests_go_to_all_replicas_while_the_primary_cannot_be_reached()
     {
@@ -166,7 +183,10 @@ public sealed class BusyClientTests
         Assert.False(_session.IsRefusedBusy(number + 1));
     }
 
-    /// <summary>If answers take long, the first wait is longer too, up to four times. Otherwise every request of a busy cluster would go to all replicas.</summary>
+    /// <summary>
+    /// If answers take long, the first wait is longer too, up to four times. Otherwise every request of a busy cluster
+    /// would go to all replicas.
+    /// </summary>
     [Theory]
     [InlineData(0.1, 0.6)]
     [InlineData(0.9, 2.2)]
@@ -179,7 +199,11 @@ public sealed class BusyClientTests
             _now = _now.Plus(TimeSpan.FromSeconds(answer));
             for (var sender = 1; sender < 3; sender++)
             {
-                _session.OnReply(_now, new(View.Initial, Make.Id(number), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
+                _session.OnReply(
+                    _now,
+                    new(View.Initial, Make.Id(number), new(2), ReplyStatus.Executed, default, new(sender)),
+                    _effects
+                );
             }
 
             Assert.Equal(0, _session.InFlight);
@@ -200,10 +224,19 @@ public sealed class BusyClientTests
         return number;
     }
 
-    private void Busy(long number, int sender) => _session.OnReply(
-        _now,
-        new(View.Initial, Make.Id(number), SequenceNumber.Zero, ReplyStatus.Busy, RetryHint.Encode(TimeSpan.FromMilliseconds(50)), new(sender)),
-        _effects);
+    private void Busy(long number, int sender) =>
+        _session.OnReply(
+            _now,
+            new(
+                View.Initial,
+                Make.Id(number),
+                SequenceNumber.Zero,
+                ReplyStatus.Busy,
+                RetryHint.Encode(TimeSpan.FromMilliseconds(50)),
+                new(sender)
+            ),
+            _effects
+        );
 
     private void Tick(TimeSpan after)
     {

@@ -1,23 +1,40 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A client in debt (deficit round robin) may wait long for its turn. The correct primary must not be replaced for that.</summary>
+/// <summary>
+/// A client in debt (deficit round robin) may wait long for its turn. The correct primary must not be replaced for
+/// that.
+/// </summary>
 public sealed class DebtTests
 {
     private const int Others = 900; // honest; each has one request at a time
 
     /// <param name="bytes">The size of the first of one client's two requests.</param>
     /// <param name="ofOthers">The size of the other clients' requests.</param>
-    /// <param name="batchMax">The most requests in a batch; 512 is the default.</param>
+    /// <param name="maxBatchSize">The most requests in a batch; 512 is the default.</param>
     [Theory]
     [Trait("Category", "Nightly")]
     [InlineData(100, 100, 64)] // control
-    [InlineData(256 << 10, 100, 64)] // RequestBytesMax
+    [InlineData(256 << 10, 100, 64)] // MaxRequestBytes
     [InlineData(100, 16 << 10, 512)] // control; all options that matter have their defaults
     [InlineData(256 << 10, 16 << 10, 512)]
-    public void A_large_request_before_a_small_one_does_not_get_the_primary_suspected(int bytes, int ofOthers, int batchMax)
+    public void A_large_request_before_a_small_one_does_not_get_the_primary_suspected(
+        int bytes,
+        int ofOthers,
+        int maxBatchSize
+    )
     {
         var step = TimeSpan.FromMilliseconds(10);
-        var cluster = new ClusterUnderTest(configure: o => o with { CheckpointInterval = 128, LogWindow = 256, BatchMax = batchMax }) { Latency = step };
+        var cluster = new ClusterUnderTest(configure: o =>
+            o with
+            {
+                CheckpointInterval = 128,
+                LogWindow = 256,
+                MaxBatchSize = maxBatchSize,
+            }
+        )
+        {
+            Latency = step,
+        };
         cluster.WarmUp(1, step);
         var others = new HonestClients(cluster, first: 2, Others) { Makes = id => Of(id, ofOthers) };
         cluster.Forget();
@@ -27,11 +44,16 @@ public sealed class DebtTests
 
         foreach (var request in new[] { Of(Make.Id(1), bytes), Of(Make.Id(2), bytes: 100) })
         {
-            for (var to = 0; to < 4; to++) cluster.Submit(request, to);
+            for (var to = 0; to < 4; to++)
+                cluster.Submit(request, to);
         }
 
         var began = cluster.Now;
-        var isSuspected = cluster.Pass(TimeSpan.FromSeconds(3), () => others.AskAgain() || cluster[1].Replica.View != View.Initial, step);
+        var isSuspected = cluster.Pass(
+            TimeSpan.FromSeconds(3),
+            () => others.AskAgain() || cluster[1].Replica.View != View.Initial,
+            step
+        );
         Assert.False(isSuspected, $"after {cluster.Now.Since(began)}: {cluster}");
 
         static Request Of(RequestId id, int bytes) => new(id, [new byte[1]], new byte[bytes]);

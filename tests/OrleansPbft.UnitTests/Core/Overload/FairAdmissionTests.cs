@@ -3,7 +3,10 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>Which client gets room at a replica, and which is told Busy (ADR 0015).</summary>
 public sealed class FairAdmissionTests
 {
-    /// <summary>A client gets at most as many places as are still free. So one that floods gets half of the room, however many sessions it uses.</summary>
+    /// <summary>
+    /// A client gets at most as many places as are still free. So one that floods gets half of the room, however many
+    /// sessions it uses.
+    /// </summary>
     [Fact]
     public void One_flooding_client_gets_half_of_the_room()
     {
@@ -18,7 +21,8 @@ public sealed class FairAdmissionTests
     public void A_new_client_finds_room_while_many_others_flood()
     {
         var backup = Backup(places: 64);
-        for (var client = 1; client <= 5; client++) Flood(backup, client, sessions: 100);
+        for (var client = 1; client <= 5; client++)
+            Flood(backup, client, sessions: 100);
 
         for (var client = 6; client <= 7; client++)
         {
@@ -35,9 +39,16 @@ public sealed class FairAdmissionTests
         var waiting = Enumerable.Range(0, 5).Select(static _ => new Queue<Request>()).ToArray();
         for (var round = 0; round < 100; round++)
         {
-            // One client comes first. Then each of five offers more than there is room for, and the primary orders one request of each.
-            for (var i = 0; i < (round == 0 ? 1 : 5); i++) Offer((round + i) % 5, round);
-            backup.Execute(Make.PrePrepare(round + 1, [.. waiting.Where(static queue => queue.Count > 0).Select(static queue => queue.Dequeue())]));
+            // One client comes first. Then each of five offers more than there is room for, and the primary orders one
+            // request of each.
+            for (var i = 0; i < (round == 0 ? 1 : 5); i++)
+                Offer((round + i) % 5, round);
+            backup.Execute(
+                Make.PrePrepare(
+                    round + 1,
+                    [.. waiting.Where(static queue => queue.Count > 0).Select(static queue => queue.Dequeue())]
+                )
+            );
         }
 
         var shares = waiting.Select(static queue => queue.Count).Order().ToArray();
@@ -49,7 +60,8 @@ public sealed class FairAdmissionTests
             {
                 var request = Make.Request(1 + (100 * round) + i, session: 1000 + (i % 50), 1 + client);
                 backup.Step(request);
-                if (!backup.Replies.Any()) waiting[client].Enqueue(request);
+                if (!backup.Replies.Any())
+                    waiting[client].Enqueue(request);
             }
         }
     }
@@ -70,8 +82,15 @@ public sealed class FairAdmissionTests
     [Fact]
     public void A_client_with_large_requests_leaves_bytes_for_others()
     {
-        var backup = new ReplicaUnderTest(configure: o => o with { RequestBytesMax = 1024, PendingBytesMax = 20 * 1024 });
-        for (var i = 1; i <= 100; i++) backup.Step(new Request(Make.Id(i, session: i), [new byte[1]], new byte[1024]));
+        var backup = new ReplicaUnderTest(configure: o =>
+            o with
+            {
+                MaxRequestBytes = 1024,
+                MaxPendingBytes = 20 * 1024,
+            }
+        );
+        for (var i = 1; i <= 100; i++)
+            backup.Step(new Request(Make.Id(i, session: i), [new byte[1]], new byte[1024]));
         Assert.Equal(10, backup.Replica.Pending);
 
         backup.Step(new Request(Make.Id(1, session: 1, client: 2), [new byte[1]], new byte[1024]));
@@ -93,29 +112,46 @@ public sealed class FairAdmissionTests
         }
     }
 
-    /// <summary>A client that begins one session after another gets a quarter of the table. After that only its own new sessions wait.</summary>
+    /// <summary>
+    /// A client that begins one session after another gets a quarter of the table. After that only its own new sessions
+    /// wait.
+    /// </summary>
     [Fact]
     public void A_client_that_keeps_beginning_sessions_does_not_end_the_sessions_of_others()
     {
-        var backup = new ReplicaUnderTest(configure: static o => o with { SessionsMax = 8 });
+        var backup = new ReplicaUnderTest(configure: static o => o with { MaxSessions = 8 });
         backup.Execute(Make.PrePrepare(1, Make.Request(1, client: 1), Make.Request(1, client: 2)));
 
-        backup.Execute(Make.PrePrepare(2, [.. Enumerable.Range(1, 100).Select(static session => Make.Request(1, session, client: 9))]));
+        backup.Execute(
+            Make.PrePrepare(
+                2,
+                [.. Enumerable.Range(1, 100).Select(static session => Make.Request(1, session, client: 9))]
+            )
+        );
         Assert.Equal(98, backup.Replies.Count(static reply => reply.Status == ReplyStatus.Busy));
 
-        backup.Execute(Make.PrePrepare(3, Make.Request(2, client: 1), Make.Request(2, client: 2), Make.Request(1, client: 3), Make.Request(2, session: 2, client: 9)));
+        backup.Execute(
+            Make.PrePrepare(
+                3,
+                Make.Request(2, client: 1),
+                Make.Request(2, client: 2),
+                Make.Request(1, client: 3),
+                Make.Request(2, session: 2, client: 9)
+            )
+        );
         Assert.Equal(Enumerable.Repeat(ReplyStatus.Executed, 4), backup.Replies.Select(static reply => reply.Status));
         Assert.Equal(5, backup.State.Sessions);
     }
 
     private static ReplicaUnderTest Backup(int places) =>
-        new(configure: o => o with { PendingMax = places, CheckpointInterval = 64, LogWindow = 256 });
+        new(configure: o => o with { MaxPendingRequests = places, CheckpointInterval = 64, LogWindow = 256 });
 
     /// <summary>Sends very many requests, and returns how many find room.</summary>
     private static int Flood(ReplicaUnderTest backup, int client, int sessions)
     {
         var before = backup.Replica.Pending;
-        for (var i = 0; i < 2000; i++) backup.Step(Make.Request(1 + (i / sessions), session: 1 + (i % sessions), client));
+        for (var i = 0; i < 2000; i++)
+            backup.Step(Make.Request(1 + (i / sessions), session: 1 + (i % sessions), client));
         return backup.Replica.Pending - before;
     }
 }

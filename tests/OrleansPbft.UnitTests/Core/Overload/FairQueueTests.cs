@@ -9,8 +9,10 @@ public sealed class FairQueueTests
     [Fact]
     public void Clients_take_turns_however_many_requests_they_have()
     {
-        for (var i = 1; i <= 1000; i++) Add(client: 1, session: i % 7, number: i);
-        for (var i = 1; i <= 3; i++) Add(client: 2, session: 100, number: i);
+        for (var i = 1; i <= 1000; i++)
+            Add(client: 1, session: i % 7, number: i);
+        for (var i = 1; i <= 3; i++)
+            Add(client: 2, session: 100, number: i);
 
         Assert.Equal([1, 2, 1, 2, 1, 2, 1, 1], Take(8).Select(static r => (int)r.Id.Client.Value));
     }
@@ -19,34 +21,54 @@ public sealed class FairQueueTests
     [Fact]
     public void Sessions_of_a_client_take_turns()
     {
-        for (var i = 1; i <= 3; i++) Add(client: 1, session: 10, number: i);
-        for (var i = 1; i <= 2; i++) Add(client: 1, session: 11, number: i);
+        for (var i = 1; i <= 3; i++)
+            Add(client: 1, session: 10, number: i);
+        for (var i = 1; i <= 2; i++)
+            Add(client: 1, session: 11, number: i);
 
-        Assert.Equal([(10L, 1L), (11, 1), (10, 2), (11, 2), (10, 3)], Take(5).Select(static r => (r.Id.Session.Value & int.MaxValue, r.Id.Number)));
+        Assert.Equal(
+            [(10L, 1L), (11, 1), (10, 2), (11, 2), (10, 3)],
+            Take(5).Select(static r => (r.Id.Session.Value & int.MaxValue, r.Id.Number))
+        );
         Assert.Null(_queue.Peek());
     }
 
-    /// <summary>A client whose requests are sixteen times as large gets one turn in sixteen, so that bytes are shared evenly.</summary>
+    /// <summary>
+    /// A client whose requests are sixteen times as large gets one turn in sixteen, so that bytes are shared evenly.
+    /// </summary>
     [Fact]
     public void A_large_request_costs_several_turns()
     {
         const int Large = 16 * RequestQueue.TurnBytes;
-        for (var i = 1; i <= 10; i++) Add(client: 1, session: 1, number: i, Large - BatchEncoding.RequestHeaderBytes);
-        for (var i = 1; i <= 1000; i++) Add(client: 2, session: 2, number: i, RequestQueue.TurnBytes - BatchEncoding.RequestHeaderBytes);
+        for (var i = 1; i <= 10; i++)
+            Add(client: 1, session: 1, number: i, Large - BatchEncoding.RequestHeaderBytes);
+        for (var i = 1; i <= 1000; i++)
+            Add(client: 2, session: 2, number: i, RequestQueue.TurnBytes - BatchEncoding.RequestHeaderBytes);
 
         var taken = Take(170);
 
-        var bytes = taken.GroupBy(static r => (int)r.Id.Client.Value, static r => BatchEncoding.RequestHeaderBytes + r.Envelope.Length)
+        var bytes = taken
+            .GroupBy(
+                static r => (int)r.Id.Client.Value,
+                static r => BatchEncoding.RequestHeaderBytes + r.Envelope.Length
+            )
             .ToDictionary(static g => g.Key, static g => g.Sum());
         Assert.InRange(bytes[1] / (double)bytes[2], 0.9, 1.1);
     }
 
-    /// <summary>An operation takes time however short it is. So a request that a thousand calls share is not one turn.</summary>
+    /// <summary>
+    /// An operation takes time however short it is. So a request that a thousand calls share is not one turn.
+    /// </summary>
     [Fact]
     public void A_request_with_many_operations_costs_several_turns()
     {
-        for (var i = 1; i <= 2; i++) _queue.Add(new(Make.Id(i), [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(new byte[1], 1024)], new byte[100]), Make.Noon);
-        for (var i = 1; i <= 100; i++) Add(client: 2, session: 2, number: i);
+        for (var i = 1; i <= 2; i++)
+            _queue.Add(
+                new(Make.Id(i), [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(new byte[1], 1024)], new byte[100]),
+                Make.Noon
+            );
+        for (var i = 1; i <= 100; i++)
+            Add(client: 2, session: 2, number: i);
 
         Assert.InRange(Take(102).FindLastIndex(static request => request.Operations.Length > 1), 30, 34);
     }
@@ -55,8 +77,10 @@ public sealed class FairQueueTests
     [Fact]
     public void Small_requests_cost_a_turn_each()
     {
-        for (var i = 1; i <= 10; i++) Add(client: 1, session: 1, number: i, bytes: RequestQueue.TurnBytes - BatchEncoding.RequestHeaderBytes);
-        for (var i = 1; i <= 10; i++) Add(client: 2, session: 2, number: i, bytes: 1);
+        for (var i = 1; i <= 10; i++)
+            Add(client: 1, session: 1, number: i, bytes: RequestQueue.TurnBytes - BatchEncoding.RequestHeaderBytes);
+        for (var i = 1; i <= 10; i++)
+            Add(client: 2, session: 2, number: i, bytes: 1);
 
         Assert.Equal([1, 2, 1, 2, 1, 2], Take(6).Select(static r => (int)r.Id.Client.Value));
     }
@@ -66,20 +90,24 @@ public sealed class FairQueueTests
     public void A_client_that_sends_large_requests_one_at_a_time_pays_for_them_too()
     {
         const int Large = 8 * RequestQueue.TurnBytes;
-        for (var i = 1; i <= 100; i++) Add(client: 2, session: 2, number: i);
+        for (var i = 1; i <= 100; i++)
+            Add(client: 2, session: 2, number: i);
         var taken = new List<int>();
         Add(client: 1, session: 1, number: 1, Large);
         for (var i = 2; taken.Count < 40; i++)
         {
             var request = _queue.Take();
             taken.Add((int)request.Id.Client.Value);
-            if (request.Id.Client == Make.Client(1)) Add(client: 1, session: 1, number: i, Large);
+            if (request.Id.Client == Make.Client(1))
+                Add(client: 1, session: 1, number: i, Large);
         }
 
         Assert.InRange(taken.Count(static client => client == 1), 4, 6);
     }
 
-    /// <summary>Debts are owed to clients that wait. If nobody waits, there are no debts, and nothing is kept.</summary>
+    /// <summary>
+    /// Debts are owed to clients that wait. If nobody waits, there are no debts, and nothing is kept.
+    /// </summary>
     [Fact]
     public void Debts_end_when_the_queue_is_empty()
     {
@@ -96,8 +124,10 @@ public sealed class FairQueueTests
         Assert.Equal([1, 2], Take(2).Select(static r => (int)r.Id.Client.Value));
     }
 
-    /// <summary>ADR 0017: the others ask for one request at a time. A client that asks for much gets one too, plus 8 divided by their
-    /// number, because a batch by itself costs as much as 8 requests.</summary>
+    /// <summary>
+    /// ADR 0017: the others ask for one request at a time. A client that asks for much gets one too, plus 8 divided by
+    /// their number, because a batch by itself costs as much as 8 requests.
+    /// </summary>
     [Theory]
     [InlineData(0, 100)]
     [InlineData(1, 9)]
@@ -107,8 +137,10 @@ public sealed class FairQueueTests
     [InlineData(50, 1)]
     public void A_client_with_many_requests_gets_only_its_share(int others, int share)
     {
-        for (var client = 1; client <= others; client++) Add(client, session: client, number: 1);
-        for (var i = 1; i <= 100; i++) Add(client: 99, session: i % 7, number: i);
+        for (var client = 1; client <= others; client++)
+            Add(client, session: client, number: 1);
+        for (var i = 1; i <= 100; i++)
+            Add(client: 99, session: i % 7, number: i);
 
         ComputeShares();
 
@@ -126,42 +158,53 @@ public sealed class FairQueueTests
     {
         for (var client = 1; client <= 20; client++)
         {
-            for (var i = 1; i <= 30 + client; i++) Add(client, session: client, number: i);
+            for (var i = 1; i <= 30 + client; i++)
+                Add(client, session: client, number: i);
         }
 
         ComputeShares();
 
-        // Each gets 31. Above that, clients may let eight turns pass. Turns 32, 33 and 34 are let pass by 1, 2 and 3 clients. Turn 35 would be by 4, which is too many.
+        // Each gets 31. Above that, clients may let eight turns pass. Turns 32, 33 and 34 are let pass by 1, 2 and 3
+        // clients. Turn 35 would be by 4, which is too many.
         Assert.Equal(34, _queue.Share);
         Assert.Equal(31 + 32 + 33 + (17 * 34), TakeAll().Count);
     }
 
-    /// <summary>ADR 0017: requests in flight count, and a client that was just answered still counts for a while.</summary>
+    /// <summary>
+    /// ADR 0017: requests in flight count, and a client that was just answered still counts for a while.
+    /// </summary>
     [Fact]
     public void Shares_include_requests_in_flight_and_clients_that_were_just_answered()
     {
-        for (var i = 1; i <= 100; i++) Add(client: 99, session: 9, number: i);
-        for (var client = 1; client <= 20; client++) Add(client, session: client, number: 1);
+        for (var i = 1; i <= 100; i++)
+            Add(client: 99, session: 9, number: i);
+        for (var client = 1; client <= 20; client++)
+            Add(client, session: client, number: 1);
         ComputeShares();
         Assert.Equal(21, TakeAll().Count);
 
         ComputeShares(); // all have one in flight, and only one has more to ask
         Assert.Equal((0, Instant.Never), (_queue.Ready, _queue.ReadySince));
 
-        for (var client = 1; client <= 20; client++) _queue.Finish(Make.Id(1, session: client, client), until: At(10));
+        for (var client = 1; client <= 20; client++)
+            _queue.Finish(Make.Id(1, session: client, client), until: At(10));
         _queue.Finish(Make.Id(1, session: 9, client: 99), until: At(10));
         ComputeShares(at: 10);
-        Assert.Equal((1, Instant.Never), (_queue.Ready, _queue.ReadySince)); // it has more than its share, so it goes along with others
+        // It has more than its share, so it goes along with others.
+        Assert.Equal((1, Instant.Never), (_queue.Ready, _queue.ReadySince));
 
         ComputeShares(at: 11);
         Assert.Equal(99, _queue.Ready); // nobody else is here any more
     }
 
-    /// <summary>ADR 0017: a request that was held back counts as waiting only since it came within its client's share.</summary>
+    /// <summary>
+    /// ADR 0017: a request that was held back counts as waiting only since it came within its client's share.
+    /// </summary>
     [Fact]
     public void A_held_back_request_counts_as_waiting_only_once_it_is_within_the_share()
     {
-        for (var client = 1; client <= 20; client++) Add(client, session: client, number: 1);
+        for (var client = 1; client <= 20; client++)
+            Add(client, session: client, number: 1);
         ComputeShares();
         Assert.Equal((20, At(0)), (_queue.Ready, _queue.ReadySince));
         TakeAll();
@@ -179,25 +222,32 @@ public sealed class FairQueueTests
     [Fact]
     public void No_request_is_held_back_if_shares_do_not_apply()
     {
-        for (var client = 1; client <= 20; client++) Add(client, session: client, number: 1);
-        for (var i = 1; i <= 100; i++) Add(client: 99, session: 9, number: i);
+        for (var client = 1; client <= 20; client++)
+            Add(client, session: client, number: 1);
+        for (var i = 1; i <= 100; i++)
+            Add(client: 99, session: 9, number: i);
 
         _queue.ComputeShares(Make.Noon, areShared: false);
 
         Assert.Equal((120, 120), (_queue.Ready, TakeAll().Count));
     }
 
-    /// <summary>A client pays a debt by letting turns pass. It pays nothing while it is held back because its share is in flight.</summary>
+    /// <summary>
+    /// A client pays a debt by letting turns pass. It pays nothing while it is held back because its share is in
+    /// flight.
+    /// </summary>
     [Fact]
     public void A_client_pays_no_debt_while_it_is_held_back()
     {
         Add(client: 1, session: 1, number: 1, bytes: 20 * RequestQueue.TurnBytes);
         Add(client: 1, session: 1, number: 2);
-        for (var client = 2; client <= 11; client++) Add(client, session: client, number: 1);
+        for (var client = 2; client <= 11; client++)
+            Add(client, session: client, number: 1);
         ComputeShares();
         Assert.Equal(11, TakeAll().Count);
         ComputeShares();
-        for (var i = 0; i < 100; i++) Assert.Null(_queue.Peek());
+        for (var i = 0; i < 100; i++)
+            Assert.Null(_queue.Peek());
 
         _queue.Finish(Make.Id(1, session: 1, client: 1), until: Make.Noon);
         ComputeShares();
@@ -218,7 +268,8 @@ public sealed class FairQueueTests
     private List<int> TakeAll()
     {
         List<int> clients = [];
-        while (_queue.Peek() is not null) clients.Add((int)_queue.Take().Id.Client.Value);
+        while (_queue.Peek() is not null)
+            clients.Add((int)_queue.Take().Id.Client.Value);
         return clients;
     }
 

@@ -1,18 +1,27 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>One client asks for much at a time, beside others that ask for one thing. Its requests wait long, and that is not the primary's
-/// fault (ADR 0015, ADR 0017).</summary>
+/// <summary>
+/// One client asks for much at a time, beside others that ask for one thing. Its requests wait long, and that is not
+/// the primary's fault (ADR 0015, ADR 0017).
+/// </summary>
 public sealed class GreedyClientTests
 {
     private const int Others = 10;
 
-    /// <summary>A correct primary waits for more requests after each batch. A backup that sees the long queue must not take that for idleness.</summary>
+    /// <summary>
+    /// A correct primary waits for more requests after each batch. A backup that sees the long queue must not take that
+    /// for idleness.
+    /// </summary>
     [Fact]
     public void A_client_with_many_requests_does_not_get_the_primary_suspected()
     {
         var step = TimeSpan.FromMilliseconds(1);
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = step };
-        for (var client = 1; client <= 1 + Others; client++) cluster.Submit(Make.Ping(client), to: 0);
+        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 })
+        {
+            Latency = step,
+        };
+        for (var client = 1; client <= 1 + Others; client++)
+            cluster.Submit(Make.Ping(client), to: 0);
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].State.Sessions == 1 + Others, step));
         var others = new HonestClients(cluster, first: 2, Others);
         cluster.Forget();
@@ -21,10 +30,18 @@ public sealed class GreedyClientTests
 
         for (var number = 1; number <= 1300; number++)
         {
-            for (var to = 0; to < 4; to++) cluster.Submit(Make.Request(number), to);
+            for (var to = 0; to < 4; to++)
+                cluster.Submit(Make.Request(number), to);
         }
 
-        Assert.False(cluster.Pass(TimeSpan.FromSeconds(2.5), () => others.AskAgain() || cluster[1].Replica.View != View.Initial, step), cluster.ToString());
+        Assert.False(
+            cluster.Pass(
+                TimeSpan.FromSeconds(2.5),
+                () => others.AskAgain() || cluster[1].Replica.View != View.Initial,
+                step
+            ),
+            cluster.ToString()
+        );
         Assert.NotEqual(0, cluster[1].Replica.Pending); // otherwise nothing waited for long
     }
 }

@@ -1,38 +1,59 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A faulty primary censors a client that sends a large request. The backups have room left, in places and in bytes. But a faulty
-/// client that has its share of the places gets the victim's only request evicted.</summary>
+/// <summary>
+/// A faulty primary censors a client that sends a large request. The backups have room left, in places and in bytes.
+/// But a faulty client that has its share of the places gets the victim's only request evicted.
+/// </summary>
 public sealed class LargeRequestEvictedTests
 {
     private const int Victim = 1;
     private const int Small = 180; // bytes: no signed request is much smaller
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>ADR 0015: to admit the first request of a client, a replica evicts the last request of the client that has most.</summary>
-    /// <param name="friends">Faulty clients, which share the places evenly: 315 each if there are 12, and 1,365 each if there are 2.</param>
-    /// <param name="bytes">The size of the victim's request. It is larger than all that waits of each friend together.</param>
-    /// <param name="isEvicted">True if the first friend, which has requests waiting, sends another request once the victim's request is there. False is the control.</param>
+    /// <summary>
+    /// ADR 0015: to admit the first request of a client, a replica evicts the last request of the client that has most.
+    /// </summary>
+    /// <param name="friends">
+    /// Faulty clients, which share the places evenly: 315 each if there are 12, and 1,365 each if there are 2.
+    /// </param>
+    /// <param name="bytes">
+    /// The size of the victim's request. It is larger than all that waits of each friend together.
+    /// </param>
+    /// <param name="isEvicted">
+    /// True if the first friend, which has requests waiting, sends another request once the victim's request is there.
+    /// False is the control.
+    /// </param>
     [Theory]
     [InlineData(12, 64 << 10, false)]
     [InlineData(12, 1 << 10, true)] // control: others have more
     [InlineData(12, 64 << 10, true)]
-    [InlineData(2, 256 << 10, true)] // RequestBytesMax
-    public void A_censored_request_executes_under_the_next_primary_even_if_it_is_large(int friends, int bytes, bool isEvicted)
+    [InlineData(2, 256 << 10, true)] // MaxRequestBytes
+    public void A_censored_request_executes_under_the_next_primary_even_if_it_is_large(
+        int friends,
+        int bytes,
+        bool isEvicted
+    )
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = Step };
-        Assert.Equal((4096, 64 << 20), (cluster[1].Options.PendingMax, cluster[1].Options.PendingBytesMax)); // defaults
+        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 })
+        {
+            Latency = Step,
+        };
+        // Defaults.
+        Assert.Equal((4096, 64 << 20), (cluster[1].Options.MaxPendingRequests, cluster[1].Options.MaxPendingBytes));
         cluster.WarmUp(Victim, Step);
 
         // 1. From now on the primary hears neither the victim nor what backups forward.
         var wanted = new Request(Make.Id(1, client: Victim), [new byte[1]], new byte[bytes]);
-        cluster.Loses = (from, to, input) => to == 0 && input.Kind == InputKind.Request && (from > 0 || input.Request.Id == wanted.Id);
+        cluster.Loses = (from, to, input) =>
+            to == 0 && input.Kind == InputKind.Request && (from > 0 || input.Request.Id == wanted.Id);
 
         // 2. The client asks all replicas: after 1 s, 3 s and 7 s, as ClientSession does.
         var began = cluster.Now;
         var (wait, next, made) = (1.0, 1.0, 0L);
         while (!IsOver() && next < 8)
         {
-            if (cluster.Pass(TimeSpan.FromSeconds(next - 0.2) - cluster.Now.Since(began), IsOver, Step)) break;
+            if (cluster.Pass(TimeSpan.FromSeconds(next - 0.2) - cluster.Now.Since(began), IsOver, Step))
+                break;
 
             // 3. Just before that, the friends take their share of the backups' places.
             var ofFirst = new List<Request>();
@@ -40,14 +61,17 @@ public sealed class LargeRequestEvictedTests
             {
                 ofFirst.Add(Sized(Make.Id(1, 1_000_000 + ++made, 10)));
                 cluster.SubmitToBackups(ofFirst[^1]);
-                if (i % 256 == 255) Pass(0.005);
+                if (i % 256 == 255)
+                    Pass(0.005);
             }
 
             Pass(0.01);
             for (var i = 0; i < (friends == 2 ? 1365 : 320); i++)
             {
-                for (var friend = 1; friend < friends; friend++) cluster.SubmitToBackups(Sized(Make.Id(1, 1_000_000 + ++made, 10 + friend)));
-                if (i % 32 == 31) Pass(0.005);
+                for (var friend = 1; friend < friends; friend++)
+                    cluster.SubmitToBackups(Sized(Make.Id(1, 1_000_000 + ++made, 10 + friend)));
+                if (i % 32 == 31)
+                    Pass(0.005);
             }
 
             Pass(next - cluster.Now.Since(began).TotalSeconds);
@@ -56,9 +80,11 @@ public sealed class LargeRequestEvictedTests
             Pass(0.02);
 
             // 4. The first friend sends another request. Then the primary has that friend's requests executed, in time.
-            if (isEvicted) cluster.SubmitToBackups(Sized(Make.Id(1, 1_000_000 + ++made, 10)));
+            if (isEvicted)
+                cluster.SubmitToBackups(Sized(Make.Id(1, 1_000_000 + ++made, 10)));
             Pass(0.02);
-            foreach (var request in ofFirst) cluster.Submit(request, to: 0);
+            foreach (var request in ofFirst)
+                cluster.Submit(request, to: 0);
             Pass(0.1);
 
             wait = Math.Min(8, 2 * wait);

@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>One client cannot have a correct primary replaced by sending more bytes than the links between the replicas carry (ADR 0038).</summary>
+/// <summary>
+/// One client cannot have a correct primary replaced by sending more bytes than the links between the replicas carry
+/// (ADR 0038).
+/// </summary>
 public sealed class LargeRequestsTests
 {
     private const int Seconds = 10;
@@ -22,8 +25,13 @@ public sealed class LargeRequestsTests
 
     [Theory]
     [MemberData(nameof(Attacks))]
-    public void On_links_of_10_megabits_nobody_is_suspected_and_little_is_sent_twice(int replicas, Target target, int latency) =>
-        Assert.InRange(Flood(replicas, target, latency, megabits: 10), target == Target.Backups ? 2 : 4.5, 10); // their rounds hold one such request
+    public void On_links_of_10_megabits_nobody_is_suspected_and_little_is_sent_twice(
+        int replicas,
+        Target target,
+        int latency
+    ) =>
+        // Their rounds hold one such request.
+        Assert.InRange(Flood(replicas, target, latency, megabits: 10), target == Target.Backups ? 2 : 4.5, 10);
 
     /// <summary>The client sends bursts of any size to any replicas at any time.</summary>
     /// <remarks>Sometimes a backup is down or hides its votes from another, or the links are wide at first.</remarks>
@@ -31,29 +39,44 @@ public sealed class LargeRequestsTests
     [Trait("Category", "Long")]
     public void On_links_of_20_megabits_no_burst_has_anybody_suspected()
     {
-        byte[][] envelopes = [.. ((int[])[100, 4000, 30_000, 60_000, 130_000, 200_000, 261_000, 261_000]).Select(static bytes => new byte[bytes])];
+        byte[][] envelopes =
+        [
+            .. ((int[])[100, 4000, 30_000, 60_000, 130_000, 200_000, 261_000, 261_000]).Select(static bytes =>
+                new byte[bytes]
+            ),
+        ];
         Assert.DoesNotContain(Enumerable.Range(0, 60), IsSuspectedWith);
 
         bool IsSuspectedWith(int seed)
         {
             var random = new Random(seed);
             var replicas = Pick(4, 4, 4, 7);
-            var cluster = new ClusterUnderTest(replicas, static o => Usual(o) with { SessionWindow = 1024 }) { Latency = Step };
-            var (delay, far) = (Step * Pick(0, 4, 9, 19), Pick(-1, -1, 0, 1)); // all replicas are far apart, or one is far from the others
-            cluster.Delay = (from, to) => from >= 0 && from != to && (far < 0 || from == far || to == far) ? delay : default;
+            var cluster = new ClusterUnderTest(replicas, static o => Usual(o) with { SessionWindow = 1024 })
+            {
+                Latency = Step,
+            };
+            // All replicas are far apart, or one is far from the others.
+            var (delay, far) = (Step * Pick(0, 4, 9, 19), Pick(-1, -1, 0, 1));
+            cluster.Delay = (from, to) =>
+                from >= 0 && from != to && (far < 0 || from == far || to == far) ? delay : default;
             cluster.WarmUp(1, Step);
             var (megabits, narrowsAt) = (Pick(20, 20, 20, 20, 40, 60), Pick(0, 0, 20));
             var fault = random.Next(3);
-            if (fault == 1) cluster.Cut.Add(replicas - 1);
-            if (fault == 2) cluster.Loses = (from, to, _) => from == replicas - 1 && to == 1;
+            if (fault == 1)
+                cluster.Cut.Add(replicas - 1);
+            if (fault == 2)
+                cluster.Loses = (from, to, _) => from == replicas - 1 && to == 1;
 
             for (int burst = 0, sent = 0; burst < 40; burst++)
             {
-                if (burst == narrowsAt) cluster.Holds = Narrow(cluster, megabits);
+                if (burst == narrowsAt)
+                    cluster.Holds = Narrow(cluster, megabits);
                 var (envelope, target) = (Pick(envelopes), Pick(Enum.GetValues<Target>()));
-                for (var left = Pick(1, 1, 2, 4, 8, 16); left > 0; left--) Send(cluster, new(Make.Id(++sent), [new byte[1]], envelope), target);
+                for (var left = Pick(1, 1, 2, 4, 8, 16); left > 0; left--)
+                    Send(cluster, new(Make.Id(++sent), [new byte[1]], envelope), target);
                 cluster.Pass(Step * random.Next(1, Pick(20, 200)), step: Step);
-                if (IsAnybodySuspected(cluster)) return true;
+                if (IsAnybodySuspected(cluster))
+                    return true;
                 cluster.ForgetAll();
             }
 
@@ -63,21 +86,37 @@ public sealed class LargeRequestsTests
         }
     }
 
-    /// <summary>A batch takes 300 ms whatever it holds. Four full ones in that time would be 107 Mbit/s, and one request 7.</summary>
+    /// <summary>
+    /// A batch takes 300 ms whatever it holds. Four full ones in that time would be 107 Mbit/s, and one request 7.
+    /// </summary>
     [Fact]
-    public void Distance_alone_does_not_lower_the_limit() => Assert.InRange(Flood(replicas: 4, Target.Primary, latency: 100, megabits: 1000, withOthers: false), 70, 107);
+    public void Distance_alone_does_not_lower_the_limit() =>
+        Assert.InRange(Flood(replicas: 4, Target.Primary, latency: 100, megabits: 1000, withOthers: false), 70, 107);
 
-    /// <summary>The client raises the limit, and then sends large requests: after short ones that take much of a batch, or after the links were wider.</summary>
+    /// <summary>
+    /// The client raises the limit, and then sends large requests: after short ones that take much of a batch, or after
+    /// the links were wider.
+    /// </summary>
     [Theory]
     [InlineData(1024, 5000, 10, 10, 5)]
     [InlineData(1, 250_000, 1000, 20, 5)]
     [InlineData(1, 250_000, 1000, 20, 100)]
-    public void A_client_gains_nothing_by_raising_the_limit_first(int operations, int bytes, int megabitsBefore, int megabits, int latency)
+    public void A_client_gains_nothing_by_raising_the_limit_first(
+        int operations,
+        int bytes,
+        int megabitsBefore,
+        int megabits,
+        int latency
+    )
     {
         var cluster = new ClusterUnderTest(configure: Usual) { Latency = TimeSpan.FromMilliseconds(latency) };
         cluster.WarmUp(1, Step);
         cluster.Holds = Narrow(cluster, megabitsBefore);
-        for (var i = 1; i <= 60; i++) cluster.Submit(new(Make.Id(i), [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(new byte[1], operations)], new byte[bytes]), to: 0);
+        for (var i = 1; i <= 60; i++)
+            cluster.Submit(
+                new(Make.Id(i), [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(new byte[1], operations)], new byte[bytes]),
+                to: 0
+            );
         cluster.Pass(TimeSpan.FromSeconds(4), step: Step);
 
         cluster.Holds = Narrow(cluster, megabits);
@@ -87,7 +126,8 @@ public sealed class LargeRequestsTests
             cluster.Pass(6 * Step, step: Step);
         }
 
-        for (var i = 65; i <= 80; i++) cluster.Submit(new(Make.Id(i), [new byte[1]], new byte[261_000]), to: 0);
+        for (var i = 65; i <= 80; i++)
+            cluster.Submit(new(Make.Id(i), [new byte[1]], new byte[261_000]), to: 0);
         cluster.SubmitToBackups(Make.Request(81));
         cluster.Pass(TimeSpan.FromSeconds(Seconds), step: Step);
 
@@ -95,18 +135,24 @@ public sealed class LargeRequestsTests
         Assert.Empty(cluster.Events(1, ProtocolEventKind.Suspected));
     }
 
-    /// <summary>Four full batches are on links that have just narrowed. The first one has arrived, but slow disks keep it from being executed at once.</summary>
+    /// <summary>
+    /// Four full batches are on links that have just narrowed. The first one has arrived, but slow disks keep it from
+    /// being executed at once.
+    /// </summary>
     [Fact]
     public void A_proposal_is_not_sent_again_while_it_waits_behind_others()
     {
         var cluster = new ClusterUnderTest(configure: Usual) { Latency = TimeSpan.FromMilliseconds(100) };
         var envelope = new byte[261_000];
         cluster.WarmUp(1, Step);
-        for (var i = 1; i <= 100; i++) cluster.Submit(new(Make.Id(i), [new byte[1]], envelope), to: 0);
+        for (var i = 1; i <= 100; i++)
+            cluster.Submit(new(Make.Id(i), [new byte[1]], envelope), to: 0);
         cluster.Pass(TimeSpan.FromSeconds(Seconds), () => cluster[0].Service.Applied.Count > 50, Step);
 
         var narrow = Narrow(cluster, megabits: 20);
-        cluster.Holds = (from, to, input) => narrow(from, to, input) + TimeSpan.FromMilliseconds(input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit } ? 200 : 0);
+        cluster.Holds = (from, to, input) =>
+            narrow(from, to, input)
+            + TimeSpan.FromMilliseconds(input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit } ? 200 : 0);
         cluster.Pass(TimeSpan.FromSeconds(1), step: Step);
         cluster.SubmitToBackups(Make.Request(101));
         cluster.Pass(TimeSpan.FromSeconds(4), step: Step);
@@ -121,10 +167,17 @@ public sealed class LargeRequestsTests
         var cluster = new ClusterUnderTest { Latency = Step };
         cluster.WarmUp(1, Step);
 
-        for (var i = 1; i <= 60; i++) cluster.Submit(new(Make.Id(i), [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(new byte[1], 64)], new byte[1000]), to: 0);
+        for (var i = 1; i <= 60; i++)
+            cluster.Submit(
+                new(Make.Id(i), [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(new byte[1], 64)], new byte[1000]),
+                to: 0
+            );
         cluster.Pass(20 * Step, step: Step);
 
-        Assert.Equal([1, 1, 59], cluster.Events(1, ProtocolEventKind.Executed).Select(static executed => executed.Amount));
+        Assert.Equal(
+            [1, 1, 59],
+            cluster.Events(1, ProtocolEventKind.Executed).Select(static executed => executed.Amount)
+        );
     }
 
     [Fact]
@@ -132,7 +185,14 @@ public sealed class LargeRequestsTests
     {
         var inFlight = new CongestionWindow(new() { Cluster = new(4) });
 
-        int[] rooms = [Carry(50_000, 1), Carry(100_000, 1), Carry(1_000_000, 1), Carry(1_000_000, 402), Carry(100_000, 5000)];
+        int[] rooms =
+        [
+            Carry(50_000, 1),
+            Carry(100_000, 1),
+            Carry(1_000_000, 1),
+            Carry(1_000_000, 402),
+            Carry(100_000, 5000),
+        ];
 
         Assert.Equal([100_000, 200_000, 1 << 20, 125_000, 65_536], rooms);
 
@@ -143,7 +203,10 @@ public sealed class LargeRequestsTests
         }
     }
 
-    /// <summary>A short batch right behind a long one takes little time, but it was not in that time that the long one's bytes arrived.</summary>
+    /// <summary>
+    /// A short batch right behind a long one takes little time, but it was not in that time that the long one's bytes
+    /// arrived.
+    /// </summary>
     [Fact]
     public void A_short_batch_behind_a_long_one_does_not_raise_the_limit()
     {
@@ -157,7 +220,9 @@ public sealed class LargeRequestsTests
         Assert.Equal(65_536, inFlight.Room);
     }
 
-    /// <summary>A faulty backup holds its votes back, so that batches execute in quick succession whose bytes took long.</summary>
+    /// <summary>
+    /// A faulty backup holds its votes back, so that batches execute in quick succession whose bytes took long.
+    /// </summary>
     [Fact]
     public void Late_votes_do_not_raise_the_limit()
     {
@@ -167,7 +232,8 @@ public sealed class LargeRequestsTests
 
         inFlight.Finish(first, Make.Noon.Plus(50 * Step));
         var last = inFlight.Add(100, Make.Noon.Plus(50 * Step));
-        foreach (var mark in new[] { large, last }) inFlight.Finish(mark, Make.Noon.Plus(51 * Step));
+        foreach (var mark in new[] { large, last })
+            inFlight.Finish(mark, Make.Noon.Plus(51 * Step));
 
         Assert.InRange(inFlight.Room, 65_536, 125_000);
     }
@@ -179,7 +245,12 @@ public sealed class LargeRequestsTests
         backup.Step(new Status(View.Initial, true, new(0), new(1), new(0)) { HighestOpen = new(2) });
         Assert.Single(backup.Sent<FetchBatch>(0));
 
-        int[] intervals = [.. Enumerable.Range(1, 24).Where(_ => backup.Tick(backup.Options.StatusInterval).Length > 0 && backup.Sent<FetchBatch>(0).Any())];
+        int[] intervals =
+        [
+            .. Enumerable
+                .Range(1, 24)
+                .Where(_ => backup.Tick(backup.Options.StatusInterval).Length > 0 && backup.Sent<FetchBatch>(0).Any()),
+        ];
 
         Assert.Equal([1, 3, 7, 15, 23], intervals);
     }
@@ -211,7 +282,10 @@ public sealed class LargeRequestsTests
         cluster.Pass(10 * Step, step: Step);
         cluster.Holds = Narrow(cluster, megabits: 20);
         var copies = new Dictionary<SequenceNumber, int>();
-        cluster.Loses = (_, to, input) => to == 2 && input.Kind == InputKind.PrePrepare && ++CollectionsMarshal.GetValueRefOrAddDefault(copies, input.PrePrepare.Sequence, out var _) == 1;
+        cluster.Loses = (_, to, input) =>
+            to == 2
+            && input.Kind == InputKind.PrePrepare
+            && ++CollectionsMarshal.GetValueRefOrAddDefault(copies, input.PrePrepare.Sequence, out var _) == 1;
 
         for (var i = 2; i <= 5; i++)
         {
@@ -225,7 +299,10 @@ public sealed class LargeRequestsTests
         Assert.False(IsAnybodySuspected(cluster));
     }
 
-    /// <summary>Each change of the primary makes the backups forward again what waits, and the new primary begins with a low limit.</summary>
+    /// <summary>
+    /// Each change of the primary makes the backups forward again what waits, and the new primary begins with a low
+    /// limit.
+    /// </summary>
     [Theory]
     [InlineData(4, Target.Primary)]
     [InlineData(4, Target.All)]
@@ -249,14 +326,19 @@ public sealed class LargeRequestsTests
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(1.8), () => cluster[3].Service.Applied.Count == 1, Step));
     }
 
-    /// <summary>The next primary has missed 4 MB of batches, and must fetch them. The votes in its view wait behind the copies that it gets.</summary>
+    /// <summary>
+    /// The next primary has missed 4 MB of batches, and must fetch them. The votes in its view wait behind the copies
+    /// that it gets.
+    /// </summary>
     [Fact]
     public void A_new_primary_that_lacks_large_batches_keeps_its_view()
     {
         var cluster = new ClusterUnderTest(configure: Usual) { Latency = 4 * Step };
         cluster.WarmUp(1, Step);
-        cluster.Loses = static (_, to, input) => to == 1 && input.Kind == InputKind.PrePrepare && input.PrePrepare.View == View.Initial;
-        for (var i = 1; i <= 16; i++) cluster.Submit(new(Make.Id(i), [new byte[1]], new byte[261_000]), to: 0);
+        cluster.Loses = static (_, to, input) =>
+            to == 1 && input.Kind == InputKind.PrePrepare && input.PrePrepare.View == View.Initial;
+        for (var i = 1; i <= 16; i++)
+            cluster.Submit(new(Make.Id(i), [new byte[1]], new byte[261_000]), to: 0);
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[2].Service.Applied.Count == 16, Step));
 
         cluster.Cut.Add(0);
@@ -267,17 +349,32 @@ public sealed class LargeRequestsTests
         Assert.Equal(new View(1), Assert.Single(cluster.Events(2, ProtocolEventKind.ViewEntered)).View);
     }
 
-    /// <summary>The client keeps 32 requests of 250 kB unanswered. Returns how many Mbit of them were executed in a second.</summary>
-    private static double Flood(int replicas, Target target, int latency, int megabits, bool withOthers = true, bool rotates = false)
+    /// <summary>
+    /// The client keeps 32 requests of 250 kB unanswered. Returns how many Mbit of them were executed in a second.
+    /// </summary>
+    private static double Flood(
+        int replicas,
+        Target target,
+        int latency,
+        int megabits,
+        bool withOthers = true,
+        bool rotates = false
+    )
     {
-        var cluster = new ClusterUnderTest(replicas, o => rotates ? Usual(o) with { PrimaryTerm = o.PrimaryTerm } : Usual(o)) { Latency = TimeSpan.FromMilliseconds(latency) };
+        var cluster = new ClusterUnderTest(replicas, o =>
+            rotates ? Usual(o) with { PrimaryTerm = o.PrimaryTerm } : Usual(o)
+        )
+        {
+            Latency = TimeSpan.FromMilliseconds(latency),
+        };
         cluster.WarmUp(1, Step);
         var others = new HonestClients(cluster, first: 2, withOthers ? 4 : 0);
         cluster.Holds = Narrow(cluster, megabits);
         var (arrived, total) = (new HashSet<(int, SequenceNumber)>(), 0);
         cluster.Loses = (_, to, input) =>
         {
-            if (input.Kind is not (InputKind.PrePrepare or InputKind.Batch)) return false;
+            if (input.Kind is not (InputKind.PrePrepare or InputKind.Batch))
+                return false;
             arrived.Add((to, input.Kind == InputKind.Batch ? input.Batch.Sequence : input.PrePrepare.Sequence));
             total++;
             return false;
@@ -288,11 +385,16 @@ public sealed class LargeRequestsTests
         var (envelope, sent, executed) = (new byte[250_000], 0, 0);
         for (var passed = TimeSpan.Zero; passed.TotalSeconds < Seconds; passed += Step)
         {
-            while (sent - executed < 32) Send(cluster, new(Make.Id(++sent), [new byte[1]], envelope), target);
+            while (sent - executed < 32)
+                Send(cluster, new(Make.Id(++sent), [new byte[1]], envelope), target);
             cluster.Pass(Step, step: Step);
             Assert.False(IsAnybodySuspected(cluster));
-            Assert.DoesNotContain(cluster.Events(0, ProtocolEventKind.Proposed), static proposed => proposed.Amount == 0);
-            executed += cluster.RepliesOf(1).Count(static reply => reply.Status == ReplyStatus.Executed && reply.Request.Client == Make.Client(1));
+            Assert.DoesNotContain(cluster.Events(0, ProtocolEventKind.Proposed), static proposed =>
+                proposed.Amount == 0
+            );
+            executed += cluster
+                .RepliesOf(1)
+                .Count(static reply => reply.Status == ReplyStatus.Executed && reply.Request.Client == Make.Client(1));
             others.AskAgain();
             cluster.ForgetAll();
         }
@@ -304,16 +406,34 @@ public sealed class LargeRequestsTests
     private static void Send(ClusterUnderTest cluster, Request request, Target target)
     {
         var (number, replicas) = ((int)request.Id.Number, cluster.Members.Length);
-        if (target is Target.Primary or Target.All) cluster.Submit(request, to: 0);
-        if (target is Target.Backups or Target.All) cluster.SubmitToBackups(request);
-        if (target is Target.OneBackupAfterAnother) cluster.Submit(request, to: 1 + (number % (replicas - 1)));
-        if (target is Target.OneReplicaAfterAnother) cluster.Submit(request, to: number % replicas);
+        if (target is Target.Primary or Target.All)
+            cluster.Submit(request, to: 0);
+        if (target is Target.Backups or Target.All)
+            cluster.SubmitToBackups(request);
+        if (target is Target.OneBackupAfterAnother)
+            cluster.Submit(request, to: 1 + (number % (replicas - 1)));
+        if (target is Target.OneReplicaAfterAnother)
+            cluster.Submit(request, to: number % replicas);
     }
 
     private static bool IsAnybodySuspected(ClusterUnderTest cluster) =>
-        cluster.Log.Exists(one => one.Effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Suspected, Event.Amount: not (long)SuspicionCause.TermEnded } && !cluster.Cut.Contains(one.Of));
+        cluster.Log.Exists(one =>
+            one.Effect
+                is {
+                    Kind: EffectKind.Report,
+                    Event.Kind: ProtocolEventKind.Suspected,
+                    Event.Amount: not (long)SuspicionCause.TermEnded
+                }
+            && !cluster.Cut.Contains(one.Of)
+        );
 
-    private static ProtocolOptions Usual(ProtocolOptions options) => options with { CheckpointInterval = 128, LogWindow = 256, PrimaryTerm = TimeSpan.FromDays(1) };
+    private static ProtocolOptions Usual(ProtocolOptions options) =>
+        options with
+        {
+            CheckpointInterval = 128,
+            LogWindow = 256,
+            PrimaryTerm = TimeSpan.FromDays(1),
+        };
 
     /// <summary>Each link from one replica to another carries one message after another.</summary>
     private static Func<int, int, Input, TimeSpan> Narrow(ClusterUnderTest cluster, int megabits)
@@ -321,16 +441,21 @@ public sealed class LargeRequestsTests
         var freeAt = new Dictionary<(int, int), Instant>();
         return (from, to, input) =>
         {
-            if (from < 0 || from == to) return default;
-            var bytes = 100 + input.Kind switch
-            {
-                InputKind.PrePrepare => input.PrePrepare.Batch.Encoding.Length,
-                InputKind.Batch => input.Batch.Batch.Encoding.Length,
-                InputKind.Request => input.Request.Envelope.Length,
-                _ => 0,
-            };
+            if (from < 0 || from == to)
+                return default;
+            var bytes =
+                100
+                + input.Kind switch
+                {
+                    InputKind.PrePrepare => input.PrePrepare.Batch.Encoding.Length,
+                    InputKind.Batch => input.Batch.Batch.Encoding.Length,
+                    InputKind.Request => input.Request.Envelope.Length,
+                    _ => 0,
+                };
             var begins = freeAt.GetValueOrDefault((from, to)) is var free && free > cluster.Now ? free : cluster.Now;
-            return (freeAt[(from, to)] = begins.Plus(TimeSpan.FromMicroseconds(8.0 * bytes / megabits))).Since(cluster.Now);
+            return (freeAt[(from, to)] = begins.Plus(TimeSpan.FromMicroseconds(8.0 * bytes / megabits))).Since(
+                cluster.Now
+            );
         };
     }
 }

@@ -1,21 +1,26 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>One faulty client or backup cannot have a correct primary replaced by what the backups forward (ADR 0036).</summary>
+/// <summary>
+/// One faulty client or backup cannot have a correct primary replaced by what the backups forward (ADR 0036).
+/// </summary>
 public sealed class OneClientTests
 {
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan Step = 5 * Ms;
 
-    /// <summary>The client's share of the primary's room is full for a moment, just when the backups forward another request.</summary>
+    /// <summary>
+    /// The client's share of the primary's room is full for a moment, just when the backups forward another request.
+    /// </summary>
     [Fact]
     public void A_primary_without_room_takes_what_the_backups_wait_for()
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { PendingMax = 8 }) { Latency = Step };
+        var cluster = new ClusterUnderTest(configure: static o => o with { MaxPendingRequests = 8 }) { Latency = Step };
         cluster.Submit(Make.Ping());
         cluster.Pass(20 * Step, step: Step);
 
         cluster.SubmitToBackups(Make.Request(20));
-        for (var number = 1; number < 20; number++) cluster.Submit(Make.Request(number), to: 0);
+        for (var number = 1; number < 20; number++)
+            cluster.Submit(Make.Request(number), to: 0);
         cluster.Pass(TimeSpan.FromSeconds(5), step: Step);
 
         Assert.Contains(cluster.RepliesOf(0), static reply => reply.Status == ReplyStatus.Busy);
@@ -27,7 +32,10 @@ public sealed class OneClientTests
     [Fact]
     public void Requests_in_ever_new_sessions_depose_nobody()
     {
-        var cluster = new ClusterUnderTest(configure: static o => Usual(o) with { PendingMax = 512 }) { Latency = 2 * Step };
+        var cluster = new ClusterUnderTest(configure: static o => Usual(o) with { MaxPendingRequests = 512 })
+        {
+            Latency = 2 * Step,
+        };
         cluster.WarmUp(1, 2 * Step);
         var others = new HonestClients(cluster, first: 2, 10);
         cluster.Forget();
@@ -35,16 +43,26 @@ public sealed class OneClientTests
 
         for (var i = 0; i < 600; i++)
         {
-            for (var to = 1; to <= 2; to++) cluster.Submit(i == 200 ? Make.Request(1) : Make.Request(1, session: 1_000_000 + (2 * i) + to), to);
+            for (var to = 1; to <= 2; to++)
+                cluster.Submit(i == 200 ? Make.Request(1) : Make.Request(1, session: 1_000_000 + (2 * i) + to), to);
             cluster.Pass(2 * Step, step: 2 * Step);
             others.AskAgain();
         }
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster.Members.All(static one => one.Replica.Pending == 0), Step));
+        Assert.True(
+            cluster.Pass(
+                TimeSpan.FromSeconds(5),
+                () => cluster.Members.All(static one => one.Replica.Pending == 0),
+                Step
+            )
+        );
         Assert.Equal(View.Initial, cluster[3].Replica.View);
     }
 
-    /// <summary>The client has much waiting at the primary, and gives each backup other requests. All forward them at once, which takes long on slow links.</summary>
+    /// <summary>
+    /// The client has much waiting at the primary, and gives each backup other requests. All forward them at once,
+    /// which takes long on slow links.
+    /// </summary>
     [Theory]
     [InlineData(4, 100)]
     [InlineData(7, 40)]
@@ -60,26 +78,33 @@ public sealed class OneClientTests
 
         foreach (var session in sessions)
         {
-            for (var number = 1; number <= 50; number++) cluster.Submit(Make.Request(number, session), to: 0);
+            for (var number = 1; number <= 50; number++)
+                cluster.Submit(Make.Request(number, session), to: 0);
         }
 
         for (var to = 1; to < replicas; to++)
         {
-            for (var number = 51; number <= 62; number++) cluster.Submit(Make.Request(number, sessions[to]), to);
+            for (var number = 51; number <= 62; number++)
+                cluster.Submit(Make.Request(number, sessions[to]), to);
         }
 
         Assert.False(IsDeposedWithin(15, cluster, others, 2 * Step));
     }
 
-    /// <summary>Two backups hold a request and a proposal beyond the window. The view change drops that proposal.</summary>
+    /// <summary>
+    /// Two backups hold a request and a proposal beyond the window. The view change drops that proposal.
+    /// </summary>
     [Fact]
     public void A_proposal_that_a_view_change_dropped_deposes_no_later_primary()
     {
         var cluster = new ClusterUnderTest(configure: Usual) { Latency = Ms };
         cluster.WarmUp(2, Ms);
-        for (var to = 2; to <= 3; to++) cluster.Send(0, to, Make.PrePrepare(500, Make.Batch(cluster.Now))); // beyond the window: kept, and never voted for
+        // Beyond the window: kept, and never voted for.
+        for (var to = 2; to <= 3; to++)
+            cluster.Send(0, to, Make.PrePrepare(500, Make.Batch(cluster.Now)));
         cluster.Pass(2 * Ms, step: Ms);
-        for (var to = 2; to <= 3; to++) cluster.Submit(Make.Request(1, session: 1_000_000), to);
+        for (var to = 2; to <= 3; to++)
+            cluster.Submit(Make.Request(1, session: 1_000_000), to);
         cluster.Pass(2 * Ms, step: Ms);
 
         cluster.Give(0, Input.Resign);
@@ -88,7 +113,9 @@ public sealed class OneClientTests
         Assert.Equal(new View(1), cluster[1].Replica.View);
     }
 
-    /// <summary>The backups commit among themselves at once, so the primary looks idle to them nearly all the time.</summary>
+    /// <summary>
+    /// The backups commit among themselves at once, so the primary looks idle to them nearly all the time.
+    /// </summary>
     [Theory]
     [InlineData(4, 100)]
     [InlineData(7, 100)]
@@ -110,25 +137,33 @@ public sealed class OneClientTests
         Assert.Equal(60, cluster[1].Service.Applied.Count);
     }
 
-    /// <summary>A batch holds four of these requests, so a turn for each client takes 50 batches. The backups know only the last few clients.</summary>
+    /// <summary>
+    /// A batch holds four of these requests, so a turn for each client takes 50 batches. The backups know only the last
+    /// few clients.
+    /// </summary>
     [Fact]
     public void Many_clients_with_large_requests_depose_nobody()
     {
         var cluster = new ClusterUnderTest(configure: Usual) { Latency = Ms };
-        for (var client = 1; client <= 200; client++) cluster.Submit(Make.Ping(client), to: 0);
+        for (var client = 1; client <= 200; client++)
+            cluster.Submit(Make.Ping(client), to: 0);
         cluster.PassUnrecorded(0.1, Ms);
         cluster.Latency = 100 * Ms;
         cluster.WarmUp(201, Step); // shows the leader how far away the others are now
 
-        for (var client = 1; client <= 200; client++) cluster.Submit(Sized(Make.Id(1, session: client, client), 250_000), to: 0);
-        for (var client = 195; client <= 200; client++) cluster.SubmitToBackups(Sized(Make.Id(1, session: client, client), 250_000));
+        for (var client = 1; client <= 200; client++)
+            cluster.Submit(Sized(Make.Id(1, session: client, client), 250_000), to: 0);
+        for (var client = 195; client <= 200; client++)
+            cluster.SubmitToBackups(Sized(Make.Id(1, session: client, client), 250_000));
 
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[1].Service.Applied.Count == 200, 2 * Step));
         Assert.All(Enumerable.Range(0, 4), i => Assert.Empty(cluster.Events(i, ProtocolEventKind.Suspected)));
     }
 
-    /// <summary>The primary verifies only 400 requests a second for a backup. The client gives a backup thousands, has their sessions refused, and adds a real one. Then it
-    /// does the same at another backup.</summary>
+    /// <summary>
+    /// The primary verifies only 400 requests a second for a backup. The client gives a backup thousands, has their
+    /// sessions refused, and adds a real one. Then it does the same at another backup.
+    /// </summary>
     [Fact]
     public void Requests_that_the_primary_is_slow_to_verify_depose_nobody()
     {
@@ -140,7 +175,8 @@ public sealed class OneClientTests
         others.Ask();
         cluster.Holds = (from, to, input) =>
         {
-            if (from < 0 || to != 0 || input.Kind != InputKind.Request) return default;
+            if (from < 0 || to != 0 || input.Kind != InputKind.Request)
+                return default;
             verifiedAt[from] = (verifiedAt[from] > cluster.Now ? verifiedAt[from] : cluster.Now).Plus(2.5 * Ms);
             return verifiedAt[from].Since(cluster.Now);
         };
@@ -148,22 +184,42 @@ public sealed class OneClientTests
         for (var to = 1; to <= 2; to++)
         {
             var doomed = sessions[((to - 1) * 32)..(to * 32)];
-            for (var i = 0; i < 1900; i++) cluster.Submit(Make.Request(1 + (i / 32), doomed[i % 32]), to);
-            foreach (var session in doomed) cluster.Submit(Make.Request(5000, session), to: 0); // beyond its window
+            for (var i = 0; i < 1900; i++)
+                cluster.Submit(Make.Request(1 + (i / 32), doomed[i % 32]), to);
+            foreach (var session in doomed)
+                cluster.Submit(Make.Request(5000, session), to: 0); // beyond its window
             cluster.Submit(Make.Request(to, sessions[^1]), to);
         }
 
         Assert.False(IsDeposedWithin(6, cluster, others, Step));
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[1].Replica.Pending + cluster[2].Replica.Pending == 0, Step));
+        Assert.True(
+            cluster.Pass(
+                TimeSpan.FromSeconds(10),
+                () => cluster[1].Replica.Pending + cluster[2].Replica.Pending == 0,
+                Step
+            )
+        );
         Assert.Equal(View.Initial, cluster[1].Replica.View);
     }
 
-    /// <summary>Each of these short requests made the primary seal the whole result, and its votes waited behind thousands of them.</summary>
+    /// <summary>
+    /// Each of these short requests made the primary seal the whole result, and its votes waited behind thousands of
+    /// them.
+    /// </summary>
     [Fact]
     public void A_client_gets_large_results_from_the_cache_only_at_a_limited_rate()
     {
-        var primary = new ReplicaUnderTest(self: 0, configure: static o => o with { PendingMax = 64 }).WithFirstBatch(); // one result takes all the room
-        var (request, ofAnother) = (Make.Request(1, operations: new string('x', 100_000)), Make.Request(1, session: 2, client: 2, new string('y', 100_000)));
+        // One result takes all the room.
+        var primary = new ReplicaUnderTest(self: 0, configure: static o =>
+            o with
+            {
+                MaxPendingRequests = 64,
+            }
+        ).WithFirstBatch();
+        var (request, ofAnother) = (
+            Make.Request(1, operations: new string('x', 100_000)),
+            Make.Request(1, session: 2, client: 2, new string('y', 100_000))
+        );
         primary.Execute(Make.PrePrepare(2, request, Make.Ping(client: 2), ofAnother));
 
         Assert.Equal((1, 1), (Enumerable.Range(0, 100).Sum(_ => Answers(request)), Answers(ofAnother)));
@@ -173,7 +229,10 @@ public sealed class OneClientTests
         int Answers(Request again) => primary.Step(again).Count(static effect => effect.Kind == EffectKind.Reply);
     }
 
-    /// <summary>Each batch takes 200 ms to execute. The primary took that for its own idleness, and suspected itself because the client's last request waited.</summary>
+    /// <summary>
+    /// Each batch takes 200 ms to execute. The primary took that for its own idleness, and suspected itself because the
+    /// client's last request waited.
+    /// </summary>
     [Fact]
     public void A_primary_that_is_busy_executing_does_not_suspect_itself()
     {
@@ -197,7 +256,17 @@ public sealed class OneClientTests
     }
 
     private static bool IsDeposedWithin(int seconds, ClusterUnderTest cluster, HonestClients others, TimeSpan step) =>
-        cluster.Pass(TimeSpan.FromSeconds(seconds), () => others.AskAgain() || cluster[1].Replica.View != View.Initial, step);
+        cluster.Pass(
+            TimeSpan.FromSeconds(seconds),
+            () => others.AskAgain() || cluster[1].Replica.View != View.Initial,
+            step
+        );
 
-    private static ProtocolOptions Usual(ProtocolOptions options) => options with { CheckpointInterval = 128, LogWindow = 256, PrimaryTerm = TimeSpan.FromDays(1) };
+    private static ProtocolOptions Usual(ProtocolOptions options) =>
+        options with
+        {
+            CheckpointInterval = 128,
+            LogWindow = 256,
+            PrimaryTerm = TimeSpan.FromDays(1),
+        };
 }

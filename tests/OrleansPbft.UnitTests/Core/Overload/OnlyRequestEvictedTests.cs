@@ -4,12 +4,17 @@ namespace OrleansPbft.Core.Tests;
 public sealed class OnlyRequestEvictedTests
 {
     private const int Victim = 1000;
-    private const int Large = 256 << 10; // RequestBytesMax; 256 of them fill PendingBytesMax
+    private const int Large = 256 << 10; // MaxRequestBytes; 256 of them fill MaxPendingBytes
     private const int Friends = 256;
 
     /// <summary>The term ends whatever the backups hold, and the victim asks again.</summary>
-    /// <param name="bytes">The size of the requests that fill the room: the same as the censored one, or smaller, so that only the censored one is evicted.</param>
-    /// <param name="later">The size of the request that the last friend sends once the room is full. 0 if it sends none (control).</param>
+    /// <param name="bytes">
+    /// The size of the requests that fill the room: the same as the censored one, or smaller, so that only the censored
+    /// one is evicted.
+    /// </param>
+    /// <param name="later">
+    /// The size of the request that the last friend sends once the room is full. 0 if it sends none (control).
+    /// </param>
     [Theory]
     [Trait("Category", "Nightly")]
     [InlineData(Large, 0)]
@@ -19,14 +24,19 @@ public sealed class OnlyRequestEvictedTests
     public void A_censored_request_executes_under_the_next_primary_even_if_others_want_its_room(int bytes, int later)
     {
         var step = TimeSpan.FromMilliseconds(5);
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }) { Latency = step };
-        Assert.Equal((64 << 20, Large), (cluster[1].Options.PendingBytesMax, cluster[1].Options.RequestBytesMax)); // defaults
+        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 })
+        {
+            Latency = step,
+        };
+        // Defaults.
+        Assert.Equal((64 << 20, Large), (cluster[1].Options.MaxPendingBytes, cluster[1].Options.MaxRequestBytes));
         cluster.WarmUp(Victim, step);
         var friends = new HonestClients(cluster, first: 1, Friends);
         cluster.Forget();
 
         // 1. The primary hears neither the victim nor what backups forward. It always serves the friends.
-        cluster.Loses = static (from, to, input) => to == 0 && input.Kind == InputKind.Request && (from > 0 || input.Request.Id.Client == Make.Client(Victim));
+        cluster.Loses = static (from, to, input) =>
+            to == 0 && input.Kind == InputKind.Request && (from > 0 || input.Request.Id.Client == Make.Client(Victim));
         friends.Ask();
         cluster.Pass(TimeSpan.FromSeconds(0.3), AskAgain, step);
 
@@ -37,17 +47,20 @@ public sealed class OnlyRequestEvictedTests
         Assert.Equal(1, cluster[1].Replica.Pending);
 
         // 3. All friends but one fill the room, each with one request. Then the last friend comes.
-        for (var client = 1; client < Friends; client++) cluster.SubmitToBackups(Of(client, bytes));
+        for (var client = 1; client < Friends; client++)
+            cluster.SubmitToBackups(Of(client, bytes));
         cluster.Pass(2 * step, AskAgain, step);
         Assert.Equal(Friends, cluster[1].Replica.Pending);
-        if (later > 0) cluster.SubmitToBackups(Of(Friends, later));
+        if (later > 0)
+            cluster.SubmitToBackups(Of(Friends, later));
 
         // 4. The victim asks again, as clients do.
         var began = cluster.Now;
         for (var second = 1; second <= 8 && !IsExecuted(); second++)
         {
             cluster.Pass(TimeSpan.FromSeconds(1), () => AskAgain() || IsExecuted(), step);
-            if (second is 1 or 3 or 7) cluster.SubmitToBackups(wanted);
+            if (second is 1 or 3 or 7)
+                cluster.SubmitToBackups(wanted);
         }
 
         Assert.True(IsExecuted(), $"after {cluster.Now.Since(began)}: {cluster}; {cluster[1].Replica.Pending} wait");
@@ -59,7 +72,8 @@ public sealed class OnlyRequestEvictedTests
 
         bool AskAgain()
         {
-            foreach (var member in cluster.Members) member.Journal.Clear(); // no restarts here
+            foreach (var member in cluster.Members)
+                member.Journal.Clear(); // no restarts here
             return friends.AskAgain();
         }
     }

@@ -14,7 +14,11 @@ public sealed class PipelineLoadTests
     [InlineData(24, 76, false)]
     [InlineData(100, 0, true)]
     [InlineData(0, 100, false)]
-    public void A_pipeline_is_busy_if_something_was_in_flight_for_a_quarter_of_the_period(int inFlight, int idle, bool isBusy)
+    public void A_pipeline_is_busy_if_something_was_in_flight_for_a_quarter_of_the_period(
+        int inFlight,
+        int idle,
+        bool isBusy
+    )
     {
         Pass(inFlight, isIdle: false);
         Assert.False(_load.IsBusy && idle > 0); // the period is not over

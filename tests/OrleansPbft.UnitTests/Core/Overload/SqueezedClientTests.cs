@@ -7,12 +7,20 @@ public sealed class SqueezedClientTests
     [Fact]
     public void A_client_with_small_requests_does_not_make_way_while_others_have_large_ones()
     {
-        var backup = new ReplicaUnderTest(configure: static o => o with { RequestBytesMax = 16 << 10, PendingBytesMax = 10 * (16 << 10) });
+        var backup = new ReplicaUnderTest(configure: static o =>
+            o with
+            {
+                MaxRequestBytes = 16 << 10,
+                MaxPendingBytes = 10 * (16 << 10),
+            }
+        );
         backup.Step(new Request(Make.Id(1, session: 1, client: 1), [new byte[1]], new byte[1024]));
         backup.Step(new Request(Make.Id(2, session: 1, client: 1), [new byte[1]], new byte[1024]));
-        for (var client = 2; client <= 10; client++) backup.Step(new Request(Make.Id(1, session: client, client: client), [new byte[1]], new byte[16 << 10]));
+        for (var client = 2; client <= 10; client++)
+            backup.Step(new Request(Make.Id(1, session: client, client: client), [new byte[1]], new byte[16 << 10]));
         Assert.Equal(11, backup.Replica.Pending);
-        backup.Step(new Request(Make.Id(1, session: 11, client: 11), [new byte[1]], new byte[14 << 10])); // all that was free
+        // All that was free.
+        backup.Step(new Request(Make.Id(1, session: 11, client: 11), [new byte[1]], new byte[14 << 10]));
         Assert.Empty(backup.Replies);
 
         backup.Step(new Request(Make.Id(1, session: 12, client: 12), [new byte[1]], new byte[1500]));

@@ -2,7 +2,9 @@ using System.Buffers;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>One client cannot make a batch take long, and nobody is blamed for the time that it does take (ADR 0037).</summary>
+/// <summary>
+/// One client cannot make a batch take long, and nobody is blamed for the time that it does take (ADR 0037).
+/// </summary>
 public sealed class WorkTests
 {
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);
@@ -12,9 +14,14 @@ public sealed class WorkTests
     [InlineData("failures", 4)]
     [InlineData("results", 42)]
     [InlineData("misfits", 32)]
-    public void Once_a_client_has_caused_enough_work_in_a_batch_its_other_requests_are_deferred(string kind, int executed)
+    public void Once_a_client_has_caused_enough_work_in_a_batch_its_other_requests_are_deferred(
+        string kind,
+        int executed
+    )
     {
-        var backup = new ReplicaUnderTest(secondService: kind == "steps" ? new CountedService() : null).WithFirstBatch();
+        var backup = new ReplicaUnderTest(
+            secondService: kind == "steps" ? new CountedService() : null
+        ).WithFirstBatch();
 
         backup.Execute(Make.PrePrepare(2, [.. Enumerable.Range(1, 50).Select(number => Expensive(number, kind))]));
 
@@ -36,27 +43,46 @@ public sealed class WorkTests
         Assert.Equal(["late"], backup.Service.Applied);
     }
 
-    /// <summary>Otherwise a faulty primary could censor a request by what it puts before it, and backups would see nothing wrong.</summary>
+    /// <summary>
+    /// Otherwise a faulty primary could censor a request by what it puts before it, and backups would see nothing
+    /// wrong.
+    /// </summary>
     [Fact]
     public void The_work_of_another_client_defers_nothing()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
 
-        backup.Execute(Make.PrePrepare(2, [Make.Ping(client: 2), .. EnoughWork(), Make.Request(1, session: 2, client: 2, "other")]));
+        backup.Execute(
+            Make.PrePrepare(2, [Make.Ping(client: 2), .. EnoughWork(), Make.Request(1, session: 2, client: 2, "other")])
+        );
 
         Assert.Equal(["other"], backup.Service.Applied);
     }
 
-    /// <summary>The client sends each request once. One is executed in each batch, so they take far longer than any time-out.</summary>
+    /// <summary>
+    /// The client sends each request once. One is executed in each batch, so they take far longer than any time-out.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
     public void Replicas_keep_what_was_deferred_and_blame_nobody(int to)
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { ClientWorkMax = 1, CheckpointInterval = 128, LogWindow = 256, PrimaryTerm = TimeSpan.FromDays(1) }) { Latency = 20 * Ms };
+        var cluster = new ClusterUnderTest(configure: static o =>
+            o with
+            {
+                MaxClientWork = 1,
+                CheckpointInterval = 128,
+                LogWindow = 256,
+                PrimaryTerm = TimeSpan.FromDays(1),
+            }
+        )
+        {
+            Latency = 20 * Ms,
+        };
         cluster.WarmUp(1, 20 * Ms);
 
-        for (var number = 1; number <= 60; number++) cluster.Submit(Make.Request(number), to);
+        for (var number = 1; number <= 60; number++)
+            cluster.Submit(Make.Request(number), to);
 
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[1].Service.Applied.Count == 60, 5 * Ms));
         Assert.All(Enumerable.Range(0, 4), i => Assert.Empty(cluster.Events(i, ProtocolEventKind.Suspected)));
@@ -68,11 +94,22 @@ public sealed class WorkTests
     [InlineData(1)]
     public void What_was_deferred_goes_before_younger_requests(int to)
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { ClientWorkMax = 1, BatchMax = 4, Pipeline = 1 }) { Latency = Ms };
+        var cluster = new ClusterUnderTest(configure: static o =>
+            o with
+            {
+                MaxClientWork = 1,
+                MaxBatchSize = 4,
+                Pipeline = 1,
+            }
+        )
+        {
+            Latency = Ms,
+        };
         cluster.WarmUp(1, Ms);
         string[] operations = [.. Enumerable.Range(1, 12).Select(static number => $"{number}")];
 
-        for (var number = 1; number <= 12; number++) cluster.Submit(Make.Request(number, operations: $"{number}"), to);
+        for (var number = 1; number <= 12; number++)
+            cluster.Submit(Make.Request(number, operations: $"{number}"), to);
 
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[1].Service.Applied.Count == 12, Ms));
         Assert.Equal(operations, cluster[1].Service.Applied);
@@ -81,43 +118,76 @@ public sealed class WorkTests
     [Fact]
     public void A_primary_tells_its_leader_what_was_deferred()
     {
-        var primary = new ReplicaUnderTest(self: 0, configure: static o => o with { ClientWorkMax = 1 }).WithFirstBatch();
+        var primary = new ReplicaUnderTest(self: 0, configure: static o =>
+            o with
+            {
+                MaxClientWork = 1,
+            }
+        ).WithFirstBatch();
         Request[] requests = [.. Enumerable.Range(1, 3).Select(static number => Make.Request(number))];
-        foreach (var request in requests) primary.Step(request);
+        foreach (var request in requests)
+            primary.Step(request);
 
         primary.Execute(Make.PrePrepare(2, requests));
 
-        var update = Assert.Single(primary.Effects, static effect => effect.Kind == EffectKind.InformLeader).LeaderUpdate;
+        var update = Assert
+            .Single(primary.Effects, static effect => effect.Kind == EffectKind.InformLeader)
+            .LeaderUpdate;
         Assert.Equal([2L, 3L], update.Deferred!.Select(static id => id.Number).Order());
         Assert.Equal(2, primary.Replica.Pending);
     }
 
-    /// <summary>Each batch had all that was left of the client's requests, so a small upload kept the links full.</summary>
+    /// <summary>
+    /// Each batch had all that was left of the client's requests, so a small upload kept the links full.
+    /// </summary>
     [Fact]
     public void What_was_deferred_does_not_fill_batch_after_batch()
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256, SessionWindow = 1024 }) { Latency = Ms };
+        var cluster = new ClusterUnderTest(configure: static o =>
+            o with
+            {
+                CheckpointInterval = 128,
+                LogWindow = 256,
+                SessionWindow = 1024,
+            }
+        )
+        {
+            Latency = Ms,
+        };
         cluster.WarmUp(1, Ms);
         cluster.Forget();
 
-        for (var number = 1; number <= 40; number++) cluster.Submit(Make.Request(number, operations: [.. Enumerable.Repeat("reject", 256)]), to: 0);
-        for (var number = 41; number <= 540; number++) cluster.Submit(Make.Request(number), to: 0);
+        for (var number = 1; number <= 40; number++)
+            cluster.Submit(Make.Request(number, operations: [.. Enumerable.Repeat("reject", 256)]), to: 0);
+        for (var number = 41; number <= 540; number++)
+            cluster.Submit(Make.Request(number), to: 0);
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[1].Service.Applied.Count == 500 && cluster[0].Replica.Pending == 0, Ms));
-        var batches = cluster.Events(1, ProtocolEventKind.Executed).Select(static executed => executed.Amount).ToArray();
+        Assert.True(
+            cluster.Pass(
+                TimeSpan.FromSeconds(10),
+                () => cluster[1].Service.Applied.Count == 500 && cluster[0].Replica.Pending == 0,
+                Ms
+            )
+        );
+        var batches = cluster
+            .Events(1, ProtocolEventKind.Executed)
+            .Select(static executed => executed.Amount)
+            .ToArray();
         Assert.InRange(batches.Sum(), 541, 3 * 540);
         Assert.InRange(batches.Length, 40, 100); // the cheap ones share batches again
     }
 
-    private static IEnumerable<Request> EnoughWork() => Enumerable.Range(1, 4).Select(static number => Expensive(number, "failures"));
+    private static IEnumerable<Request> EnoughWork() =>
+        Enumerable.Range(1, 4).Select(static number => Expensive(number, "failures"));
 
-    private static Request Expensive(int number, string kind) => kind switch
-    {
-        "steps" => new(Make.Id(number), [ServiceAddress.Add(new byte[1], service: 1, services: 2)], default),
-        "failures" => Make.Request(number, operations: [.. Enumerable.Repeat("reject", 64)]),
-        "results" => Make.Request(number, operations: new string('x', 100_000)),
-        _ => Make.Request(number, operations: "huge"),
-    };
+    private static Request Expensive(int number, string kind) =>
+        kind switch
+        {
+            "steps" => new(Make.Id(number), [ServiceAddress.Add(new byte[1], service: 1, services: 2)], default),
+            "failures" => Make.Request(number, operations: [.. Enumerable.Repeat("reject", 64)]),
+            "results" => Make.Request(number, operations: new string('x', 100_000)),
+            _ => Make.Request(number, operations: "huge"),
+        };
 
     private sealed class CountedService : IStateMachine, ICountedService
     {
@@ -129,9 +199,11 @@ public sealed class WorkTests
 
         public void BeginRequest() => Steps = 0;
 
-        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) => Steps += 1_000_000;
+        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
+            Steps += 1_000_000;
 
-        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => throw new NotSupportedException();
+        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
+            throw new NotSupportedException();
 
         public bool Restore(StateTree state) => throw new NotSupportedException();
     }

@@ -34,7 +34,8 @@ public sealed class RotationTests
         var cluster = new ClusterUnderTest();
         for (var second = 0; second < 60; second++)
         {
-            if (second == 0 || (secondsBetweenRequests > 0 && second % secondsBetweenRequests == 0)) cluster.Submit(Make.Request(1 + second));
+            if (second == 0 || (secondsBetweenRequests > 0 && second % secondsBetweenRequests == 0))
+                cluster.Submit(Make.Request(1 + second));
             cluster.Pass(1000 * Ms, step: 100 * Ms);
         }
 
@@ -42,7 +43,9 @@ public sealed class RotationTests
         Assert.Equal(View.Initial, cluster[1].Replica.View);
     }
 
-    /// <summary>Otherwise a primary could stay by serving clients just before they retransmit, which takes up to 4 s.</summary>
+    /// <summary>
+    /// Otherwise a primary could stay by serving clients just before they retransmit, which takes up to 4 s.
+    /// </summary>
     [Fact]
     public void Pauses_that_are_shorter_than_a_term_do_not_prolong_it()
     {
@@ -98,8 +101,14 @@ public sealed class RotationTests
         }
 
         var entered = Assert.Single(cluster.Events(2, ProtocolEventKind.ViewEntered));
-        Assert.Equal((new View(1), new SequenceNumber(12), 0L), (entered.View, entered.Sequence, entered.Amount)); // nothing is proposed again
-        Assert.All(Enumerable.Range(0, 4), i => Assert.Equal((long)SuspicionCause.TermEnded, Assert.Single(cluster.Events(i, ProtocolEventKind.ViewGivenUp)).Amount));
+        // Nothing is proposed again.
+        Assert.Equal((new View(1), new SequenceNumber(12), 0L), (entered.View, entered.Sequence, entered.Amount));
+        Assert.All(Enumerable.Range(0, 4), i =>
+            Assert.Equal(
+                (long)SuspicionCause.TermEnded,
+                Assert.Single(cluster.Events(i, ProtocolEventKind.ViewGivenUp)).Amount
+            )
+        );
     }
 
     /// <summary>A backlog that outlasts several primaries does not earn the next one more time.</summary>
@@ -109,7 +118,8 @@ public sealed class RotationTests
         var cluster = Cluster(replicas: 4, interval: 128);
         cluster.Loses = static (from, _, input) => from >= 0 && input.Kind == InputKind.Request;
         var clients = new ClosedLoopClients(cluster, count: 1);
-        foreach (var to in (int[])[2, 3]) cluster.Submit(Make.Request(1, session: 2), to);
+        foreach (var to in (int[])[2, 3])
+            cluster.Submit(Make.Request(1, session: 2), to);
 
         clients.Run(seconds: 9.9);
         Assert.Equal((new View(1), 0), (cluster[3].Replica.View, cluster[3].Service.Applied.Count));
@@ -119,7 +129,10 @@ public sealed class RotationTests
     }
 
     private static IEnumerable<SuspicionCause> Causes(ClosedLoopClients clients) =>
-        clients.ViewEvents.Where(static one => one.Event.Kind == ProtocolEventKind.Suspected).Select(static one => (SuspicionCause)one.Event.Amount).Distinct();
+        clients
+            .ViewEvents.Where(static one => one.Event.Kind == ProtocolEventKind.Suspected)
+            .Select(static one => (SuspicionCause)one.Event.Amount)
+            .Distinct();
 
     private static ClusterUnderTest Cluster(int replicas, int interval) =>
         new(replicas, o => o with { CheckpointInterval = interval, LogWindow = 256 }) { Latency = 20 * Ms };

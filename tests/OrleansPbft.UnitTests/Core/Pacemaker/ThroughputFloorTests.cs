@@ -1,7 +1,11 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Whatever a Byzantine primary does with its terms, 64 clients keep half of their throughput over a minute (ADR 0042).</summary>
-/// <remarks>The first f replicas are Byzantine, so their terms follow each other. They never resign, and suspect nobody.</remarks>
+/// <summary>
+/// Whatever a Byzantine primary does with its terms, 64 clients keep half of their throughput over a minute (ADR 0042).
+/// </summary>
+/// <remarks>
+/// The first f replicas are Byzantine, so their terms follow each other. They never resign, and suspect nobody.
+/// </remarks>
 public sealed class ThroughputFloorTests
 {
     private const int Clients = 64;
@@ -40,15 +44,23 @@ public sealed class ThroughputFloorTests
         var healthy = unharmed.Run(seconds: 3);
         var cluster = Cluster(replicas, neverResigning: faulty);
         var clients = new ClosedLoopClients(cluster, Clients);
-        cluster.Loses = (from, to, input) => (from >= 0 && from < faulty && (input.Kind == InputKind.Suspect || (attack == Attack.Silent && Leads(from))))
-            || (to < faulty && input.Kind == InputKind.Request && Drops(input.Request, from, to));
-        cluster.Holds = (from, to, input) => (attack, input.Kind) switch
-        {
-            (Attack.Slow or Attack.Busy or Attack.LateAndSlow, InputKind.Request) when to < faulty => UntilMultipleOf(milliseconds: 1800),
-            (Attack.SlowUnnoticed, InputKind.Request) when to < faulty && Leads(to) => TimeSpan.FromMilliseconds(400),
-            (Attack.LateAndSlow, InputKind.NewView) when from < faulty => TimeSpan.FromMilliseconds(1800),
-            _ => default,
-        };
+        cluster.Loses = (from, to, input) =>
+            (
+                from >= 0
+                && from < faulty
+                && (input.Kind == InputKind.Suspect || (attack == Attack.Silent && Leads(from)))
+            ) || (to < faulty && input.Kind == InputKind.Request && Drops(input.Request, from, to));
+        cluster.Holds = (from, to, input) =>
+            (attack, input.Kind) switch
+            {
+                (Attack.Slow or Attack.Busy or Attack.LateAndSlow, InputKind.Request) when to < faulty =>
+                    UntilMultipleOf(milliseconds: 1800),
+                (Attack.SlowUnnoticed, InputKind.Request) when to < faulty && Leads(to) => TimeSpan.FromMilliseconds(
+                    400
+                ),
+                (Attack.LateAndSlow, InputKind.NewView) when from < faulty => TimeSpan.FromMilliseconds(1800),
+                _ => default,
+            };
 
         var fraction = clients.Run(seconds: 60) / healthy;
 
@@ -56,20 +68,33 @@ public sealed class ThroughputFloorTests
 
         bool Leads(int replica) => cluster[replica].Replica.View.Number % replicas == replica;
 
-        TimeSpan UntilMultipleOf(int milliseconds) => TimeSpan.FromMicroseconds((1000L * milliseconds) - (cluster.Now.Microseconds % (1000L * milliseconds)));
+        TimeSpan UntilMultipleOf(int milliseconds) =>
+            TimeSpan.FromMicroseconds((1000L * milliseconds) - (cluster.Now.Microseconds % (1000L * milliseconds)));
 
         bool Drops(Request request, int from, int to)
         {
             if (attack == Attack.Busy && from < 0)
             {
-                clients.Inject(Reply.Refuse(request, cluster[to].Replica.View, ReplyStatus.Busy, RetryHint.Encode(TimeSpan.FromMinutes(1)), new(to)));
+                clients.Inject(
+                    Reply.Refuse(
+                        request,
+                        cluster[to].Replica.View,
+                        ReplyStatus.Busy,
+                        RetryHint.Encode(TimeSpan.FromMinutes(1)),
+                        new(to)
+                    )
+                );
             }
 
-            return attack == Attack.Censoring ? request.Id.Client != Make.Client(1) : attack != Attack.SlowUnnoticed && from < 0;
+            return attack == Attack.Censoring
+                ? request.Id.Client != Make.Client(1)
+                : attack != Attack.SlowUnnoticed && from < 0;
         }
     }
 
-    /// <summary>The victim asks once. Its request waits at the backups, so it waits for f terms and no longer.</summary>
+    /// <summary>
+    /// The victim asks once. Its request waits at the backups, so it waits for f terms and no longer.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
@@ -79,7 +104,8 @@ public sealed class ThroughputFloorTests
         var cluster = Cluster(replicas, neverResigning: faulty);
         var friend = new ClosedLoopClients(cluster, count: 1);
         var censored = Make.Request(1, session: 2);
-        cluster.Loses = (_, to, input) => to < faulty && input.Kind == InputKind.Request && input.Request.Id == censored.Id;
+        cluster.Loses = (_, to, input) =>
+            to < faulty && input.Kind == InputKind.Request && input.Request.Id == censored.Id;
         cluster.Submit(censored);
 
         friend.Run(seconds: 5 * faulty);
@@ -93,7 +119,14 @@ public sealed class ThroughputFloorTests
     private static ClusterUnderTest Cluster(int replicas, int neverResigning)
     {
         var started = 0;
-        return new(replicas, o => o with { CheckpointInterval = 128, LogWindow = 256, PrimaryTerm = started++ < neverResigning ? TimeSpan.FromDays(1) : o.PrimaryTerm })
+        return new(replicas, o =>
+            o with
+            {
+                CheckpointInterval = 128,
+                LogWindow = 256,
+                PrimaryTerm = started++ < neverResigning ? TimeSpan.FromDays(1) : o.PrimaryTerm,
+            }
+        )
         {
             Latency = Latency,
         };

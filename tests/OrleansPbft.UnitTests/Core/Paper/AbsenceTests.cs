@@ -32,7 +32,13 @@ public sealed class AbsenceTests
         cluster.Restart(0);
         cluster.Cut.Clear();
 
-        Assert.True(cluster.Pass(TimeSpan.FromMilliseconds(300), () => cluster.Members.All(static one => one.Replica is { View.Number: 1, IsActive: true }), Step));
+        Assert.True(
+            cluster.Pass(
+                TimeSpan.FromMilliseconds(300),
+                () => cluster.Members.All(static one => one.Replica is { View.Number: 1, IsActive: true }),
+                Step
+            )
+        );
     }
 
     [Fact]
@@ -62,13 +68,19 @@ public sealed class AbsenceTests
     public void A_view_that_has_not_begun_is_suspected_if_its_primary_is_gone_but_nobody_resigns_from_it()
     {
         var (backup, primary) = (new ReplicaUnderTest(self: 3), new ReplicaUnderTest(self: 1));
-        foreach (var one in new[] { backup, primary }) one.StepAll(Claims.GivesUp(0), Claims.GivesUp(2));
+        foreach (var one in new[] { backup, primary })
+            one.StepAll(Claims.GivesUp(0), Claims.GivesUp(2));
 
         primary.Step(Input.Resign);
         backup.Step(Input.Gone(new(1)));
 
-        Assert.Equal((long)SuspicionCause.PrimaryGone, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
-        Assert.All([backup, primary], static one => Assert.Equal((new View(1), false), (one.Replica.View, one.HasGivenUp)));
+        Assert.Equal(
+            (long)SuspicionCause.PrimaryGone,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount
+        );
+        Assert.All([backup, primary], static one =>
+            Assert.Equal((new View(1), false), (one.Replica.View, one.HasGivenUp))
+        );
     }
 
     [Fact]
@@ -112,7 +124,8 @@ public sealed class AbsenceTests
     {
         var cluster = Working();
         cluster.Loses = static (_, _, input) => input.Kind == InputKind.Request;
-        for (var to = 1; to < 4; to++) cluster.Give(to, Input.Of(Make.Request(1)));
+        for (var to = 1; to < 4; to++)
+            cluster.Give(to, Input.Of(Make.Request(1)));
 
         cluster.Pass(TimeSpan.FromSeconds(1.9), step: Step);
 
@@ -131,10 +144,15 @@ public sealed class AbsenceTests
         Assert.Empty(backup.Broadcast<Suspect>());
 
         backup.Tick(TimeSpan.FromMilliseconds(750));
-        Assert.Equal((long)SuspicionCause.PrimarySilent, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
+        Assert.Equal(
+            (long)SuspicionCause.PrimarySilent,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount
+        );
     }
 
-    /// <summary>An idle backup does not notice that its machine stood still. The primary's words may be just behind the request.</summary>
+    /// <summary>
+    /// An idle backup does not notice that its machine stood still. The primary's words may be just behind the request.
+    /// </summary>
     [Fact]
     public void A_request_that_ends_a_long_silence_waits_for_a_moment()
     {
@@ -156,7 +174,14 @@ public sealed class AbsenceTests
         backup.Step(Make.Request(1));
         for (var view = 1; view <= 2; view++)
         {
-            backup.Step(Claims.NewView(backup.Options.Cluster, Claims.Of(0, view: view), Claims.Of(1, view: view), Claims.Of(2, view: view)));
+            backup.Step(
+                Claims.NewView(
+                    backup.Options.Cluster,
+                    Claims.Of(0, view: view),
+                    Claims.Of(1, view: view),
+                    Claims.Of(2, view: view)
+                )
+            );
         }
 
         Assert.Equal((new View(2), true), (backup.Replica.View, backup.Replica.IsActive));
@@ -165,10 +190,19 @@ public sealed class AbsenceTests
         Assert.Empty(backup.Broadcast<Suspect>());
         backup.Tick(TimeSpan.FromMilliseconds(1));
 
-        Assert.Equal((long)SuspicionCause.PrimarySilent, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
+        Assert.Equal(
+            (long)SuspicionCause.PrimarySilent,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount
+        );
     }
 
-    private static ReplicaUnderTest Listening() => new ReplicaUnderTest(self: 3, configure: static o => o with { SilenceTimeout = TimeSpan.FromMilliseconds(750) }).WithFirstBatch();
+    private static ReplicaUnderTest Listening() =>
+        new ReplicaUnderTest(self: 3, configure: static o =>
+            o with
+            {
+                SilenceTimeout = TimeSpan.FromMilliseconds(750),
+            }
+        ).WithFirstBatch();
 
     private static ClusterUnderTest Working(int replicas = 4)
     {

@@ -7,7 +7,10 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>One peer can cause only limited work for a primary that has not begun its view yet.</summary>
 public sealed class AskedAgainTests
 {
-    /// <summary>VIEW-CHANGEs for later views do not help this view to begin, and one Byzantine replica can send any number of them.</summary>
+    /// <summary>
+    /// VIEW-CHANGEs for later views do not help this view to begin, and one Byzantine replica can send any number of
+    /// them.
+    /// </summary>
     [Fact]
     public void View_changes_of_one_Byzantine_replica_do_not_repeat_the_requests_for_missing_batches()
     {

@@ -4,10 +4,16 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A replica pulls the batches that it lacks: re-proposed ones, lost proposals, and those that others voted for (ADR 0043).</summary>
+/// <summary>
+/// A replica pulls the batches that it lacks: re-proposed ones, lost proposals, and those that others voted for (ADR
+/// 0043).
+/// </summary>
 public sealed class BatchFetchTests
 {
-    /// <summary>A replica fetches a batch that it lacks from the replicas that name it, one after the other, and from no others. It ignores wrong batches.</summary>
+    /// <summary>
+    /// A replica fetches a batch that it lacks from the replicas that name it, one after the other, and from no others.
+    /// It ignores wrong batches.
+    /// </summary>
     [Fact]
     public void A_missing_batch_is_fetched_from_the_replicas_that_name_it()
     {
@@ -64,7 +70,9 @@ public sealed class BatchFetchTests
         Assert.Equal((4L, true), (primary.Replica.StableCheckpoint.Value, primary.Replica.IsActive));
     }
 
-    /// <summary>A replica serves the batches that its Q names, a limited number of times to each peer. It does not serve others.</summary>
+    /// <summary>
+    /// A replica serves the batches that its Q names, a limited number of times to each peer. It does not serve others.
+    /// </summary>
     [Fact]
     public void A_replica_serves_its_batches_a_limited_number_of_times_to_each_peer()
     {
@@ -80,7 +88,8 @@ public sealed class BatchFetchTests
         Assert.Equal([IgnoreReason.NotWanted], backup.Ignored);
 
         var served = 1;
-        while (backup.Step(new FetchBatch(new(1), Known.Digest, new(1))).Any(static e => e.Kind == EffectKind.Send)) served++;
+        while (backup.Step(new FetchBatch(new(1), Known.Digest, new(1))).Any(static e => e.Kind == EffectKind.Send))
+            served++;
         Assert.Equal([IgnoreReason.TooSoon], backup.Ignored);
         Assert.InRange(served, 8, 64);
         backup.Step(new FetchBatch(new(1), Known.Digest, new(2)));
@@ -90,7 +99,10 @@ public sealed class BatchFetchTests
         Assert.Single(backup.Sent<FetchedBatch>(1));
     }
 
-    /// <summary>Links keep their order, so a proposal is lost if the primary's STATUS overtakes it. A backup's STATUS shows nothing.</summary>
+    /// <summary>
+    /// Links keep their order, so a proposal is lost if the primary's STATUS overtakes it. A backup's STATUS shows
+    /// nothing.
+    /// </summary>
     [Fact]
     public void Lost_proposals_are_fetched_from_the_primary_one_at_a_time()
     {
@@ -109,7 +121,9 @@ public sealed class BatchFetchTests
         Assert.Empty(Asked(backup));
     }
 
-    /// <summary>The primary leaves one backup out. A voter relays the signed proposal, so that backup can vote too.</summary>
+    /// <summary>
+    /// The primary leaves one backup out. A voter relays the signed proposal, so that backup can vote too.
+    /// </summary>
     [Fact]
     public void A_batch_that_a_peer_voted_for_is_fetched_after_an_interval_without_progress()
     {
@@ -142,7 +156,9 @@ public sealed class BatchFetchTests
         Assert.Equal([Make.Prepare(Known, 3)], backup.Votes);
     }
 
-    /// <summary>The answer may be large and the link narrow, so each repetition waits twice as long, up to the request time-out.</summary>
+    /// <summary>
+    /// The answer may be large and the link narrow, so each repetition waits twice as long, up to the request time-out.
+    /// </summary>
     [Fact]
     public void Unanswered_requests_are_repeated_less_and_less_often()
     {
@@ -152,27 +168,34 @@ public sealed class BatchFetchTests
         for (var i = 1; i <= 24; i++)
         {
             backup.Tick(backup.Options.StatusInterval);
-            if (Asked(backup).Any()) intervals.Add(i);
+            if (Asked(backup).Any())
+                intervals.Add(i);
         }
 
         Assert.Equal([1, 3, 7, 15, 23], intervals);
     }
 
-    /// <summary>The primary never answers, and one voter never does. That must not keep the replica from asking the other voter.</summary>
+    /// <summary>
+    /// The primary never answers, and one voter never does. That must not keep the replica from asking the other voter.
+    /// </summary>
     [Fact]
     public void Peers_that_do_not_answer_do_not_keep_a_batch_from_being_fetched()
     {
         var backup = new ReplicaUnderTest(self: 3);
         backup.Step(Proposed(upTo: 1));
-        foreach (var i in new[] { 1, 2 }) backup.Step(Make.Prepare(Known, i));
+        foreach (var i in new[] { 1, 2 })
+            backup.Step(Make.Prepare(Known, i));
 
         backup.Tick(backup.Options.StatusInterval * 2);
 
         Assert.Equal([1, 2], Asked(backup).Select(static one => one.To));
     }
 
-    private static Status Proposed(long upTo, int sender = 0) => new(View.Initial, true, new(0), new(0), new(sender)) { HighestOpen = new(upTo) };
+    private static Status Proposed(long upTo, int sender = 0) =>
+        new(View.Initial, true, new(0), new(0), new(sender)) { HighestOpen = new(upTo) };
 
     private static IEnumerable<(int To, long Sequence, Digest Digest)> Asked(ReplicaUnderTest replica) =>
-        Enumerable.Range(0, 4).SelectMany(to => replica.Sent<FetchBatch>(to).Select(fetch => (to, fetch.Sequence.Value, fetch.Digest)));
+        Enumerable
+            .Range(0, 4)
+            .SelectMany(to => replica.Sent<FetchBatch>(to).Select(fetch => (to, fetch.Sequence.Value, fetch.Digest)));
 }

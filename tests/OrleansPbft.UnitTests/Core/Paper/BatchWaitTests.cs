@@ -3,7 +3,10 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>How long a batch waits, and how much of it one client may fill (ADR 0017).</summary>
 public sealed class BatchWaitTests : LeaderTestBase
 {
-    /// <summary>ADR 0017: after a batch of several requests, the leader waits for as many again, in addition to those that wait already.</summary>
+    /// <summary>
+    /// ADR 0017: after a batch of several requests, the leader waits for as many again, in addition to those that wait
+    /// already.
+    /// </summary>
     [Fact]
     public void A_batch_waits_for_new_requests_of_clients_that_were_just_answered()
     {
@@ -13,14 +16,18 @@ public sealed class BatchWaitTests : LeaderTestBase
         Lead(executed: 2);
         Assert.Empty(Proposals);
 
-        for (var client = 1; client <= 4; client++) Order(Make.Request(2, client: client));
+        for (var client = 1; client <= 4; client++)
+            Order(Make.Request(2, client: client));
         Assert.Empty(Proposals);
         Order(Make.Request(2, client: 5));
 
         Assert.Equal(6, Assert.Single(Proposals).Batch.Requests.Length);
     }
 
-    /// <summary>ADR 0017: the leader waits for them no longer than their batch took. It expects the next batch to be as large as the requests that came.</summary>
+    /// <summary>
+    /// ADR 0017: the leader waits for them no longer than their batch took. It expects the next batch to be as large as
+    /// the requests that came.
+    /// </summary>
     [Theory]
     [InlineData(2, 2)]
     [InlineData(9, 5)]
@@ -48,7 +55,9 @@ public sealed class BatchWaitTests : LeaderTestBase
         Assert.Equal(2, Assert.Single(Proposals).Batch.Requests.Length);
     }
 
-    /// <summary>ADR 0017: the first request that comes again then waits for the others as long as their batch took.</summary>
+    /// <summary>
+    /// ADR 0017: the first request that comes again then waits for the others as long as their batch took.
+    /// </summary>
     [Fact]
     public void The_first_returning_request_waits_for_the_others_as_long_as_the_last_batch_took()
     {
@@ -99,22 +108,43 @@ public sealed class BatchWaitTests : LeaderTestBase
         Assert.Equal(3, Assert.Single(Proposals).Batch.Requests.Single().Id.Number);
     }
 
-    /// <summary>ADR 0017: while the pipeline is busy, a flooding client gets no more of each batch than the others. Before and after that, it gets what is left.</summary>
+    /// <summary>
+    /// ADR 0017: while the pipeline is busy, a flooding client gets no more of each batch than the others. Before and
+    /// after that, it gets what is left.
+    /// </summary>
     [Fact]
     public void A_flooding_client_does_not_fill_the_batches_of_others()
     {
-        var leader = new Leader(new(0), Options with { BatchMax = 1000, LogWindow = 1000, BatchDelayMax = TimeSpan.Zero });
+        var leader = new Leader(
+            new(0),
+            Options with
+            {
+                MaxBatchSize = 1000,
+                LogWindow = 1000,
+                MaxBatchDelay = TimeSpan.Zero,
+            }
+        );
         var (executed, number) = (0, 0);
         StepOf(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), default, default)));
         var shares = new List<int>();
         for (var round = 1; round <= 100; round++)
         {
-            for (var i = 0; i < 20; i++) StepOf(LeaderInput.Of(Make.Request(++number, client: 99)));
-            for (var client = 1; client <= 16; client++) StepOf(LeaderInput.Of(Make.Request(round, client: client)));
+            for (var i = 0; i < 20; i++)
+                StepOf(LeaderInput.Of(Make.Request(++number, client: 99)));
+            for (var client = 1; client <= 16; client++)
+                StepOf(LeaderInput.Of(Make.Request(round, client: client)));
             Outbox.Clear();
             Later(TimeSpan.FromMilliseconds(10));
-            StepOf(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(executed += leader.Outstanding), default)));
-            shares.Add(Proposals.Sum(static proposal => proposal.Batch.Requests.Count(static request => request.Id.Client == Make.Client(99))));
+            StepOf(
+                LeaderInput.Of(
+                    new LeaderUpdate(View.Initial, true, new(1), new(executed += leader.Outstanding), default)
+                )
+            );
+            shares.Add(
+                Proposals.Sum(static proposal =>
+                    proposal.Batch.Requests.Count(static request => request.Id.Client == Make.Client(99))
+                )
+            );
         }
 
         Assert.True(shares[0] > 10, $"{shares[0]}"); // the leader does not know yet that the pipeline is busy
@@ -124,36 +154,43 @@ public sealed class BatchWaitTests : LeaderTestBase
         void StepOf(in LeaderInput input) => leader.Step(Now, input, Outbox);
     }
 
-    /// <summary>ADR 0017: a flooding client has its next request ready when its last one is executed, so the leader does not wait for another one.</summary>
+    /// <summary>
+    /// ADR 0017: a flooding client has its next request ready when its last one is executed, so the leader does not
+    /// wait for another one.
+    /// </summary>
     [Fact]
     public void The_leader_does_not_wait_for_a_flooding_client()
     {
-        Leader = new(new(0), Options with { BatchMax = 1000, LogWindow = 1000 });
+        Leader = new(new(0), Options with { MaxBatchSize = 1000, LogWindow = 1000 });
         Lead();
         var number = 0;
         for (var round = 1; round <= 100; round++)
         {
-            while (number < 20 * round) Order(Make.Request(++number, client: 99));
-            for (var client = 1; client <= 16; client++) Order(Make.Request(round, client: client));
-            if (round > 50) Assert.Equal(17, Assert.Single(Proposals).Batch.Requests.Length);
-            Later(Options.BatchDelayMax);
+            while (number < 20 * round)
+                Order(Make.Request(++number, client: 99));
+            for (var client = 1; client <= 16; client++)
+                Order(Make.Request(round, client: client));
+            if (round > 50)
+                Assert.Equal(17, Assert.Single(Proposals).Batch.Requests.Length);
+            Later(Options.MaxBatchDelay);
             Step(LeaderInput.Tick);
-            Later(Options.BatchDelayMax);
+            Later(Options.MaxBatchDelay);
             Lead(executed: round + 1);
         }
     }
 
     /// <summary>Leads with one batch in flight, proposed just now, with requests of five clients.</summary>
-    private void LeadWithBatchesOf(int batchMax)
+    private void LeadWithBatchesOf(int maxBatchSize)
     {
-        Leader = new(new(0), Options with { BatchMax = batchMax });
+        Leader = new(new(0), Options with { MaxBatchSize = maxBatchSize });
         Lead();
         Order(Make.Request(1, client: 9));
-        for (var client = 1; client <= 5; client++) Order(Make.Request(1, client: client));
-        Later(Options.BatchDelayMax - TimeSpan.FromMicroseconds(1));
+        for (var client = 1; client <= 5; client++)
+            Order(Make.Request(1, client: client));
+        Later(Options.MaxBatchDelay - TimeSpan.FromMicroseconds(1));
         Lead(executed: 1);
         Assert.Empty(Proposals); // the first client might ask again
-        Later(Options.BatchDelayMax);
+        Later(Options.MaxBatchDelay);
         Step(LeaderInput.Tick);
         Assert.Equal(5, Assert.Single(Proposals).Batch.Requests.Length);
     }

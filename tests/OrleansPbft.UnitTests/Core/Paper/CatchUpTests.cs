@@ -20,10 +20,17 @@ public sealed class CatchUpTests
         cluster.Submit([.. Enumerable.Range(1, 10).Select(static i => Make.Request(i))]);
         var living = Enumerable.Range(1, replicas - 1).ToArray();
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => living.All(i => cluster[i].Service.Applied.Count == 10)));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(5), () => living.All(i => cluster[i].Service.Applied.Count == 10))
+        );
 
         Assert.All(living, i => Assert.Equal(new View(1), cluster[i].Replica.View));
-        Assert.All(living, i => Assert.Equal(Enumerable.Range(1, 10).Select(static o => $"op 1/1/{o}").Order(), cluster[i].Service.Applied.Order()));
+        Assert.All(living, i =>
+            Assert.Equal(
+                Enumerable.Range(1, 10).Select(static o => $"op 1/1/{o}").Order(),
+                cluster[i].Service.Applied.Order()
+            )
+        );
         Assert.All(living, i => Assert.Equal(11, cluster.RepliesOf(i).DistinctBy(static r => r.Request).Count()));
         cluster.Cut.Clear();
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[0].Service.Applied.Count == 10));
@@ -38,7 +45,11 @@ public sealed class CatchUpTests
         cluster.Cut.UnionWith([0, 1]);
         cluster.Submit(Make.Ping());
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => Enumerable.Range(2, 5).All(i => cluster[i].Replica.LastExecuted == new SequenceNumber(1))));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(10), () =>
+                Enumerable.Range(2, 5).All(i => cluster[i].Replica.LastExecuted == new SequenceNumber(1))
+            )
+        );
 
         Assert.All(Enumerable.Range(2, 5), i => Assert.Equal(new View(2), cluster[i].Replica.View));
     }
@@ -51,11 +62,16 @@ public sealed class CatchUpTests
         cluster.Submit(Make.Ping());
         cluster.Cut.Add(0);
         cluster.Submit(Make.Request(1));
-        cluster.Loses = static (_, _, input) => input.Kind is InputKind.ViewChange or InputKind.NewView or InputKind.Status;
+        cluster.Loses = static (_, _, input) =>
+            input.Kind is InputKind.ViewChange or InputKind.NewView or InputKind.Status;
         Assert.False(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[1].Service.Applied.Count > 0));
         cluster.Loses = static (_, _, _) => false;
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(4), () => Enumerable.Range(1, 3).All(i => cluster[i].Service.Applied.Count == 1)));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(4), () =>
+                Enumerable.Range(1, 3).All(i => cluster[i].Service.Applied.Count == 1)
+            )
+        );
     }
 
     /// <summary>A lost SUSPECT is sent again, so f + 1 of them count at the same time.</summary>
@@ -84,7 +100,8 @@ public sealed class CatchUpTests
         var number = 0;
         for (var view = 0; view < 3; view++)
         {
-            for (var i = 0; i < 5; i++) cluster.Submit(Make.Request(++number));
+            for (var i = 0; i < 5; i++)
+                cluster.Submit(Make.Request(++number));
             Depose(cluster, view);
         }
 
@@ -95,7 +112,11 @@ public sealed class CatchUpTests
         cluster.Pass(TimeSpan.FromSeconds(1));
         cluster.Cut.Clear();
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(4), () => cluster[3].Replica.LastExecuted == cluster[1].Replica.LastExecuted));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(4), () =>
+                cluster[3].Replica.LastExecuted == cluster[1].Replica.LastExecuted
+            )
+        );
         cluster.AssertAllAt(cluster[1].Replica.LastExecuted.Value, 0, 1, 2, 3);
         Assert.Equal((new View(4), true), (cluster[3].Replica.View, cluster[3].Replica.IsActive));
         cluster.Cut.Add(2); // now replica 3 is needed for a quorum
@@ -103,8 +124,10 @@ public sealed class CatchUpTests
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].Service.Applied.Count == number));
     }
 
-    /// <summary>A replica missed a view change, and fetches states faster than it sends STATUS. The others' votes show it the view, but it gets the
-    /// NEW-VIEW only after a STATUS.</summary>
+    /// <summary>
+    /// A replica missed a view change, and fetches states faster than it sends STATUS. The others' votes show it the
+    /// view, but it gets the NEW-VIEW only after a STATUS.
+    /// </summary>
     [Fact]
     public void A_replica_that_missed_a_view_change_and_fetches_states_still_sends_its_status()
     {
@@ -113,11 +136,16 @@ public sealed class CatchUpTests
         var said = 0;
         for (var at = 24; at <= 240; at += 24)
         {
-            foreach (var donor in donors) Run(donor, (int)donor.Replica.LastExecuted.Value + 1, at, operations: 1);
-            for (var i = 1; i < 3; i++) behind.Step(new Vote(VotePhase.Commit, new(1), new(at), D("x"), new(i)));
+            foreach (var donor in donors)
+                Run(donor, (int)donor.Replica.LastExecuted.Value + 1, at, operations: 1);
+            for (var i = 1; i < 3; i++)
+                behind.Step(new Vote(VotePhase.Commit, new(1), new(at), D("x"), new(i)));
             Announce(behind, donors, at);
             Serve(behind, donors);
-            Assert.Equal((at, 1L, false), (behind.Replica.LastExecuted.Value, behind.Replica.View.Number, behind.Replica.IsActive));
+            Assert.Equal(
+                (at, 1L, false),
+                (behind.Replica.LastExecuted.Value, behind.Replica.View.Number, behind.Replica.IsActive)
+            );
             behind.Tick(behind.Options.StatusInterval * 0.8);
             said += behind.Broadcast<Status>().Count();
         }
@@ -125,18 +153,23 @@ public sealed class CatchUpTests
         Assert.InRange(said, 5, 10);
     }
 
-    /// <summary>A batch that committed at only one replica is executed by all others at the same n, in whatever view.</summary>
+    /// <summary>
+    /// A batch that committed at only one replica is executed by all others at the same n, in whatever view.
+    /// </summary>
     [Fact]
     public void A_batch_that_committed_at_one_replica_is_carried_over_to_the_next_view()
     {
         var cluster = new ClusterUnderTest();
-        cluster.Loses = static (_, to, input) => to != 2 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+        cluster.Loses = static (_, to, input) =>
+            to != 2 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
         cluster.Submit(Make.Ping());
         Assert.Equal([0, 0, 1, 0], cluster.Members.Select(static m => m.Replica.LastExecuted.Value));
         cluster.Cut.Add(2); // replica 2 can tell nobody
         cluster.Loses = static (_, _, _) => false;
         Depose(cluster, 0);
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[0].Replica.LastExecuted == new SequenceNumber(1)));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[0].Replica.LastExecuted == new SequenceNumber(1))
+        );
         cluster.Cut.Clear();
         cluster.Pass(TimeSpan.FromSeconds(2));
 
@@ -158,24 +191,45 @@ public sealed class CatchUpTests
             cluster.Pass(TimeSpan.FromSeconds(1));
         }
 
-        Assert.All(Enumerable.Range(0, 3), i => Assert.Equal((new View(1), 20), (cluster[i].Replica.View, cluster[i].Service.Applied.Count)));
+        Assert.All(Enumerable.Range(0, 3), i =>
+            Assert.Equal((new View(1), 20), (cluster[i].Replica.View, cluster[i].Service.Applied.Count))
+        );
     }
 
-    /// <summary>After a long outage of more than f replicas, the first commit comes within two maximal time-outs after the network works again.</summary>
+    /// <summary>
+    /// After a long outage of more than f replicas, the first commit comes within two maximal time-outs after the
+    /// network works again.
+    /// </summary>
     [Fact]
     public void Requests_commit_within_two_maximal_time_outs_after_a_long_outage()
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { ViewChangeTimeoutMax = TimeSpan.FromSeconds(8) });
+        var cluster = new ClusterUnderTest(configure: static o =>
+            o with
+            {
+                MaxViewChangeTimeout = TimeSpan.FromSeconds(8),
+            }
+        );
         cluster.Submit(Make.Ping());
         cluster.Cut.UnionWith([0, 1]);
         cluster.Submit(Make.Request(1));
-        Assert.False(cluster.Pass(TimeSpan.FromMinutes(5), () => cluster[2].Service.Applied.Count > 0, TimeSpan.FromMilliseconds(250)));
+        Assert.False(
+            cluster.Pass(
+                TimeSpan.FromMinutes(5),
+                () => cluster[2].Service.Applied.Count > 0,
+                TimeSpan.FromMilliseconds(250)
+            )
+        );
         cluster.Cut.Clear();
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(16), () => cluster.Members.All(static m => m.Service.Applied.Count == 1)));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(16), () => cluster.Members.All(static m => m.Service.Applied.Count == 1))
+        );
     }
 
-    /// <summary>A peer in an earlier view, or one that waits for ours to begin, gets the NEW-VIEW as its primary signed it. A peer in a later view gets our status.</summary>
+    /// <summary>
+    /// A peer in an earlier view, or one that waits for ours to begin, gets the NEW-VIEW as its primary signed it. A
+    /// peer in a later view gets our status.
+    /// </summary>
     [Fact]
     public void A_peer_in_an_earlier_view_is_sent_the_new_view()
     {
@@ -210,7 +264,9 @@ public sealed class CatchUpTests
         Assert.Equal(new(1), Assert.Single(primary.Sent<NewView>(0)).View);
     }
 
-    /// <summary>While no view is active, a replica sends its VIEW-CHANGE to peers in earlier views, and to all with each status.</summary>
+    /// <summary>
+    /// While no view is active, a replica sends its VIEW-CHANGE to peers in earlier views, and to all with each status.
+    /// </summary>
     [Fact]
     public void A_view_change_is_sent_again_until_the_view_begins()
     {
@@ -218,7 +274,14 @@ public sealed class CatchUpTests
         ViewChangeTests.Leave(backup, 0, 2);
         var said = Assert.Single(backup.Broadcast<ViewChange>());
 
-        Assert.Same(said, Assert.Single(backup.Tick(backup.Options.StatusInterval), static e => e is { Kind: EffectKind.Broadcast, IsVote: false, Message: ViewChange }).Message);
+        Assert.Same(
+            said,
+            Assert
+                .Single(backup.Tick(backup.Options.StatusInterval), static e =>
+                    e is { Kind: EffectKind.Broadcast, IsVote: false, Message: ViewChange }
+                )
+                .Message
+        );
         backup.Step(new Status(View.Initial, true, new(0), new(0), new(1)));
         Assert.Same(said, Assert.Single(backup.Sent<ViewChange>(1)));
 
@@ -227,49 +290,84 @@ public sealed class CatchUpTests
         Assert.Empty(backup.Broadcast<ViewChange>());
     }
 
-    /// <summary>A replica answers one status of each peer in half an interval, and sends only what the peer lacks.</summary>
+    /// <summary>
+    /// A replica answers one status of each peer in half an interval, and sends only what the peer lacks.
+    /// </summary>
     [Fact]
     public void A_status_is_answered_with_what_its_sender_lacks()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
-        for (var n = 2; n <= 3; n++) backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        for (var n = 2; n <= 3; n++)
+            backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
 
         backup.Step(new Status(View.Initial, true, new(0), new(2), new(2)));
-        Assert.Equal([3, 3], backup.Effects.Where(static e => e is { Kind: EffectKind.Send, IsVote: true }).Select(static e => e.Vote.Sequence.Value));
-        Assert.DoesNotContain(backup.Effects, static e => e.Kind == EffectKind.Relay); // it pulls the proposal if it lacks that too
+        Assert.Equal(
+            [3, 3],
+            backup
+                .Effects.Where(static e => e is { Kind: EffectKind.Send, IsVote: true })
+                .Select(static e => e.Vote.Sequence.Value)
+        );
+        // It pulls the proposal if it lacks that too.
+        Assert.DoesNotContain(backup.Effects, static e => e.Kind == EffectKind.Relay);
         backup.Step(new Status(View.Initial, true, new(0), new(2), new(2)));
         Assert.Equal([IgnoreReason.TooSoon], backup.Ignored);
         backup.Step(new Status(View.Initial, true, new(0), new(3), new(3)));
         Assert.DoesNotContain(backup.Effects, static e => e.Kind is EffectKind.Relay or EffectKind.Send);
-        backup.Step(new Status(new(4), true, new(0), new(1), new(0))); // the peer is in another view, so our votes do not help it
+        // The peer is in another view, so our votes do not help it.
+        backup.Step(new Status(new(4), true, new(0), new(1), new(0)));
         Assert.DoesNotContain(backup.Effects, static e => e.IsVote);
     }
 
-    /// <summary>A Byzantine primary sends its NEW-VIEW to one replica, and falls silent. Only that replica has the certificate of the starting checkpoint. Its next
-    /// VIEW-CHANGE carries it to the others.</summary>
+    /// <summary>
+    /// A Byzantine primary sends its NEW-VIEW to one replica, and falls silent. Only that replica has the certificate
+    /// of the starting checkpoint. Its next VIEW-CHANGE carries it to the others.
+    /// </summary>
     [Fact]
     public void A_certificate_that_only_one_correct_replica_has_starts_the_next_view()
     {
         var cluster = new ClusterUnderTest(); // K = 4; replica 3 is Byzantine
         cluster.Cut.Add(3);
-        cluster.Loses = static (_, to, input) => to == 2 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
-        for (var i = 1; i <= 4; i++) cluster.Submit(Make.Request(i));
+        cluster.Loses = static (_, to, input) =>
+            to == 2 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+        for (var i = 1; i <= 4; i++)
+            cluster.Submit(Make.Request(i));
         Assert.Equal([4, 4, 0], cluster.Members[..3].Select(static m => m.Replica.LastExecuted.Value));
         cluster.Loses = static (_, _, input) => input.Kind == InputKind.StableCheckpoint;
         for (var view = 0; view < 3; view++)
         {
-            for (var i = 0; i < 3; i++) cluster[i].StepAll(GivesUp(3, view), GivesUp((i + 1) % 3, view));
+            for (var i = 0; i < 3; i++)
+                cluster[i].StepAll(GivesUp(3, view), GivesUp((i + 1) % 3, view));
         }
 
         var secret = Of(3, view: 3, held: new(new(4), cluster[0].State.ComputeDigest()));
-        cluster[1].Step(NewView(cluster[0].Options.Cluster, cluster[0].Broadcast<ViewChange>().Last(), cluster[1].Broadcast<ViewChange>().Last(), secret));
-        Assert.Equal((new View(3), true, new SequenceNumber(4)), (cluster[1].Replica.View, cluster[1].Replica.IsActive, cluster[1].Replica.StableCheckpoint));
-        foreach (var i in new[] { 0, 2 }) cluster[i].StepAll(GivesUp(3, view: 3), GivesUp(2 - i, view: 3));
+        cluster[1]
+            .Step(
+                NewView(
+                    cluster[0].Options.Cluster,
+                    cluster[0].Broadcast<ViewChange>().Last(),
+                    cluster[1].Broadcast<ViewChange>().Last(),
+                    secret
+                )
+            );
+        Assert.Equal(
+            (new View(3), true, new SequenceNumber(4)),
+            (cluster[1].Replica.View, cluster[1].Replica.IsActive, cluster[1].Replica.StableCheckpoint)
+        );
+        foreach (var i in new[] { 0, 2 })
+            cluster[i].StepAll(GivesUp(3, view: 3), GivesUp(2 - i, view: 3));
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(20), () => cluster.Members[..3].All(static m => m.Replica is { IsActive: true, LastExecuted.Value: >= 4 })));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(20), () =>
+                cluster.Members[..3].All(static m => m.Replica is { IsActive: true, LastExecuted.Value: >= 4 })
+            )
+        );
         Assert.Equal(new(4), Assert.Single(cluster.BroadcastBy<NewView>(0)).Decision.Start.Sequence);
         cluster.Submit(Make.Request(5));
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster.Members[..3].All(static m => m.Service.Applied.Count == 5)));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(10), () =>
+                cluster.Members[..3].All(static m => m.Service.Applied.Count == 5)
+            )
+        );
     }
 
     /// <summary>Ends <paramref name="view"/>: all replicas that are not cut off suspect it.</summary>
@@ -279,7 +377,9 @@ public sealed class CatchUpTests
         cluster.Settle();
     }
 
-    /// <summary>Each fetched state delayed the STATUS, so the replica never asked for a NEW-VIEW that was lost.</summary>
+    /// <summary>
+    /// Each fetched state delayed the STATUS, so the replica never asked for a NEW-VIEW that was lost.
+    /// </summary>
     [Fact]
     public void A_replica_that_keeps_fetching_states_still_asks_for_the_new_view()
     {
@@ -289,7 +389,9 @@ public sealed class CatchUpTests
         var said = 0;
         for (var last = 20; last <= 100; last += 20)
         {
-            if (last > 20) foreach (var donor in donors) Run(donor, last - 19, last);
+            if (last > 20)
+                foreach (var donor in donors)
+                    Run(donor, last - 19, last);
             Announce(behind, donors, last);
             Assert.NotEmpty(Fetches(behind));
             Serve(behind, donors);
@@ -301,31 +403,44 @@ public sealed class CatchUpTests
         Assert.True(said > 0, "In a second it never said that it is in no view.");
     }
 
-    /// <summary>A large proposal may still be on its way, so a STATUS that shows a peer to be behind brings it no copies.</summary>
+    /// <summary>
+    /// A large proposal may still be on its way, so a STATUS that shows a peer to be behind brings it no copies.
+    /// </summary>
     [Fact]
     public void Proposals_are_sent_again_only_to_a_peer_that_asks_for_them()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
-        for (var n = 2; n <= 5; n++) backup.Step(Make.PrePrepare(n, Make.Request(n - 1)));
+        for (var n = 2; n <= 5; n++)
+            backup.Step(Make.PrePrepare(n, Make.Request(n - 1)));
         for (var i = 0; i < 8; i++)
         {
-            backup.Remember([.. backup.Tick(backup.Options.StatusInterval), .. backup.Step(new Status(View.Initial, true, SequenceNumber.Zero, new(1), new(2)))]);
-            Assert.DoesNotContain(backup.Effects, static e => e is { Kind: EffectKind.Relay or EffectKind.Send, IsVote: false, Message: PrePrepare or FetchedBatch });
+            backup.Remember([
+                .. backup.Tick(backup.Options.StatusInterval),
+                .. backup.Step(new Status(View.Initial, true, SequenceNumber.Zero, new(1), new(2))),
+            ]);
+            Assert.DoesNotContain(backup.Effects, static e =>
+                e is { Kind: EffectKind.Relay or EffectKind.Send, IsVote: false, Message: PrePrepare or FetchedBatch }
+            );
         }
 
         backup.Step(new FetchBatch(new(2), FetchBatch.AnyProposal, new(2)));
 
-        Assert.Single(backup.Effects, static e => e is { Kind: EffectKind.Relay, Message: PrePrepare { Sequence.Value: 2 } });
+        Assert.Single(backup.Effects, static e =>
+            e is { Kind: EffectKind.Relay, Message: PrePrepare { Sequence.Value: 2 } }
+        );
     }
 
-    /// <summary>A Byzantine replica says at each new checkpoint that it has nothing. The replica used to start again each time, and dropped what
-    /// honest donors were sending.</summary>
+    /// <summary>
+    /// A Byzantine replica says at each new checkpoint that it has nothing. The replica used to start again each time,
+    /// and dropped what honest donors were sending.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void A_donor_that_claims_to_have_nothing_does_not_starve_a_transfer(bool lies)
     {
-        // There is a checkpoint every 500 ms, and an answer with chunks takes 200 ms. At each checkpoint replica 2 says at once that it has nothing.
+        // There is a checkpoint every 500 ms, and an answer with chunks takes 200 ms. At each checkpoint replica 2 says
+        // at once that it has nothing.
         var donors = Donors();
         var behind = Behind(donors);
         var under = new PriorityQueue<Chunks, long>();
@@ -335,26 +450,36 @@ public sealed class CatchUpTests
         {
             behind.Now = Make.Noon.Plus(TimeSpan.FromMilliseconds(ms));
             List<(int To, FetchChunks Fetch)> fetches = ms == 0 ? [.. Fetches(behind)] : [];
-            if (ms > 0) Step(Input.Tick);
+            if (ms > 0)
+                Step(Input.Tick);
             if (ms % 500 == 100)
             {
-                foreach (var donor in donors) Run(donor, last + 1, last + 4);
+                foreach (var donor in donors)
+                    Run(donor, last + 1, last + 4);
                 last += 4;
                 var digest = donors[0].State.ComputeDigest();
-                foreach (var i in new[] { 0, 1, 2 }) Step(new Checkpoint(new(last), digest, new(i)).AsInput());
-                if (lies) for (var n = last - 80; n < last; n += 4) if (n > 0) Step(new Chunks(new(n), [], new(2)).AsInput());
+                foreach (var i in new[] { 0, 1, 2 })
+                    Step(new Checkpoint(new(last), digest, new(i)).AsInput());
+                if (lies)
+                    for (var n = last - 80; n < last; n += 4)
+                        if (n > 0)
+                            Step(new Chunks(new(n), [], new(2)).AsInput());
             }
 
-            while (under.TryPeek(out _, out var at) && at <= ms) Step(under.Dequeue().AsInput());
+            while (under.TryPeek(out _, out var at) && at <= ms)
+                Step(under.Dequeue().AsInput());
             for (var i = 0; i < fetches.Count && i < 1000; i++)
             {
                 var (to, fetch) = fetches[i];
                 asked[to]++;
-                if (lies && to == 2) Step(new Chunks(fetch.Sequence, [], new(2)).AsInput());
-                else under.Enqueue(Answer(donors[to], fetch), ms + 200);
+                if (lies && to == 2)
+                    Step(new Chunks(fetch.Sequence, [], new(2)).AsInput());
+                else
+                    under.Enqueue(Answer(donors[to], fetch), ms + 200);
             }
 
-            if (behind.Replica.LastExecuted.Value >= 20) return;
+            if (behind.Replica.LastExecuted.Value >= 20)
+                return;
 
             void Step(Input input)
             {
@@ -363,6 +488,8 @@ public sealed class CatchUpTests
             }
         }
 
-        Assert.Fail($"A minute, {last / 4} checkpoints, and it has executed {behind.Replica.LastExecuted}; asked {string.Join(", ", asked)} times.");
+        Assert.Fail(
+            $"A minute, {last / 4} checkpoints, and it has executed {behind.Replica.LastExecuted}; asked {string.Join(", ", asked)} times."
+        );
     }
 }

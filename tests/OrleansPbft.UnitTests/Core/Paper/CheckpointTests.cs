@@ -1,9 +1,13 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Checkpoints and the window (OSDI 1999, section 4.3), and what replicas send again in the normal case.</summary>
+/// <summary>
+/// Checkpoints and the window (OSDI 1999, section 4.3), and what replicas send again in the normal case.
+/// </summary>
 public sealed class CheckpointTests
 {
-    /// <summary>After executing a multiple of K, a replica sends the digest of its state. q equal digests move the window.</summary>
+    /// <summary>
+    /// After executing a multiple of K, a replica sends the digest of its state. q equal digests move the window.
+    /// </summary>
     [Fact]
     public void Q_equal_checkpoints_become_stable_and_move_the_window()
     {
@@ -19,16 +23,27 @@ public sealed class CheckpointTests
         backup.Step(Input.Of(own with { Sender = new(3) }));
 
         Assert.Equal(new(4), backup.Replica.StableCheckpoint);
-        var records = backup.Effects.Where(static e => e.Kind == EffectKind.Persist).Select(static e => e.Record).ToArray();
-        Assert.Equal([JournalRecordKind.Certificate, JournalRecordKind.StableState], records.Select(static r => r.Kind));
-        Assert.Equal([own, own with { Sender = new(2) }, own with { Sender = new(3) }], Assert.IsType<StableCheckpoint>(records[0].Subject).Certificate.Checkpoints);
+        var records = backup
+            .Effects.Where(static e => e.Kind == EffectKind.Persist)
+            .Select(static e => e.Record)
+            .ToArray();
+        Assert.Equal(
+            [JournalRecordKind.Certificate, JournalRecordKind.StableState],
+            records.Select(static r => r.Kind)
+        );
+        Assert.Equal(
+            [own, own with { Sender = new(2) }, own with { Sender = new(3) }],
+            Assert.IsType<StableCheckpoint>(records[0].Subject).Certificate.Checkpoints
+        );
         backup.Step(Make.PrePrepare(4, Make.Ping()));
         Assert.Equal([IgnoreReason.BelowWindow], backup.Ignored);
         backup.Step(Make.PrePrepare(12, Make.Ping()));
         Assert.Single(backup.Votes);
     }
 
-    /// <summary>Checkpoints with different digests do not add up. A replica that sends two different ones is accused.</summary>
+    /// <summary>
+    /// Checkpoints with different digests do not add up. A replica that sends two different ones is accused.
+    /// </summary>
     [Fact]
     public void Different_digests_do_not_make_a_checkpoint_stable()
     {
@@ -58,17 +73,21 @@ public sealed class CheckpointTests
         backup.Step(Input.Of(own with { Sender = new(3), Digest = Make.Digest("z") }));
         Assert.DoesNotContain(backup.Effects, IsReport); // a Byzantine replica could fill the log
 
-        static bool IsReport(Effect effect) => effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.StatesDiffer };
+        static bool IsReport(Effect effect) =>
+            effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.StatesDiffer };
     }
 
-    /// <summary>A replica remembers checkpoints that the others reached first. They count when it gets there itself.</summary>
+    /// <summary>
+    /// A replica remembers checkpoints that the others reached first. They count when it gets there itself.
+    /// </summary>
     [Fact]
     public void Checkpoints_of_faster_peers_count_when_the_replica_gets_there()
     {
         var ahead = new ReplicaUnderTest(self: 2);
         var their = RunTo(ahead, 4);
         var backup = new ReplicaUnderTest(self: 1);
-        foreach (var sender in new[] { 0, 2, 3 }) backup.Step(Input.Of(their with { Sender = new(sender) }));
+        foreach (var sender in new[] { 0, 2, 3 })
+            backup.Step(Input.Of(their with { Sender = new(sender) }));
         Assert.Equal(SequenceNumber.Zero, backup.Replica.StableCheckpoint);
 
         RunTo(backup, 4);
@@ -98,9 +117,11 @@ public sealed class CheckpointTests
     {
         var backup = new ReplicaUnderTest(); // L = 8
         var own = RunTo(backup, 4);
-        foreach (var n in new[] { 12, 13 }) backup.Step(Make.PrePrepare(n, Make.Ping(client: n)));
+        foreach (var n in new[] { 12, 13 })
+            backup.Step(Make.PrePrepare(n, Make.Ping(client: n)));
 
-        foreach (var sender in new[] { 0, 3 }) backup.Step(Input.Of(own with { Sender = new(sender) }));
+        foreach (var sender in new[] { 0, 3 })
+            backup.Step(Input.Of(own with { Sender = new(sender) }));
 
         Assert.Equal([new SequenceNumber(12)], backup.Votes.Select(static vote => vote.Sequence));
     }
@@ -111,25 +132,34 @@ public sealed class CheckpointTests
     {
         var primary = new ReplicaUnderTest(self: 0);
         var own = RunTo(primary, 4);
-        foreach (var sender in new[] { 2, 3 }) primary.Step(Input.Of(own with { Sender = new(sender) }));
+        foreach (var sender in new[] { 2, 3 })
+            primary.Step(Input.Of(own with { Sender = new(sender) }));
 
-        Assert.Contains(primary.Effects, static e => e.Kind == EffectKind.InformLeader && e.LeaderUpdate.StableCheckpoint == new SequenceNumber(4));
+        Assert.Contains(primary.Effects, static e =>
+            e.Kind == EffectKind.InformLeader && e.LeaderUpdate.StableCheckpoint == new SequenceNumber(4)
+        );
     }
 
-    /// <summary>A replica whose state differs from the certified one raises an alarm, and stops voting and replying.</summary>
+    /// <summary>
+    /// A replica whose state differs from the certified one raises an alarm, and stops voting and replying.
+    /// </summary>
     [Fact]
     public void A_replica_whose_state_differs_from_the_certified_one_falls_silent()
     {
         var correct = RunTo(new ReplicaUnderTest(self: 2), 4);
         var backup = new ReplicaUnderTest(self: 1).WithFirstBatch();
         backup.Service.Corrupt();
-        for (var n = 2; n <= 4; n++) backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        for (var n = 2; n <= 4; n++)
+            backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         backup.Step(Make.Request(3));
         Assert.Single(backup.Replies);
 
-        foreach (var sender in new[] { 0, 2, 3 }) backup.Step(Input.Of(correct with { Sender = new(sender) }));
+        foreach (var sender in new[] { 0, 2, 3 })
+            backup.Step(Input.Of(correct with { Sender = new(sender) }));
 
-        Assert.Contains(backup.Effects, e => e is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.StateDiverged });
+        Assert.Contains(backup.Effects, e =>
+            e is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.StateDiverged }
+        );
         Assert.Equal(ReplicaCondition.Diverged, backup.Replica.Snapshot().Condition);
         backup.Step(Make.PrePrepare(5, Make.Request(4)));
         Assert.Empty(backup.Votes);
@@ -144,15 +174,21 @@ public sealed class CheckpointTests
         var correct = RunTo(new ReplicaUnderTest(self: 2), 4);
         var backup = new ReplicaUnderTest(self: 1).WithFirstBatch();
         backup.Service.Corrupt();
-        foreach (var sender in new[] { 0, 2, 3 }) backup.Step(Input.Of(correct with { Sender = new(sender) }));
+        foreach (var sender in new[] { 0, 2, 3 })
+            backup.Step(Input.Of(correct with { Sender = new(sender) }));
 
-        for (var n = 2; n <= 4; n++) backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        for (var n = 2; n <= 4; n++)
+            backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
 
         Assert.Equal(ReplicaCondition.Diverged, backup.Replica.Snapshot().Condition);
-        Assert.Contains(backup.Effects, e => e is { Kind: EffectKind.Send, IsVote: false, Message: FetchChunks { Sequence.Value: 4 } });
+        Assert.Contains(backup.Effects, e =>
+            e is { Kind: EffectKind.Send, IsVote: false, Message: FetchChunks { Sequence.Value: 4 } }
+        );
     }
 
-    /// <summary>Only multiples of K above the last stable checkpoint are checkpoints, and only replicas send them.</summary>
+    /// <summary>
+    /// Only multiples of K above the last stable checkpoint are checkpoints, and only replicas send them.
+    /// </summary>
     [Fact]
     public void Invalid_checkpoints_are_ignored()
     {
@@ -172,15 +208,21 @@ public sealed class CheckpointTests
     {
         var backup = new ReplicaUnderTest();
         var own = RunTo(backup, 4);
-        foreach (var sender in new[] { 0, 3 }) backup.Step(Input.Of(own with { Sender = new(sender) }));
+        foreach (var sender in new[] { 0, 3 })
+            backup.Step(Input.Of(own with { Sender = new(sender) }));
         Assert.Equal(new(4), backup.Replica.StableCheckpoint);
 
         backup.Step(Make.Request(1));
 
-        Assert.Equal((ReplyStatus.Executed, new SequenceNumber(2)), backup.Replies.Select(r => (r.Status, r.Sequence)).Single());
+        Assert.Equal(
+            (ReplyStatus.Executed, new SequenceNumber(2)),
+            backup.Replies.Select(r => (r.Status, r.Sequence)).Single()
+        );
     }
 
-    /// <summary>A replica without progress sends its status and its open votes again. A peer answers with what is missing.</summary>
+    /// <summary>
+    /// A replica without progress sends its status and its open votes again. A peer answers with what is missing.
+    /// </summary>
     [Fact]
     public void A_stalled_replica_asks_for_missing_messages_and_gets_them()
     {
@@ -189,7 +231,9 @@ public sealed class CheckpointTests
         stalled.Step(proposal);
         stalled.Tick(stalled.Options.StatusInterval);
         var status = Assert.Single(stalled.Effects, e => e is { Kind: EffectKind.Broadcast, Message: Status }).Message;
-        Assert.Contains(stalled.Effects, e => e is { Kind: EffectKind.Send, IsVote: true, Vote.Phase: VotePhase.Prepare, To.Index: 2 });
+        Assert.Contains(stalled.Effects, e =>
+            e is { Kind: EffectKind.Send, IsVote: true, Vote.Phase: VotePhase.Prepare, To.Index: 2 }
+        );
 
         var peer = new ReplicaUnderTest(self: 2);
         peer.Execute(proposal);
@@ -197,33 +241,55 @@ public sealed class CheckpointTests
 
         Assert.DoesNotContain(peer.Effects, static e => e.Kind == EffectKind.Relay); // proposals are pulled
         Assert.Equal(
-            [Make.Prepare(proposal, 2), Make.Commit(proposal, 2)], peer.Effects.Where(e => e is { Kind: EffectKind.Send, IsVote: true }).Select(e => e.Vote));
+            [Make.Prepare(proposal, 2), Make.Commit(proposal, 2)],
+            peer.Effects.Where(e => e is { Kind: EffectKind.Send, IsVote: true }).Select(e => e.Vote)
+        );
         peer.Step(Input.Of((Status)status));
         Assert.Equal([IgnoreReason.TooSoon], peer.Ignored);
     }
 
-    /// <summary>An idle replica asks for nothing, but sends its status now and then. That helps a peer that missed the last messages.</summary>
+    /// <summary>
+    /// An idle replica asks for nothing, but sends its status now and then. That helps a peer that missed the last
+    /// messages.
+    /// </summary>
     [Fact]
     public void An_idle_replica_sends_only_its_status()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
 
-        Assert.DoesNotContain(backup.Tick(TimeSpan.FromMinutes(5)), e => e.Kind is EffectKind.Broadcast or EffectKind.Send);
-        var heartbeat = Assert.Single(backup.Tick(backup.Options.HeartbeatInterval), e => e.Kind is EffectKind.Broadcast or EffectKind.Send);
+        Assert.DoesNotContain(backup.Tick(TimeSpan.FromMinutes(5)), e =>
+            e.Kind is EffectKind.Broadcast or EffectKind.Send
+        );
+        var heartbeat = Assert.Single(backup.Tick(backup.Options.HeartbeatInterval), e =>
+            e.Kind is EffectKind.Broadcast or EffectKind.Send
+        );
 
         Assert.Equal(new Status(View.Initial, true, SequenceNumber.Zero, new(1), new(1)), heartbeat.Message);
         var missedIt = new ReplicaUnderTest(self: 2);
         missedIt.Step(Input.Of((Status)heartbeat.Message));
         Assert.Equal(
-            new Status(View.Initial, true, SequenceNumber.Zero, SequenceNumber.Zero, new(2)), Assert.Single(missedIt.Effects, e => e.Kind == EffectKind.Send).Message);
+            new Status(View.Initial, true, SequenceNumber.Zero, SequenceNumber.Zero, new(2)),
+            Assert.Single(missedIt.Effects, e => e.Kind == EffectKind.Send).Message
+        );
     }
 
-    /// <summary>Equal histories give equal digests. Any difference in the service, the sessions or the replies changes the digest.</summary>
+    /// <summary>
+    /// Equal histories give equal digests. Any difference in the service, the sessions or the replies changes the
+    /// digest.
+    /// </summary>
     [Fact]
     public void The_state_digest_covers_service_sessions_and_replies()
     {
         var digests = new List<Digest>();
-        foreach (var second in new[] { Make.Request(1), Make.Request(1, operations: "other"), Make.Request(2), Make.Ping(session: 99) })
+        foreach (
+            var second in new[]
+            {
+                Make.Request(1),
+                Make.Request(1, operations: "other"),
+                Make.Request(2),
+                Make.Ping(session: 99),
+            }
+        )
         {
             var one = new ReplicaUnderTest(self: 1).WithFirstBatch();
             var two = new ReplicaUnderTest(self: 2).WithFirstBatch();
@@ -280,7 +346,10 @@ public sealed class CheckpointTests
         Assert.Equal(2, backup.Replica.Snapshot().InFlight);
     }
 
-    /// <summary>Replica 1 follows the others although its clock is an hour ahead. Replicas whose clocks are wrong in opposite directions count for each other.</summary>
+    /// <summary>
+    /// Replica 1 follows the others although its clock is an hour ahead. Replicas whose clocks are wrong in opposite
+    /// directions count for each other.
+    /// </summary>
     [Theory]
     [InlineData(3600, 0, -1, 0)]
     [InlineData(3600, 0, -1, 30)]
@@ -295,17 +364,23 @@ public sealed class CheckpointTests
 
         for (var i = 1; i <= 40; i++)
         {
-            if (i <= missed) cluster.Cut.Add(1);
-            else cluster.Cut.Remove(1);
+            if (i <= missed)
+                cluster.Cut.Add(1);
+            else
+                cluster.Cut.Remove(1);
             cluster.Submit(Make.Request(i));
             cluster.Pass(TimeSpan.FromMilliseconds(100));
         }
 
         cluster.AssertAllAt(41, 0, 1, 2);
-        Assert.All(cluster.Members[..3], static member => Assert.Equal((View.Initial, 40L), (member.Replica.View, member.Replica.StableCheckpoint.Value)));
+        Assert.All(cluster.Members[..3], static member =>
+            Assert.Equal((View.Initial, 40L), (member.Replica.View, member.Replica.StableCheckpoint.Value))
+        );
     }
 
-    /// <summary>The log may still lead to a certified checkpoint, so the window stays as long as batches are executed.</summary>
+    /// <summary>
+    /// The log may still lead to a certified checkpoint, so the window stays as long as batches are executed.
+    /// </summary>
     [Fact]
     public void A_certificate_within_the_log_moves_the_window_only_after_an_interval_without_progress()
     {
@@ -339,6 +414,33 @@ public sealed class CheckpointTests
         Assert.Equal(new(20), backup.Replica.StableCheckpoint);
     }
 
+    [Fact]
+    public void An_older_certificate_does_not_move_back_the_window_of_a_replica_that_is_up_to_date()
+    {
+        var backup = new ReplicaUnderTest().WithFirstBatch();
+        TransferTests.Run(backup, 2, 4);
+        var older = new CheckpointId(new(4), backup.State.ComputeDigest());
+        TransferTests.Run(backup, 5, 8);
+
+        TransferTests.Certify(backup, older);
+
+        Assert.Equal(new(8), backup.Replica.StableCheckpoint);
+    }
+
+    /// <summary>Otherwise frequent checkpoints would leave a peer too little time to fetch any of them.</summary>
+    [Theory]
+    [InlineData(8, false)]
+    [InlineData(12, true)]
+    public void A_replica_keeps_the_states_of_a_whole_window_for_its_peers(int sequence, bool isKept)
+    {
+        var donor = new ReplicaUnderTest(configure: static o => o with { LogWindow = 32 }).WithFirstBatch();
+        TransferTests.Run(donor, 2, 40);
+
+        var chunks = TransferTests.Answer(donor, new(new(sequence), [ChunkId.Header], new(3)));
+
+        Assert.Equal(isKept, !chunks.Items.IsEmpty);
+    }
+
     /// <summary>The CHECKPOINTs were lost, and the peers have dropped them. Their certificate does the same.</summary>
     [Fact]
     public void A_peer_with_an_older_stable_checkpoint_is_sent_the_certificate()
@@ -366,7 +468,8 @@ public sealed class CheckpointTests
         var behind = TransferTests.Behind(donors);
         behind.KeepsStates = false;
         TransferTests.Serve(behind, donors);
-        for (var n = 21; n <= 24; n++) behind.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        for (var n = 21; n <= 24; n++)
+            behind.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         Assert.Empty(behind.Broadcast<Checkpoint>());
         behind.Tick(behind.Options.StatusInterval);
         Assert.Empty(behind.Broadcast<Checkpoint>());
@@ -378,7 +481,10 @@ public sealed class CheckpointTests
         Assert.Equal([new(new(24), behind.State.ComputeDigest(), new(3))], behind.Broadcast<Checkpoint>());
     }
 
-    /// <summary>The replica drops the log at the certificate. If it moved at each one, a download that outlasts a checkpoint would never end.</summary>
+    /// <summary>
+    /// The replica drops the log at the certificate. If it moved at each one, a download that outlasts a checkpoint
+    /// would never end.
+    /// </summary>
     [Fact]
     public void A_later_certificate_does_not_interrupt_a_transfer()
     {
@@ -397,7 +503,8 @@ public sealed class CheckpointTests
     internal static Checkpoint RunTo(ReplicaUnderTest replica, int last)
     {
         replica.WithFirstBatch();
-        for (var n = 2; n <= last; n++) replica.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        for (var n = 2; n <= last; n++)
+            replica.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         return new(new(last), replica.State.ComputeDigest(), replica.Replica.Snapshot().Id);
     }
 }

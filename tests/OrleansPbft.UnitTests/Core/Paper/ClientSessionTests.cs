@@ -5,19 +5,32 @@ public sealed class ClientSessionTests
 {
     private readonly List<ClientEffect> _effects = [];
     private readonly ClientSession _session = new(
-        Make.Client(), new() { Cluster = new(4), Window = 4, RetransmitAfter = TimeSpan.FromSeconds(1), RetransmitAfterMax = TimeSpan.FromSeconds(3) }, Make.Session());
+        Make.Client(),
+        new()
+        {
+            Cluster = new(4),
+            Window = 4,
+            RetransmitAfter = TimeSpan.FromSeconds(1),
+            MaxRetransmitAfter = TimeSpan.FromSeconds(3),
+        },
+        Make.Session()
+    );
 
     private Instant _now = Make.Noon;
 
-    private ClientEffect? Completed => _effects.Cast<ClientEffect?>().SingleOrDefault(e => e!.Value.Kind == ClientEffectKind.Complete);
+    private ClientEffect? Completed =>
+        _effects.Cast<ClientEffect?>().SingleOrDefault(e => e!.Value.Kind == ClientEffectKind.Complete);
 
-    /// <summary>A request needs f + 1 equal replies of different replicas. Several replies of one replica count once.</summary>
+    /// <summary>
+    /// A request needs f + 1 equal replies of different replicas. Several replies of one replica count once.
+    /// </summary>
     [Fact]
     public void F_plus_1_equal_replies_of_distinct_replicas_complete_a_request()
     {
         var number = _session.Begin(_now, _effects);
 
-        for (var i = 0; i < 10; i++) Reply(number, sender: 3, "lie");
+        for (var i = 0; i < 10; i++)
+            Reply(number, sender: 3, "lie");
         Assert.Null(Completed);
         Reply(number, sender: 1, "truth");
         Assert.Null(Completed);
@@ -56,7 +69,9 @@ public sealed class ClientSessionTests
         Assert.Empty(_effects);
     }
 
-    /// <summary>The client asks the primary that it knows of first, then all replicas. Its waits double up to a limit.</summary>
+    /// <summary>
+    /// The client asks the primary that it knows of first, then all replicas. Its waits double up to a limit.
+    /// </summary>
     [Fact]
     public void Unanswered_requests_go_to_all_replicas_with_waits_that_double_up_to_a_limit()
     {
@@ -81,7 +96,9 @@ public sealed class ClientSessionTests
         Assert.Equal([1, 2, 3, 3], waits);
     }
 
-    /// <summary>The client believes a newer view only if f + 1 replicas name one, and never returns to an older view.</summary>
+    /// <summary>
+    /// The client believes a newer view only if f + 1 replicas name one, and never returns to an older view.
+    /// </summary>
     [Fact]
     public void One_replica_cannot_change_the_view_that_the_client_believes()
     {
@@ -115,7 +132,10 @@ public sealed class ClientSessionTests
         Assert.Equal(new View(4), _session.View);
     }
 
-    /// <summary>The session asks its host for a wake-up at the end of the next wait, and only if that is earlier than the wake-up it already asked for.</summary>
+    /// <summary>
+    /// The session asks its host for a wake-up at the end of the next wait, and only if that is earlier than the
+    /// wake-up it already asked for.
+    /// </summary>
     [Fact]
     public void A_session_asks_to_be_woken_when_its_next_wait_ends()
     {
@@ -142,7 +162,10 @@ public sealed class ClientSessionTests
         Assert.Equal([3.5, 2.925], Wakes());
     }
 
-    /// <summary>The session wakes up at the time that a busy primary's hint names, but not before the shortest wait, which doubles each time.</summary>
+    /// <summary>
+    /// The session wakes up at the time that a busy primary's hint names, but not before the shortest wait, which
+    /// doubles each time.
+    /// </summary>
     [Fact]
     public void A_retry_hint_is_followed_but_not_below_the_shortest_wait()
     {
@@ -176,11 +199,17 @@ public sealed class ClientSessionTests
         At(3);
         _session.Tick(_now, _effects);
 
-        Assert.Equal([new ClusterSize(4).All], _effects.Where(static e => e.Kind == ClientEffectKind.Send).Select(static e => e.To));
+        Assert.Equal(
+            [new ClusterSize(4).All],
+            _effects.Where(static e => e.Kind == ClientEffectKind.Send).Select(static e => e.To)
+        );
         Assert.Equal([5.0], Wakes());
     }
 
-    /// <summary>f + 1 busy backups are believed. One is not, however often it repeats itself. But only the primary's hint decides when to ask the primary again.</summary>
+    /// <summary>
+    /// f + 1 busy backups are believed. One is not, however often it repeats itself. But only the primary's hint
+    /// decides when to ask the primary again.
+    /// </summary>
     [Fact]
     public void F_plus_1_busy_backups_are_believed()
     {
@@ -188,7 +217,8 @@ public sealed class ClientSessionTests
         var soon = RetryHint.Encode(TimeSpan.FromMilliseconds(50));
         _effects.Clear();
 
-        for (var i = 0; i < 3; i++) Reply(number, sender: 2, soon, ReplyStatus.Busy, sequence: 0);
+        for (var i = 0; i < 3; i++)
+            Reply(number, sender: 2, soon, ReplyStatus.Busy, sequence: 0);
         Assert.False(_session.IsRefusedBusy(number));
         Reply(number, sender: 3, soon, ReplyStatus.Busy, sequence: 0);
         Assert.Equal([], Wakes());
@@ -200,7 +230,8 @@ public sealed class ClientSessionTests
     [Fact]
     public void The_window_waits_for_the_oldest_request()
     {
-        for (var i = 0; i < 4; i++) _session.Begin(_now, _effects);
+        for (var i = 0; i < 4; i++)
+            _session.Begin(_now, _effects);
         Assert.False(_session.CanBegin);
 
         Complete(3);
@@ -227,7 +258,8 @@ public sealed class ClientSessionTests
             Complete(number);
         }
 
-        for (var i = 0; i < 4; i++) _session.Begin(_now, _effects);
+        for (var i = 0; i < 4; i++)
+            _session.Begin(_now, _effects);
         Assert.Equal((4, false), (_session.InFlight, _session.CanBegin));
     }
 
@@ -271,7 +303,9 @@ public sealed class ClientSessionTests
         Assert.False(_session.CanBegin);
     }
 
-    /// <summary>Replies are ignored if they are for other clients, from strangers, or for numbers that were never sent.</summary>
+    /// <summary>
+    /// Replies are ignored if they are for other clients, from strangers, or for numbers that were never sent.
+    /// </summary>
     [Fact]
     public void Replies_that_are_not_ours_are_ignored()
     {
@@ -280,10 +314,26 @@ public sealed class ClientSessionTests
 
         foreach (var sender in new[] { 0, 1, 2 })
         {
-            _session.OnReply(_now, new(View.Initial, Make.Id(number, client: 2), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
-            _session.OnReply(_now, new(View.Initial, Make.Id(number, session: 2), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
-            _session.OnReply(_now, new(View.Initial, Make.Id(number + 1), new(2), ReplyStatus.Executed, default, new(sender)), _effects);
-            _session.OnReply(_now, new(View.Initial, Make.Id(number), new(2), ReplyStatus.Executed, default, new(sender + 4)), _effects);
+            _session.OnReply(
+                _now,
+                new(View.Initial, Make.Id(number, client: 2), new(2), ReplyStatus.Executed, default, new(sender)),
+                _effects
+            );
+            _session.OnReply(
+                _now,
+                new(View.Initial, Make.Id(number, session: 2), new(2), ReplyStatus.Executed, default, new(sender)),
+                _effects
+            );
+            _session.OnReply(
+                _now,
+                new(View.Initial, Make.Id(number + 1), new(2), ReplyStatus.Executed, default, new(sender)),
+                _effects
+            );
+            _session.OnReply(
+                _now,
+                new(View.Initial, Make.Id(number), new(2), ReplyStatus.Executed, default, new(sender + 4)),
+                _effects
+            );
         }
 
         Assert.Empty(_effects);
@@ -294,7 +344,12 @@ public sealed class ClientSessionTests
     /// <summary>The wake-ups that the session asked for since the last call, in seconds after noon.</summary>
     private double[] Wakes()
     {
-        double[] wakes = [.. _effects.Where(static e => e.Kind == ClientEffectKind.WakeAt).Select(static e => e.At.Since(Make.Noon).TotalSeconds)];
+        double[] wakes =
+        [
+            .. _effects
+                .Where(static e => e.Kind == ClientEffectKind.WakeAt)
+                .Select(static e => e.At.Since(Make.Noon).TotalSeconds),
+        ];
         _effects.Clear();
         return wakes;
     }
@@ -305,8 +360,14 @@ public sealed class ClientSessionTests
         Reply(number, 1, "r");
     }
 
-    private void Reply(long number, int sender, string result, long sequence = 2, long view = 0, ReplyStatus status = ReplyStatus.Executed) =>
-        Reply(number, sender, Make.Bytes(result), status, sequence, view);
+    private void Reply(
+        long number,
+        int sender,
+        string result,
+        long sequence = 2,
+        long view = 0,
+        ReplyStatus status = ReplyStatus.Executed
+    ) => Reply(number, sender, Make.Bytes(result), status, sequence, view);
 
     private void Reply(long number, int sender, byte[] result, ReplyStatus status, long sequence, long view = 0) =>
         _session.OnReply(_now, new(new(view), Make.Id(number), new(sequence), status, result, new(sender)), _effects);

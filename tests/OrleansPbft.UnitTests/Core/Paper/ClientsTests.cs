@@ -36,9 +36,14 @@ public sealed class ClientsTests
         var again = Assert.Single(backup.Replies);
         Assert.DoesNotContain(backup.Effects, e => e.Kind is EffectKind.Relay or EffectKind.WakeAt);
 
-        Assert.Equal((first.Sequence, first.Status, first.RequestDigest), (again.Sequence, again.Status, again.RequestDigest));
+        Assert.Equal(
+            (first.Sequence, first.Status, first.RequestDigest),
+            (again.Sequence, again.Status, again.RequestDigest)
+        );
         Assert.True(first.Results.Span.SequenceEqual(again.Results.Span));
-        Assert.DoesNotContain(backup.Tick(TimeSpan.FromHours(1)), e => e is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Suspected });
+        Assert.DoesNotContain(backup.Tick(TimeSpan.FromHours(1)), e =>
+            e is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Suspected }
+        );
         Assert.Equal(0, backup.Replica.Snapshot().Pending);
     }
 
@@ -56,19 +61,31 @@ public sealed class ClientsTests
         Assert.All(backup.Replies, reply => Assert.Equal(first.Sequence, reply.Sequence));
     }
 
-    /// <summary>The first request of a session creates it. Two clients that choose the same id have separate sessions.</summary>
+    /// <summary>
+    /// The first request of a session creates it. Two clients that choose the same id have separate sessions.
+    /// </summary>
     [Fact]
     public void A_session_is_created_once_and_belongs_to_one_client()
     {
         var backup = new ReplicaUnderTest();
 
-        backup.Execute(Make.PrePrepare(1, Make.Request(1), Make.Request(1), Make.Request(1, session: 2), Make.Request(1, client: 2)));
+        backup.Execute(
+            Make.PrePrepare(
+                1,
+                Make.Request(1),
+                Make.Request(1),
+                Make.Request(1, session: 2),
+                Make.Request(1, client: 2)
+            )
+        );
 
         Assert.Equal(["op 1/1/1", "op 1/2/1", "op 2/1/1"], backup.Service.Applied);
         Assert.Equal(3, backup.State.Sessions);
     }
 
-    /// <summary>A replica that is behind never refuses a session that it may still learn of. An expired session stays expired.</summary>
+    /// <summary>
+    /// A replica that is behind never refuses a session that it may still learn of. An expired session stays expired.
+    /// </summary>
     [Fact]
     public void Only_a_session_that_has_expired_is_refused_without_ordering_the_request()
     {
@@ -87,7 +104,7 @@ public sealed class ClientsTests
     [Fact]
     public void Replayed_requests_do_not_end_sessions_in_use()
     {
-        var backup = new ReplicaUnderTest(configure: static o => o with { SessionsMax = 4 });
+        var backup = new ReplicaUnderTest(configure: static o => o with { MaxSessions = 4 });
         Request[] old = [.. Enumerable.Range(2, 8).Select(static client => Make.Ping(client))];
         backup.Execute(Make.PrePrepare(1, Make.Request(1)));
         backup.Execute(Make.PrePrepare(2, old));
@@ -104,7 +121,9 @@ public sealed class ClientsTests
     {
         var backup = new ReplicaUnderTest(configure: o => o with { SessionWindow = 4 }).WithFirstBatch();
 
-        backup.Execute(Make.PrePrepare(2, Make.Request(4), Make.Request(2), Make.Request(1), Make.Request(3), Make.Request(2)));
+        backup.Execute(
+            Make.PrePrepare(2, Make.Request(4), Make.Request(2), Make.Request(1), Make.Request(3), Make.Request(2))
+        );
 
         Assert.Equal(["op 1/1/4", "op 1/1/2", "op 1/1/1", "op 1/1/3"], backup.Service.Applied);
     }
@@ -120,10 +139,15 @@ public sealed class ClientsTests
 
         backup.Execute(Make.PrePrepare(3, Make.Request(4), Make.Request(12), Make.Request(beyond)));
 
-        Assert.Equal([ReplyStatus.BelowWindow, ReplyStatus.Executed, ReplyStatus.AboveWindow], backup.Replies.Select(r => r.Status));
+        Assert.Equal(
+            [ReplyStatus.BelowWindow, ReplyStatus.Executed, ReplyStatus.AboveWindow],
+            backup.Replies.Select(r => r.Status)
+        );
     }
 
-    /// <summary>Each copy of such a request is ordered and refused. None keeps waiting, or has a correct primary suspected.</summary>
+    /// <summary>
+    /// Each copy of such a request is ordered and refused. None keeps waiting, or has a correct primary suspected.
+    /// </summary>
     [Fact]
     public void A_request_beyond_the_window_does_not_keep_waiting()
     {
@@ -131,14 +155,18 @@ public sealed class ClientsTests
         cluster.Submit(Make.Request(200)); // from a faulty client
         Assert.Equal(ReplyStatus.AboveWindow, cluster.AnswerTo(Make.Id(200))?.Status);
 
-        for (var to = 1; to <= 2; to++) cluster.Forward(Make.Request(200), from: 3, to);
+        for (var to = 1; to <= 2; to++)
+            cluster.Forward(Make.Request(200), from: 3, to);
         cluster.Pass(2 * cluster[0].Options.RequestTimeout);
 
         Assert.All(cluster.Members, static one => Assert.Equal(0, one.Replica.Pending));
         Assert.Empty(cluster.BroadcastBy<Suspect>(1));
     }
 
-    /// <summary>A correct client never sends a request above its window, in whatever order its requests are executed and answered.</summary>
+    /// <summary>
+    /// A correct client never sends a request above its window, in whatever order its requests are executed and
+    /// answered.
+    /// </summary>
     [Fact]
     public void A_correct_client_stays_within_its_window()
     {
@@ -146,40 +174,69 @@ public sealed class ClientsTests
         {
             var random = new Random(seed);
             var cluster = new ClusterSize(4);
-            var state = new ReplicatedState(new() { Cluster = cluster, SessionWindow = 4 }, new(42), new RecordingService());
+            var state = new ReplicatedState(
+                new() { Cluster = cluster, SessionWindow = 4 },
+                new(42),
+                new RecordingService()
+            );
             List<ClientEffect> effects = [];
             List<Request> sent = [];
             var session = new ClientSession(Make.Client(), new() { Cluster = cluster, Window = 4 }, Make.Session());
             List<Reply> replies = [];
             for (var step = 0; step < 200; step++)
             {
-                if (session.CanBegin && random.Next(2) == 0) sent.Add(Make.Request(session.Begin(Make.Noon, effects)));
-                if (random.Next(8) == 0) session.Abandon(random.Next(1, 200));
+                if (session.CanBegin && random.Next(2) == 0)
+                    sent.Add(Make.Request(session.Begin(Make.Noon, effects)));
+                if (random.Next(8) == 0)
+                    session.Abandon(random.Next(1, 200));
                 if (random.Next(2) == 0 && sent.Count > 0)
                 {
                     var outbox = new Outbox();
-                    state.Execute(state.LastExecuted.Next, Make.Batch(Make.Noon, sent[random.Next(sent.Count)]), View.Initial, new(0), outbox);
+                    state.Execute(
+                        state.LastExecuted.Next,
+                        Make.Batch(Make.Noon, sent[random.Next(sent.Count)]),
+                        View.Initial,
+                        new(0),
+                        outbox
+                    );
                     replies.Add(outbox.Effects[0].ReplyMessage);
                 }
 
-                if (replies.Count == 0) continue;
+                if (replies.Count == 0)
+                    continue;
                 var reply = replies[random.Next(replies.Count)];
                 for (var replica = 0; replica < 2; replica++)
                 {
-                    session.OnReply(Make.Noon, new(reply.View, reply.Request, reply.Sequence, reply.Status, reply.Results, new(replica)), effects);
+                    session.OnReply(
+                        Make.Noon,
+                        new(reply.View, reply.Request, reply.Sequence, reply.Status, reply.Results, new(replica)),
+                        effects
+                    );
                 }
             }
 
-            Assert.DoesNotContain(replies, static reply => reply.Status is ReplyStatus.AboveWindow or ReplyStatus.SessionUnknown);
+            Assert.DoesNotContain(replies, static reply =>
+                reply.Status is ReplyStatus.AboveWindow or ReplyStatus.SessionUnknown
+            );
             Assert.Contains(replies, static reply => reply.Request.Number > 4 && reply.Status == ReplyStatus.Executed);
         }
     }
 
-    /// <summary>Results that do not fit into a session's reply cache are dropped, oldest first. The reply says so, and the request is not executed again.</summary>
+    /// <summary>
+    /// Results that do not fit into a session's reply cache are dropped, oldest first. The reply says so, and the
+    /// request is not executed again.
+    /// </summary>
     [Fact]
     public void A_reply_says_that_its_result_was_dropped()
     {
-        var backup = new ReplicaUnderTest(configure: o => o with { OperationsMax = 16, ResultBytesMax = 1024, SessionReplyBytesMax = 1024 }).WithFirstBatch();
+        var backup = new ReplicaUnderTest(configure: o =>
+            o with
+            {
+                MaxOperationsPerRequest = 16,
+                MaxResultBytes = 1024,
+                MaxSessionReplyBytes = 1024,
+            }
+        ).WithFirstBatch();
         var large = new string('x', 600);
         backup.Execute(Make.PrePrepare(2, Make.Request(1, operations: large)));
         backup.Execute(Make.PrePrepare(3, Make.Request(2, operations: large)));
@@ -191,17 +248,38 @@ public sealed class ClientsTests
         Assert.Equal(2, backup.Service.Applied.Count);
     }
 
-    /// <summary>A faulty primary holds back one batch, so many with large results are executed in one step. The replica does not keep all the results in memory.</summary>
+    /// <summary>
+    /// A faulty primary holds back one batch, so many with large results are executed in one step. The replica does not
+    /// keep all the results in memory.
+    /// </summary>
     [Fact]
     public void Replies_of_one_step_are_limited_and_the_others_are_sent_on_request()
     {
         const string Large = "say 120000";
-        var backup = new ReplicaUnderTest(configure: static o => o with { SessionWindow = 1024, ClientWorkMax = int.MaxValue }).WithFirstBatch(); // as for many clients
+        // As for many clients.
+        var backup = new ReplicaUnderTest(configure: static o =>
+            o with
+            {
+                SessionWindow = 1024,
+                MaxClientWork = int.MaxValue,
+            }
+        ).WithFirstBatch();
         foreach (var n in new[] { 3, 4, 5, 6, 7, 8, 2 })
         {
-            var proposal = Make.PrePrepare(n, n == 2 ? [] : [.. Enumerable.Range(100 * (n - 2), 100).Select(static number => Make.Request(number, operations: Large))]);
+            var proposal = Make.PrePrepare(
+                n,
+                n == 2
+                    ? []
+                    :
+                    [
+                        .. Enumerable
+                            .Range(100 * (n - 2), 100)
+                            .Select(static number => Make.Request(number, operations: Large)),
+                    ]
+            );
             backup.Step(proposal);
-            foreach (var i in new[] { 0, 2, 3 }) backup.Step(Make.Commit(proposal, i));
+            foreach (var i in new[] { 0, 2, 3 })
+                backup.Step(Make.Commit(proposal, i));
         }
 
         Assert.Equal((8, 600), (backup.Replica.LastExecuted.Value, backup.Service.Applied.Count));
@@ -214,7 +292,7 @@ public sealed class ClientsTests
     [Fact]
     public void Overload_is_refused_with_a_hint_and_without_a_timer()
     {
-        var backup = new ReplicaUnderTest(configure: o => o with { PendingMax = 2 });
+        var backup = new ReplicaUnderTest(configure: o => o with { MaxPendingRequests = 2 });
         backup.Step(Make.Ping(client: 1));
         backup.Step(Make.Ping(client: 2));
 
@@ -231,8 +309,9 @@ public sealed class ClientsTests
     [Fact]
     public void A_greedy_client_leaves_room_for_others()
     {
-        var backup = new ReplicaUnderTest(configure: o => o with { PendingMax = 16 });
-        for (var session = 1; session <= 100; session++) backup.Step(Make.Ping(client: 1, session));
+        var backup = new ReplicaUnderTest(configure: o => o with { MaxPendingRequests = 16 });
+        for (var session = 1; session <= 100; session++)
+            backup.Step(Make.Ping(client: 1, session));
         Assert.Equal(ReplyStatus.Busy, Assert.Single(backup.Replies).Status);
 
         for (var client = 2; client <= 5; client++)
@@ -246,28 +325,40 @@ public sealed class ClientsTests
     [Fact]
     public void Pending_bytes_are_bounded()
     {
-        var backup = new ReplicaUnderTest(configure: o => o with { RequestBytesMax = 1024, PendingBytesMax = 2048 });
-        for (var i = 1; i <= 10; i++) backup.Step(new Request(Make.Id(1, client: i), [new byte[1]], new byte[1000]));
+        var backup = new ReplicaUnderTest(configure: o => o with { MaxRequestBytes = 1024, MaxPendingBytes = 2048 });
+        for (var i = 1; i <= 10; i++)
+            backup.Step(new Request(Make.Id(1, client: i), [new byte[1]], new byte[1000]));
 
         Assert.Equal(2, backup.Replica.Snapshot().Pending);
     }
 
-    /// <summary>An exception gives the same error result at every replica, and the other operations of the bundle are executed.</summary>
+    /// <summary>
+    /// An exception gives the same error result at every replica, and the other operations of the bundle are executed.
+    /// </summary>
     [Fact]
     public void A_throwing_operation_yields_a_deterministic_error()
     {
-        var results = new[] { 1, 2 }.Select(self =>
-        {
-            var replica = new ReplicaUnderTest(self).WithFirstBatch();
-            replica.Execute(Make.PrePrepare(2, Make.Request(1, operations: ["a", "throw", "reject", "huge", "b"])));
-            Assert.Equal(["a", "b"], replica.Service.Applied);
-            return (Reply: Assert.Single(replica.Replies), Digest: replica.State.ComputeDigest());
-        }).ToArray();
+        var results = new[] { 1, 2 }
+            .Select(self =>
+            {
+                var replica = new ReplicaUnderTest(self).WithFirstBatch();
+                replica.Execute(Make.PrePrepare(2, Make.Request(1, operations: ["a", "throw", "reject", "huge", "b"])));
+                Assert.Equal(["a", "b"], replica.Service.Applied);
+                return (Reply: Assert.Single(replica.Replies), Digest: replica.State.ComputeDigest());
+            })
+            .ToArray();
 
         Assert.True(OperationResults.TryRead(results[0].Reply.Results, out var read));
         Assert.Equal(
-            [OperationStatus.Done, OperationStatus.Failed, OperationStatus.Rejected, OperationStatus.ResultTooLarge, OperationStatus.Done],
-            read.Select(r => r.Status));
+            [
+                OperationStatus.Done,
+                OperationStatus.Failed,
+                OperationStatus.Rejected,
+                OperationStatus.ResultTooLarge,
+                OperationStatus.Done,
+            ],
+            read.Select(r => r.Status)
+        );
         Assert.Equal("not like this", System.Text.Encoding.UTF8.GetString(read[2].Data.Span));
         Assert.True(results[0].Reply.Results.Span.SequenceEqual(results[1].Reply.Results.Span));
         Assert.Equal(results[0].Digest, results[1].Digest);
@@ -278,8 +369,14 @@ public sealed class ClientsTests
     public void Agreed_time_never_decreases_and_each_operation_has_its_own_seed()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
-        backup.Execute(Make.PrePrepare(2, Make.Batch(Make.Noon.Plus(TimeSpan.FromSeconds(9)), Make.Request(1, operations: ["a", "b"]))));
-        var early = Make.PrePrepare(3, Make.Batch(Make.Noon, Make.Request(2, operations: "c"))); // this replica refused it, and the others committed it
+        backup.Execute(
+            Make.PrePrepare(
+                2,
+                Make.Batch(Make.Noon.Plus(TimeSpan.FromSeconds(9)), Make.Request(1, operations: ["a", "b"]))
+            )
+        );
+        // This replica refused it, and the others committed it.
+        var early = Make.PrePrepare(3, Make.Batch(Make.Noon, Make.Request(2, operations: "c")));
         backup.Execute(early);
 
         var contexts = backup.Service.Contexts;
@@ -289,12 +386,20 @@ public sealed class ClientsTests
         Assert.Equal(3, contexts.Select(c => c.Seed).Distinct().Count());
     }
 
-    /// <summary>If a request's session expires while it waits, no batch will execute it. It must not keep its place for ever.</summary>
+    /// <summary>
+    /// If a request's session expires while it waits, no batch will execute it. It must not keep its place for ever.
+    /// </summary>
     [Fact]
     public void A_waiting_request_whose_session_expires_is_answered_and_waits_no_longer()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
-        backup.Step(new Request(new(Make.Client(), SessionId.Create(Make.Noon.Plus(TimeSpan.FromSeconds(1)), 1), 1), [new byte[1]], default));
+        backup.Step(
+            new Request(
+                new(Make.Client(), SessionId.Create(Make.Noon.Plus(TimeSpan.FromSeconds(1)), 1), 1),
+                [new byte[1]],
+                default
+            )
+        );
         backup.Execute(Make.PrePrepare(2, Make.Batch(Make.Noon.Plus(TimeSpan.FromSeconds(1)), Make.Ping(client: 2))));
         Assert.Equal(1, backup.Replica.Pending);
 
@@ -303,14 +408,22 @@ public sealed class ClientsTests
         Assert.Equal(ReplyStatus.SessionExpired, Assert.Single(backup.Replies).Status);
         Assert.Equal(0, backup.Replica.Pending);
         Assert.DoesNotContain(backup.Effects, e => e.Kind == EffectKind.Relay);
-        Assert.DoesNotContain(backup.Tick(2 * backup.Options.RequestTimeout), e => e is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Suspected });
+        Assert.DoesNotContain(backup.Tick(2 * backup.Options.RequestTimeout), e =>
+            e is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Suspected }
+        );
     }
 
     /// <summary>A request outside the limits is ignored.</summary>
     [Fact]
     public void A_request_outside_the_limits_is_ignored()
     {
-        var backup = new ReplicaUnderTest(configure: o => o with { OperationsMax = 2, ResultBytesMax = 1024 });
+        var backup = new ReplicaUnderTest(configure: o =>
+            o with
+            {
+                MaxOperationsPerRequest = 2,
+                MaxResultBytes = 1024,
+            }
+        );
 
         backup.Step(Make.Request(0));
         Assert.Equal([IgnoreReason.OutOfLimits], backup.Ignored);

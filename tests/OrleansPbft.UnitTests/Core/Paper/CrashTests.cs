@@ -8,7 +8,10 @@ public sealed class CrashTests
 {
     private const int Far = 20;
 
-    /// <summary>A replica votes for a batch above a target state that it is still fetching. After a crash it still remembers this vote.</summary>
+    /// <summary>
+    /// A replica votes for a batch above a target state that it is still fetching. After a crash it still remembers
+    /// this vote.
+    /// </summary>
     [Fact]
     public void No_vote_cast_during_a_transfer_is_contradicted_after_a_crash()
     {
@@ -63,36 +66,56 @@ public sealed class CrashTests
         Assert.Equal(a.Digest, said.PreparedAt(new(Far + 1))?.Digest);
     }
 
-    /// <summary>A replica crashes while it fetches the starting checkpoint of a NEW-VIEW. Afterwards it does not vote against a re-proposal of that NEW-VIEW.</summary>
+    /// <summary>
+    /// A replica crashes while it fetches the starting checkpoint of a NEW-VIEW. Afterwards it does not vote against a
+    /// re-proposal of that NEW-VIEW.
+    /// </summary>
     [Fact]
     public void After_a_crash_during_the_fetch_of_a_starting_checkpoint_no_vote_contradicts_a_reproposal()
     {
         CheckpointId held = new(new(Far), D("x"));
         var behind = new ReplicaUnderTest(self: 3);
-        behind.Step(ViewChangeTests.NewView(
-            behind,
-            1,
-            Of(0, $"{Far + 1}:null@0", $"{Far + 1}:null@0", Far, view: 1, held: held),
-            Of(1, "", $"{Far + 1}:null@0", Far, view: 1, held: held),
-            Of(2, view: 1, stable: Far, held: held)));
+        behind.Step(
+            ViewChangeTests.NewView(
+                behind,
+                1,
+                Of(0, $"{Far + 1}:null@0", $"{Far + 1}:null@0", Far, view: 1, held: held),
+                Of(1, "", $"{Far + 1}:null@0", Far, view: 1, held: held),
+                Of(2, view: 1, stable: Far, held: held)
+            )
+        );
         Assert.Equal(BatchEncoding.Null.Digest, Assert.Single(behind.Votes).Digest);
 
         var again = new ReplicaUnderTest(self: 3, journal: behind.Journal);
         Assert.Equal((new View(1), true), (again.Replica.View, again.Replica.IsActive));
-        again.Step(Make.PrePrepare(Far + 1, Make.Batch(Make.Noon.Plus(TimeSpan.FromMilliseconds(1)), Make.Request(1)), sender: 1, view: 1));
+        again.Step(
+            Make.PrePrepare(
+                Far + 1,
+                Make.Batch(Make.Noon.Plus(TimeSpan.FromMilliseconds(1)), Make.Request(1)),
+                sender: 1,
+                view: 1
+            )
+        );
         Assert.Empty(again.Votes);
     }
 
-    /// <summary>Too few replicas have signed a later checkpoint. That must not keep the window from moving to where a new view starts, or the replica would vote
-    /// beyond its window, and no VIEW-CHANGE would name those votes.</summary>
+    /// <summary>
+    /// Too few replicas have signed a later checkpoint. That must not keep the window from moving to where a new view
+    /// starts, or the replica would vote beyond its window, and no VIEW-CHANGE would name those votes.
+    /// </summary>
     [Fact]
     public void Q_names_the_reproposals_of_a_new_view_even_if_f_plus_1_signed_a_later_checkpoint()
     {
         var behind = new ReplicaUnderTest(self: 6, replicas: 7);
         behind.StepAll(Enumerable.Range(0, 3).Select(static i => new Checkpoint(new(Far), D("x"), new(i))));
         CheckpointId held = new(new(16), D("y"));
-        behind.Step(ViewChangeTests.NewView(
-            behind, 1, [.. Enumerable.Range(0, 5).Select(i => Of(i, "24:null@0", "24:null@0", 16, view: 1, held: held))]));
+        behind.Step(
+            ViewChangeTests.NewView(
+                behind,
+                1,
+                [.. Enumerable.Range(0, 5).Select(i => Of(i, "24:null@0", "24:null@0", 16, view: 1, held: held))]
+            )
+        );
         Assert.Equal(24, behind.Votes.Max(static vote => vote.Sequence.Value));
 
         ViewChangeTests.Leave(behind);
@@ -102,7 +125,10 @@ public sealed class CrashTests
         Assert.Equal(BatchEncoding.Null.Digest, Assert.Single(said.PrePreparedAt(new(24)).ToArray()).Digest);
     }
 
-    /// <summary>If a replica is the only one that has the certificate from a NEW-VIEW, it sends that to the others, also after a restart.</summary>
+    /// <summary>
+    /// If a replica is the only one that has the certificate from a NEW-VIEW, it sends that to the others, also after a
+    /// restart.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -111,11 +137,20 @@ public sealed class CrashTests
         var donors = Donors();
         CheckpointId held = new(new(Far), donors[0].State.ComputeDigest());
         var replica = new ReplicaUnderTest(self: 3);
-        replica.Step(ViewChangeTests.NewView(replica, 1, Of(0, stable: Far, held: held, view: 1), Of(1, stable: Far, held: held, view: 1), Of(2, view: 1)));
+        replica.Step(
+            ViewChangeTests.NewView(
+                replica,
+                1,
+                Of(0, stable: Far, held: held, view: 1),
+                Of(1, stable: Far, held: held, view: 1),
+                Of(2, view: 1)
+            )
+        );
         Serve(replica, donors);
         Assert.Equal(new(Far), replica.Replica.LastExecuted);
         ViewChangeTests.Leave(replica, 0, 2);
-        if (restarted) replica = new(self: 3, journal: [.. replica.Journal]);
+        if (restarted)
+            replica = new(self: 3, journal: [.. replica.Journal]);
 
         replica.Tick(TimeSpan.FromSeconds(1));
         replica.Step(new Status(new(2), false, SequenceNumber.Zero, SequenceNumber.Zero, new(0)));
@@ -132,7 +167,14 @@ public sealed class CrashTests
         replica.Step(d);
         ViewChangeTests.Leave(replica, 0, 2);
         LogEntry entry = new(new(1), d.Digest, View.Initial);
-        var said = new[] { 0, 1, 2 }.Select(i => new ViewChange(new(1), CheckpointCertificate.Genesis, [entry], [entry], new(i), Make.Bytes($"vc {i}")));
+        var said = new[] { 0, 1, 2 }.Select(i => new ViewChange(
+            new(1),
+            CheckpointCertificate.Genesis,
+            [entry],
+            [entry],
+            new(i),
+            Make.Bytes($"vc {i}")
+        ));
         replica.Step(Claims.NewView(replica.Options.Cluster, [.. said]));
         Assert.Single(replica.Votes);
         var entered = replica.Journal.FindIndex(static r => r.Kind == JournalRecordKind.ViewEntered);
@@ -148,7 +190,10 @@ public sealed class CrashTests
         Assert.NotEmpty(votes);
     }
 
-    /// <summary>A replica with a damaged state repairs itself even if the others certified the checkpoint before it got there, and nothing is ordered afterwards.</summary>
+    /// <summary>
+    /// A replica with a damaged state repairs itself even if the others certified the checkpoint before it got there,
+    /// and nothing is ordered afterwards.
+    /// </summary>
     [Fact]
     public void A_late_replica_with_a_damaged_state_repairs_itself()
     {
@@ -156,7 +201,8 @@ public sealed class CrashTests
         var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
         Announce(rotten, donors, 4);
         rotten.Service.Corrupt();
-        for (var n = 2; n <= 4; n++) rotten.Execute(Big(n));
+        for (var n = 2; n <= 4; n++)
+            rotten.Execute(Big(n));
         Assert.Equal(ReplicaCondition.Diverged, rotten.Replica.Condition);
 
         Serve(rotten, donors);
@@ -173,7 +219,8 @@ public sealed class CrashTests
         var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
         rotten.Execute(Big(2));
         rotten.Service.Corrupt();
-        for (var n = 3; n <= 8; n++) rotten.Execute(Big(n));
+        for (var n = 3; n <= 8; n++)
+            rotten.Execute(Big(n));
         var wrong = rotten.State.ComputeDigest();
         rotten.StepAll(donors.Select(static (donor, i) => new Checkpoint(new(4), donor.State.ComputeDigest(), new(i))));
         Assert.Equal(ReplicaCondition.Diverged, rotten.Replica.Snapshot().Condition);
@@ -184,10 +231,16 @@ public sealed class CrashTests
         Assert.NotEqual(wrong, rotten.State.ComputeDigest());
 
         rotten.Tick(TimeSpan.FromSeconds(2));
-        Assert.Equal([rotten.State.ComputeDigest()], rotten.Broadcast<Checkpoint>().Select(static c => c.Digest).Distinct());
+        Assert.Equal(
+            [rotten.State.ComputeDigest()],
+            rotten.Broadcast<Checkpoint>().Select(static c => c.Digest).Distinct()
+        );
     }
 
-    /// <summary>It does not do so either if a Byzantine replica sends it back its old CHECKPOINT, which still has its valid signature.</summary>
+    /// <summary>
+    /// It does not do so either if a Byzantine replica sends it back its old CHECKPOINT, which still has its valid
+    /// signature.
+    /// </summary>
     [Fact]
     public void A_repaired_replica_ignores_its_own_old_checkpoint_from_a_Byzantine_replica()
     {
@@ -195,7 +248,8 @@ public sealed class CrashTests
         var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
         rotten.Execute(Big(2));
         rotten.Service.Corrupt();
-        for (var n = 3; n <= 8; n++) rotten.Execute(Big(n));
+        for (var n = 3; n <= 8; n++)
+            rotten.Execute(Big(n));
         var wrong = Assert.Single(rotten.Broadcast<Checkpoint>());
         rotten.StepAll(donors.Select(static (donor, i) => new Checkpoint(new(4), donor.State.ComputeDigest(), new(i))));
         Serve(rotten, donors, [.. Fetches(rotten)]);
@@ -207,21 +261,41 @@ public sealed class CrashTests
         Assert.Equal([wrong with { Digest = rotten.State.ComputeDigest() }], rotten.Broadcast<Checkpoint>());
     }
 
-    /// <summary>The same after a crash, when its journal has the batches that led to that CHECKPOINT, and a later state.</summary>
+    /// <summary>
+    /// The same after a crash, when its journal has the batches that led to that CHECKPOINT, and a later state.
+    /// </summary>
     [Fact]
     public void A_repaired_replica_claims_no_checkpoint_of_its_damaged_state_after_a_crash()
     {
-        ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 7, last: 12))];
+        ReplicaUnderTest[] donors =
+        [
+            .. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 7, last: 12)),
+        ];
         var rotten = VotesTests.Donor(6, replicas: 7, last: 3);
         rotten.Service.Corrupt();
-        for (var n = 4; n <= 8; n++) rotten.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        for (var n = 4; n <= 8; n++)
+            rotten.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         var wrong = Assert.Single(rotten.Broadcast<Checkpoint>());
-        rotten.StepAll(Enumerable.Range(0, 5).Select(static i => new Checkpoint(new(4), VotesTests.Donor(0, replicas: 7, last: 4).State.ComputeDigest(), new(i))));
+        rotten.StepAll(
+            Enumerable
+                .Range(0, 5)
+                .Select(static i => new Checkpoint(
+                    new(4),
+                    VotesTests.Donor(0, replicas: 7, last: 4).State.ComputeDigest(),
+                    new(i)
+                ))
+        );
         Assert.Equal(ReplicaCondition.Diverged, rotten.Replica.Condition);
-        rotten.StepAll(Enumerable.Range(0, 5).Select(i => new Checkpoint(new(12), donors[0].State.ComputeDigest(), new(i))));
-        rotten.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i)))); // nobody keeps that state any more
+        rotten.StepAll(
+            Enumerable.Range(0, 5).Select(i => new Checkpoint(new(12), donors[0].State.ComputeDigest(), new(i)))
+        );
+        // Nobody keeps that state any more.
+        rotten.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i))));
         VotesTests.ServeTo(rotten, donors, Fetches(rotten).ToArray(), self: 6);
-        Assert.Equal((ReplicaCondition.Normal, 12L, 12L), (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value, rotten.Replica.StableCheckpoint.Value));
+        Assert.Equal(
+            (ReplicaCondition.Normal, 12L, 12L),
+            (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value, rotten.Replica.StableCheckpoint.Value)
+        );
 
         var again = new ReplicaUnderTest(self: 6, replicas: 7, journal: rotten.Journal);
         again.Step(new Status(View.Initial, true, new(4), new(4), new(0)));
@@ -231,7 +305,10 @@ public sealed class CrashTests
         Assert.Equal(new(12), Assert.Single(again.Sent<StableCheckpoint>(0)).Certificate.Sequence);
     }
 
-    /// <summary>A primary proposed batches in an earlier view, and later views did not re-propose them. After a restart, they leave no gap in what it proposes.</summary>
+    /// <summary>
+    /// A primary proposed batches in an earlier view, and later views did not re-propose them. After a restart, they
+    /// leave no gap in what it proposes.
+    /// </summary>
     [Fact]
     public void A_restarted_primary_leaves_no_gap_in_its_proposals()
     {
@@ -252,7 +329,9 @@ public sealed class CrashTests
         }
 
         cluster.Pass(TimeSpan.FromMilliseconds(500));
-        Assert.All(cluster.Members, static member => Assert.Equal((4L, true, 0), (member.Replica.View.Number, member.Replica.IsActive, member.Replica.Pending)));
+        Assert.All(cluster.Members, static member =>
+            Assert.Equal((4L, true, 0), (member.Replica.View.Number, member.Replica.IsActive, member.Replica.Pending))
+        );
         cluster.Restart(0);
         cluster.Submit(Make.Request(4));
 
@@ -264,7 +343,8 @@ public sealed class CrashTests
     public void The_checkpoint_of_a_repaired_replica_counts()
     {
         var replica = new ReplicaUnderTest(self: 0).WithFirstBatch();
-        for (var n = 2; n <= 4; n++) replica.Execute(Big(n));
+        for (var n = 2; n <= 4; n++)
+            replica.Execute(Big(n));
         replica.Step(new Checkpoint(new(4), D("rotten"), new(3))); // 3 repairs itself later; 2 has crashed
         replica.Step(new Checkpoint(new(4), replica.State.ComputeDigest(), new(1)));
         replica.Step(new Checkpoint(new(4), replica.State.ComputeDigest(), new(3)));

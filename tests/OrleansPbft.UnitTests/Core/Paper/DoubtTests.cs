@@ -1,9 +1,14 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>In mode Macs, a faulty primary can propose a request that looks authentic to some replicas and not to others.</summary>
+/// <summary>
+/// In mode Macs, a faulty primary can propose a request that looks authentic to some replicas and not to others.
+/// </summary>
 public sealed class DoubtTests
 {
-    /// <summary>A backup does not vote for a request that it cannot authenticate. The proposal is evidence, because a primary verifies requests before it proposes them.</summary>
+    /// <summary>
+    /// A backup does not vote for a request that it cannot authenticate. The proposal is evidence, because a primary
+    /// verifies requests before it proposes them.
+    /// </summary>
     [Fact]
     public void An_unauthenticated_proposal_gets_no_vote_and_is_evidence()
     {
@@ -15,11 +20,17 @@ public sealed class DoubtTests
         Assert.Empty(backup.Votes);
         Assert.Equal([IgnoreReason.UnauthenticatedRequest], backup.Ignored);
         var evidence = Assert.Single(backup.Accusations);
-        Assert.Equal((EvidenceKind.UnverifiedRequest, new ReplicaId(0), proposal.Digest), (evidence.Kind, evidence.Accused, evidence.First));
+        Assert.Equal(
+            (EvidenceKind.UnverifiedRequest, new ReplicaId(0), proposal.Digest),
+            (evidence.Kind, evidence.Accused, evidence.First)
+        );
         Assert.DoesNotContain(backup.Effects, static effect => effect.Kind == EffectKind.Persist);
     }
 
-    /// <summary>q replicas committed it, so f + 1 correct replicas could authenticate it. This replica executes it too, and does not fall behind.</summary>
+    /// <summary>
+    /// q replicas committed it, so f + 1 correct replicas could authenticate it. This replica executes it too, and does
+    /// not fall behind.
+    /// </summary>
     [Fact]
     public void Q_commits_execute_a_proposal_that_this_replica_could_not_authenticate()
     {
@@ -44,13 +55,17 @@ public sealed class DoubtTests
         var proposal = Unauthenticated(Make.PrePrepare(1, Make.Ping()));
         backup.Step(proposal);
 
-        foreach (var sender in new[] { 2, 3 }) backup.Step(Make.Prepare(proposal, sender));
+        foreach (var sender in new[] { 2, 3 })
+            backup.Step(Make.Prepare(proposal, sender));
 
         Assert.Empty(backup.Votes);
         Assert.Empty(backup.Replica.Snapshot() is { InFlight: > 0 } ? [] : new[] { "it is open, and not executed" });
     }
 
-    /// <summary>A Byzantine primary invents a client's request, and waits. No replica could authenticate it, but all used to vote for it as soon as the window moved.</summary>
+    /// <summary>
+    /// A Byzantine primary invents a client's request, and waits. No replica could authenticate it, but all used to
+    /// vote for it as soon as the window moved.
+    /// </summary>
     [Fact]
     public void An_unauthenticated_proposal_gets_no_vote_when_the_window_moves()
     {
@@ -59,13 +74,17 @@ public sealed class DoubtTests
         backup.Step(made);
 
         var own = CheckpointTests.RunTo(backup, 4);
-        foreach (var sender in new[] { 0, 3 }) backup.Step(own with { Sender = new(sender) });
+        foreach (var sender in new[] { 0, 3 })
+            backup.Step(own with { Sender = new(sender) });
 
         Assert.Equal(new(4), backup.Replica.StableCheckpoint);
         Assert.DoesNotContain(backup.Votes, vote => vote.Digest == made.Digest);
     }
 
-    /// <summary>The replica executed an unauthenticated batch beyond its window. The others may need its vote if f Byzantine replicas vote only to some, so it votes when its window moves.</summary>
+    /// <summary>
+    /// The replica executed an unauthenticated batch beyond its window. The others may need its vote if f Byzantine
+    /// replicas vote only to some, so it votes when its window moves.
+    /// </summary>
     [Fact]
     public void An_unauthenticated_proposal_gets_a_vote_when_the_window_moves_if_q_replicas_committed_it()
     {
@@ -73,16 +92,21 @@ public sealed class DoubtTests
         var own = CheckpointTests.RunTo(backup, 8);
         var next = Unauthenticated(Make.PrePrepare(9, Make.Request(8)));
         backup.Step(next);
-        foreach (var sender in new[] { 0, 2, 3 }) backup.Step(Make.Commit(next, sender));
+        foreach (var sender in new[] { 0, 2, 3 })
+            backup.Step(Make.Commit(next, sender));
         Assert.Equal((9L, 0L), (backup.Replica.LastExecuted.Value, backup.Replica.StableCheckpoint.Value));
 
-        foreach (var sender in new[] { 0, 3 }) backup.Step(own with { Sender = new(sender) });
+        foreach (var sender in new[] { 0, 3 })
+            backup.Step(own with { Sender = new(sender) });
 
         Assert.Equal(8, backup.Replica.StableCheckpoint.Value);
         Assert.Equal([Make.Prepare(next, 1), Make.Commit(next, 1)], backup.Votes);
     }
 
-    /// <summary>In the next view the re-proposal is what f + 1 replicas named. A replica that could not authenticate it fetches it and accepts it like any other.</summary>
+    /// <summary>
+    /// In the next view the re-proposal is what f + 1 replicas named. A replica that could not authenticate it fetches
+    /// it and accepts it like any other.
+    /// </summary>
     [Fact]
     public void An_unauthenticated_proposal_is_left_out_of_Q()
     {
@@ -96,32 +120,44 @@ public sealed class DoubtTests
         Assert.Empty(own.Prepared);
     }
 
-    /// <summary>A primary proposes a request that no client sent, ahead of a checkpoint. When that is stable, the backups vote only for the other waiting proposals.</summary>
+    /// <summary>
+    /// A primary proposes a request that no client sent, ahead of a checkpoint. When that is stable, the backups vote
+    /// only for the other waiting proposals.
+    /// </summary>
     [Fact]
     public void A_forged_request_is_not_executed_when_the_window_moves()
     {
         ReplicaUnderTest[] backups = [new(1), new(2), new(3)];
         var said = new Queue<(ReplicaUnderTest By, Input Input)>();
-        foreach (var backup in backups) Step(backup, Input.Of(Unauthenticated(Make.PrePrepare(5, Make.Request(4, operations: "forged")))));
+        foreach (var backup in backups)
+            Step(backup, Input.Of(Unauthenticated(Make.PrePrepare(5, Make.Request(4, operations: "forged")))));
         for (var n = 1; n <= 4; n++)
         {
             var proposal = Make.PrePrepare(n, n == 1 ? Make.Ping() : Make.Request(n - 1));
-            foreach (var backup in backups) Step(backup, Input.Of(proposal));
+            foreach (var backup in backups)
+                Step(backup, Input.Of(proposal));
         }
 
         while (said.TryDequeue(out var next))
         {
-            foreach (var backup in backups.Where(one => one != next.By)) Step(backup, next.Input);
+            foreach (var backup in backups.Where(one => one != next.By))
+                Step(backup, next.Input);
         }
 
-        Assert.All(backups, static one => Assert.Equal((4, 4), (one.Replica.StableCheckpoint.Value, one.Replica.LastExecuted.Value)));
+        Assert.All(backups, static one =>
+            Assert.Equal((4, 4), (one.Replica.StableCheckpoint.Value, one.Replica.LastExecuted.Value))
+        );
 
         void Step(ReplicaUnderTest backup, in Input input)
         {
-            foreach (var effect in backup.Step(input).Where(static e => e.Kind == EffectKind.Broadcast)) said.Enqueue((backup, effect.AsInput()));
+            foreach (var effect in backup.Step(input).Where(static e => e.Kind == EffectKind.Broadcast))
+                said.Enqueue((backup, effect.AsInput()));
         }
     }
 
     private static PrePrepare Unauthenticated(PrePrepare proposal) =>
-        new(proposal.View, proposal.Sequence, proposal.Batch, proposal.Sender, proposal.Envelope) { IsUnauthenticated = true };
+        new(proposal.View, proposal.Sequence, proposal.Batch, proposal.Sender, proposal.Envelope)
+        {
+            IsUnauthenticated = true,
+        };
 }

@@ -3,9 +3,11 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>A replica missed more than the log holds, and the others are never all at the same checkpoint.</summary>
 public sealed class FarCheckpointTests
 {
-    /// <summary>n = 7, and replicas 4 and 5 lie. Replica 6 was cut off for longer than the log holds, and is back. The Byzantine replicas send it
-    /// nothing. They send their COMMITs to 0,
-    /// 1, 2 and 3 at different times, so no three of these are ever at the same checkpoint. Each of the four sends every checkpoint to 6, but at different times.</summary>
+    /// <summary>
+    /// n = 7, and replicas 4 and 5 lie. Replica 6 was cut off for longer than the log holds, and is back. The Byzantine
+    /// replicas send it nothing. They send their COMMITs to 0, 1, 2 and 3 at different times, so no three of these are
+    /// ever at the same checkpoint. Each of the four sends every checkpoint to 6, but at different times.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -15,12 +17,16 @@ public sealed class FarCheckpointTests
         var cluster = new ClusterUnderTest(7, static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
         var held = new List<(int To, Input Input)>();
         var ordered = 1L;
-        bool IsEarly(int to, in Vote vote) => to < 4 && vote.Sequence.Value > Math.Max(1, ordered - Math.Min(lags[to], ordered * lags[to] / 20));
+        bool IsEarly(int to, in Vote vote) =>
+            to < 4 && vote.Sequence.Value > Math.Max(1, ordered - Math.Min(lags[to], ordered * lags[to] / 20));
         cluster.Loses = (from, to, input) =>
         {
-            if (from is not (4 or 5)) return false;
-            if (to == 6) return true;
-            if (input.Kind != InputKind.Vote || input.Vote.Phase != VotePhase.Commit || !IsEarly(to, input.Vote)) return false;
+            if (from is not (4 or 5))
+                return false;
+            if (to == 6)
+                return true;
+            if (input.Kind != InputKind.Vote || input.Vote.Phase != VotePhase.Commit || !IsEarly(to, input.Vote))
+                return false;
             held.Add((to, input));
             return true;
         };
@@ -28,7 +34,8 @@ public sealed class FarCheckpointTests
         cluster.Cut.Add(6);
         for (var i = 1; i <= 1200; i++)
         {
-            if (i == 60) cluster.Cut.Clear();
+            if (i == 60)
+                cluster.Cut.Clear();
             ordered++;
             cluster.Submit(Make.Request(i));
             foreach (var one in held.Where(one => !IsEarly(one.To, one.Input.Vote)).ToArray())
@@ -40,13 +47,16 @@ public sealed class FarCheckpointTests
             cluster.Settle();
             cluster.Pass(TimeSpan.FromMilliseconds(50));
             cluster.Forget();
-            if (cluster[6].Replica.LastExecuted.Value > 60) return;
+            if (cluster[6].Replica.LastExecuted.Value > 60)
+                return;
         }
 
         Assert.Fail($"It was back for a minute: {cluster}");
     }
 
-    /// <summary>The same at n = 4: 2 sends nothing to 3, and a message from 1 to 3 takes as long as two and a half checkpoints.</summary>
+    /// <summary>
+    /// The same at n = 4: 2 sends nothing to 3, and a message from 1 to 3 takes as long as two and a half checkpoints.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(500)]
@@ -59,17 +69,22 @@ public sealed class FarCheckpointTests
         cluster.Cut.Add(3);
         for (var i = 1; i <= 1200; i++)
         {
-            if (i == 60) cluster.Cut.Clear();
+            if (i == 60)
+                cluster.Cut.Clear();
             cluster.Submit(Make.Request(i));
             cluster.Pass(TimeSpan.FromMilliseconds(50));
             cluster.Forget();
-            if (cluster[3].Replica.LastExecuted.Value > 60) return;
+            if (cluster[3].Replica.LastExecuted.Value > 60)
+                return;
         }
 
         Assert.Fail($"It was back for a minute: {cluster}");
     }
 
-    /// <summary>Such a replica gets no votes that it cannot keep, and no proposals. They would fill the link that its transfer needs.</summary>
+    /// <summary>
+    /// Such a replica gets no votes that it cannot keep, and no proposals. They would fill the link that its transfer
+    /// needs.
+    /// </summary>
     [Fact]
     public void A_replica_that_missed_more_than_its_log_holds_is_sent_only_the_certificate()
     {
@@ -80,6 +95,8 @@ public sealed class FarCheckpointTests
         donor.Step(new Status(View.Initial, true, new(8), new(8), new(2)));
         Assert.Equal(Make.Prepare(open, 1), Assert.Single(donor.Effects, static e => e.IsVote).Vote);
         donor.Step(new Status(View.Initial, true, new(0), new(0), new(3)));
-        Assert.IsType<StableCheckpoint>(Assert.Single(donor.Effects, static e => e.Kind is EffectKind.Send or EffectKind.Relay).Message);
+        Assert.IsType<StableCheckpoint>(
+            Assert.Single(donor.Effects, static e => e.Kind is EffectKind.Send or EffectKind.Relay).Message
+        );
     }
 }

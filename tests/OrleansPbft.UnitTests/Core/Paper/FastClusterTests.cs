@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A replica that was away catches up while the others continue, however fast they are. Nobody lies, and no message is lost after its return.</summary>
+/// <summary>
+/// A replica that was away catches up while the others continue, however fast they are. Nobody lies, and no message is
+/// lost after its return.
+/// </summary>
 public sealed class FastClusterTests
 {
     /// <param name="interval">K.</param>
@@ -13,9 +16,26 @@ public sealed class FastClusterTests
     public void A_replica_that_was_away_comes_back_under_load(int interval, int window, int latency)
     {
         var step = TimeSpan.FromMilliseconds(latency);
-        var cluster = new ClusterUnderTest(configure: o => o with { CheckpointInterval = interval, LogWindow = window, Pipeline = 4, BatchMax = 1 }) { Latency = step };
+        var cluster = new ClusterUnderTest(configure: o =>
+            o with
+            {
+                CheckpointInterval = interval,
+                LogWindow = window,
+                Pipeline = 4,
+                MaxBatchSize = 1,
+            }
+        )
+        {
+            Latency = step,
+        };
         cluster.Submit(Make.Ping());
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(2), () => cluster.Members.All(static m => m.Replica.LastExecuted.Value == 1), step));
+        Assert.True(
+            cluster.Pass(
+                TimeSpan.FromSeconds(2),
+                () => cluster.Members.All(static m => m.Replica.LastExecuted.Value == 1),
+                step
+            )
+        );
         cluster.Cut.Add(3);
         var (number, executed, all) = (0, 0, 0);
         while (all < 200)
@@ -23,13 +43,16 @@ public sealed class FastClusterTests
             while (cluster[0].Replica.Pending < 20)
             {
                 var request = Make.Request(++number);
-                for (var i = 0; i < 4; i++) cluster.Submit(request, to: i);
+                for (var i = 0; i < 4; i++)
+                    cluster.Submit(request, to: i);
                 cluster.Settle();
-                if (number % 4 == 0) break;
+                if (number % 4 == 0)
+                    break;
             }
 
             cluster.Pass(step, step: step);
-            if (number > 8 * window) cluster.Cut.Clear();
+            if (number > 8 * window)
+                cluster.Cut.Clear();
             if (number > 24 * window) // it had enough time by now
             {
                 executed += cluster.Events(3, ProtocolEventKind.Executed).Count();

@@ -3,7 +3,9 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>How the leader forms batches and numbers them.</summary>
 public sealed class LeaderTests : LeaderTestBase
 {
-    /// <summary>If nothing is in flight, a request is proposed at once. The proposal is durable before it is sent.</summary>
+    /// <summary>
+    /// If nothing is in flight, a request is proposed at once. The proposal is durable before it is sent.
+    /// </summary>
     [Fact]
     public void The_first_request_is_proposed_at_once()
     {
@@ -15,7 +17,9 @@ public sealed class LeaderTests : LeaderTestBase
         Assert.Equal((View.Initial, new SequenceNumber(1)), (proposal.View, proposal.Sequence));
         var effects = Outbox.Effects.ToArray();
         Assert.True(
-            Array.FindIndex(effects, e => e.Kind == EffectKind.Persist) < Array.FindIndex(effects, e => e.Kind == EffectKind.Broadcast));
+            Array.FindIndex(effects, e => e.Kind == EffectKind.Persist)
+                < Array.FindIndex(effects, e => e.Kind == EffectKind.Broadcast)
+        );
     }
 
     /// <summary>A leader whose replica is not the primary proposes nothing and keeps nothing.</summary>
@@ -28,16 +32,28 @@ public sealed class LeaderTests : LeaderTestBase
         Assert.Equal(0, Leader.Queued);
     }
 
-    /// <summary>A leader keeps at most twice as many requests as may wait at its replica. A request that it drops is ordered when it comes again.</summary>
+    /// <summary>
+    /// A leader keeps at most twice as many requests as may wait at its replica. A request that it drops is ordered
+    /// when it comes again.
+    /// </summary>
     [Fact]
     public void A_leader_queues_at_most_twice_as_many_requests_as_its_replica_admits()
     {
-        var leader = new Leader(new(0), Options with { PendingMax = 5, BatchMax = 1, Pipeline = 1 });
-        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), SequenceNumber.Zero, SequenceNumber.Zero)), Outbox);
-        for (var i = 1; i <= 50; i++) leader.Step(Now, LeaderInput.Of(Make.Request(i)), Outbox);
+        var leader = new Leader(new(0), Options with { MaxPendingRequests = 5, MaxBatchSize = 1, Pipeline = 1 });
+        leader.Step(
+            Now,
+            LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), SequenceNumber.Zero, SequenceNumber.Zero)),
+            Outbox
+        );
+        for (var i = 1; i <= 50; i++)
+            leader.Step(Now, LeaderInput.Of(Make.Request(i)), Outbox);
         Assert.Equal((1, 10), (leader.Outstanding, leader.Queued));
 
-        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), SequenceNumber.Zero)), Outbox);
+        leader.Step(
+            Now,
+            LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), SequenceNumber.Zero)),
+            Outbox
+        );
         Assert.Equal((1, 9), (leader.Outstanding, leader.Queued));
         leader.Step(Now, LeaderInput.Of(Make.Request(50)), Outbox);
         Assert.Equal(10, leader.Queued);
@@ -58,16 +74,19 @@ public sealed class LeaderTests : LeaderTestBase
         Assert.Equal([2L, 3L, 4L], Assert.Single(Proposals).Batch.Requests.Select(r => r.Id.Number));
     }
 
-    /// <summary>A request waits for others no longer than BatchDelayMax.</summary>
+    /// <summary>A request waits for others no longer than MaxBatchDelay.</summary>
     [Fact]
     public void A_batch_closes_after_its_delay()
     {
         Lead();
         Order(Make.Request(1));
         Order(Make.Request(2));
-        Assert.Equal(Now.Plus(Options.BatchDelayMax), Outbox.Effects.ToArray().Single(e => e.Kind == EffectKind.WakeAt).At);
+        Assert.Equal(
+            Now.Plus(Options.MaxBatchDelay),
+            Outbox.Effects.ToArray().Single(e => e.Kind == EffectKind.WakeAt).At
+        );
 
-        Now = Now.Plus(Options.BatchDelayMax);
+        Now = Now.Plus(Options.MaxBatchDelay);
         Step(LeaderInput.Tick);
 
         Assert.Single(Proposals);
@@ -83,7 +102,8 @@ public sealed class LeaderTests : LeaderTestBase
         queue.Add(Make.Request(1, client: 2), new(30));
 
         Assert.Equal(new Instant(10), ReadySince());
-        queue.Take(); // takes client 1's first request; now it is client 2's turn, but client 1's second request has waited longer
+        // Takes client 1's first request; now it is client 2's turn, but client 1's second request has waited longer.
+        queue.Take();
         Assert.Equal(new Instant(20), ReadySince());
         Assert.Equal(2, (int)queue.Take().Id.Client.Value);
         Assert.Equal(new Instant(20), ReadySince());
@@ -104,7 +124,8 @@ public sealed class LeaderTests : LeaderTestBase
         var queue = new RequestQueue();
         for (var client = 1; client <= 3; client++)
         {
-            for (var number = 1; number <= 4 - client; number++) queue.Add(Make.Request(number, client: client), new(client));
+            for (var number = 1; number <= 4 - client; number++)
+                queue.Add(Make.Request(number, client: client), new(client));
         }
 
         List<(int, long)> order = [];
@@ -120,7 +141,10 @@ public sealed class LeaderTests : LeaderTestBase
         queue.Add(Make.Request(1, client: 1), new(10));
         queue.ComputeShares(new(10), areShared: true);
         queue.Clear();
-        Assert.Equal((null, 0, 0, 0L, Instant.Never), (queue.Peek(), queue.Count, queue.Ready, queue.ReadyBytes, queue.ReadySince));
+        Assert.Equal(
+            (null, 0, 0, 0L, Instant.Never),
+            (queue.Peek(), queue.Count, queue.Ready, queue.ReadyBytes, queue.ReadySince)
+        );
         queue.Add(Make.Request(2, client: 1), new(20));
         Assert.Equal(2, queue.Take().Id.Number);
         Assert.Null(queue.Peek());
@@ -131,7 +155,8 @@ public sealed class LeaderTests : LeaderTestBase
     public void The_pipeline_limits_the_outstanding_proposals()
     {
         Lead();
-        for (var number = 1; number <= 20; number++) Order(Make.Request(number));
+        for (var number = 1; number <= 20; number++)
+            Order(Make.Request(number));
         Assert.Equal(2, Leader.Outstanding);
         Now = Now.Plus(TimeSpan.FromHours(1));
         Step(LeaderInput.Tick);
@@ -161,12 +186,15 @@ public sealed class LeaderTests : LeaderTestBase
         Assert.Equal(new(9), Assert.Single(Proposals).Sequence);
     }
 
-    /// <summary>A request that waits or is proposed is not proposed again. The leader forgets its id when it is executed.</summary>
+    /// <summary>
+    /// A request that waits or is proposed is not proposed again. The leader forgets its id when it is executed.
+    /// </summary>
     [Fact]
     public void A_repeated_request_is_ordered_once()
     {
         Lead();
-        for (var i = 0; i < 1000; i++) Order(Make.Request(1));
+        for (var i = 0; i < 1000; i++)
+            Order(Make.Request(1));
 
         Assert.Equal((1, 0), (Leader.Outstanding, Leader.Queued));
     }
@@ -181,14 +209,17 @@ public sealed class LeaderTests : LeaderTestBase
         Order(Make.Request(2, client: 1));
         Order(Make.Request(1, client: 2));
 
-        Assert.Equal([(1, 1L), (2, 1L), (1, 2L)], Assert.Single(Proposals).Batch.Requests.Select(r => ((int)r.Id.Client.Value, r.Id.Number)));
+        Assert.Equal(
+            [(1, 1L), (2, 1L), (1, 2L)],
+            Assert.Single(Proposals).Batch.Requests.Select(r => ((int)r.Id.Client.Value, r.Id.Number))
+        );
     }
 
     /// <summary>A batch stays within its limit of bytes, and one request always fits.</summary>
     [Fact]
     public void A_batch_is_bounded_in_bytes()
     {
-        var options = Options with { RequestBytesMax = 4096, BatchBytesMax = 4096, BatchMax = 100 };
+        var options = Options with { MaxRequestBytes = 4096, MaxBatchBytes = 4096, MaxBatchSize = 100 };
         var leader = new Leader(new(0), options);
         leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
         leader.Step(Now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4000])), Outbox);
@@ -198,7 +229,8 @@ public sealed class LeaderTests : LeaderTestBase
         }
 
         Outbox.Clear();
-        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), new(0))), Outbox); // that was quick, so more may be in flight
+        // That was quick, so more may be in flight.
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), new(0))), Outbox);
 
         Assert.Equal(2, Proposals.First().Batch.Requests.Length);
     }
@@ -220,7 +252,10 @@ public sealed class LeaderTests : LeaderTestBase
         Assert.Equal(new Instant(proposed), Assert.Single(Proposals).Batch.Timestamp);
     }
 
-    /// <summary>A new view starts with an empty queue, at the number that the replica names. An update of an old view changes nothing.</summary>
+    /// <summary>
+    /// A new view starts with an empty queue, at the number that the replica names. An update of an old view changes
+    /// nothing.
+    /// </summary>
     [Fact]
     public void A_new_view_starts_with_an_empty_queue()
     {
@@ -236,7 +271,9 @@ public sealed class LeaderTests : LeaderTestBase
         Assert.Equal((new View(4), new SequenceNumber(17)), Proposals.Select(p => (p.View, p.Sequence)).Single());
     }
 
-    /// <summary>An executed request may be ordered again. The replica, not the leader, knows that it is a repetition.</summary>
+    /// <summary>
+    /// An executed request may be ordered again. The replica, not the leader, knows that it is a repetition.
+    /// </summary>
     [Fact]
     public void The_leader_forgets_executed_requests()
     {
@@ -248,7 +285,9 @@ public sealed class LeaderTests : LeaderTestBase
         Assert.Equal((1, 0), (Leader.Outstanding, Leader.Queued));
     }
 
-    /// <summary>When this replica is the primary again in a later view, the leader has forgotten what was outstanding before.</summary>
+    /// <summary>
+    /// When this replica is the primary again in a later view, the leader has forgotten what was outstanding before.
+    /// </summary>
     [Fact]
     public void The_leader_forgets_proposals_of_earlier_views()
     {
@@ -266,7 +305,10 @@ public sealed class LeaderTests : LeaderTestBase
         Assert.Equal((new View(4), new SequenceNumber(1)), Proposals.Select(static p => (p.View, p.Sequence)).Single());
     }
 
-    /// <summary>A message of the replica from before it led arrives late. Whatever the leader is told about its own view, it proposes no number twice.</summary>
+    /// <summary>
+    /// A message of the replica from before it led arrives late. Whatever the leader is told about its own view, it
+    /// proposes no number twice.
+    /// </summary>
     [Fact]
     public void A_late_update_does_not_make_the_leader_propose_a_number_twice()
     {
@@ -281,7 +323,9 @@ public sealed class LeaderTests : LeaderTestBase
         Assert.Equal(2, Assert.Single(Proposals).Sequence.Value);
     }
 
-    /// <summary>A batch is also full when it reaches its limit of bytes, which includes the headers of the requests.</summary>
+    /// <summary>
+    /// A batch is also full when it reaches its limit of bytes, which includes the headers of the requests.
+    /// </summary>
     [Theory]
     [InlineData(0, 1)]
     [InlineData(1, 0)]
@@ -289,7 +333,7 @@ public sealed class LeaderTests : LeaderTestBase
     {
         const int Bytes = 1000;
         var limit = 2 * (BatchEncoding.RequestHeaderBytes + Bytes);
-        var leader = new Leader(new(0), Options with { BatchBytesMax = limit, BatchMax = 100 });
+        var leader = new Leader(new(0), Options with { MaxBatchBytes = limit, MaxBatchSize = 100 });
         leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
         leader.Step(Now, LeaderInput.Of(Make.Request(1)), Outbox);
         leader.Step(Now, LeaderInput.Of(new Request(Make.Id(2), [new byte[1]], new byte[Bytes])), Outbox);
@@ -308,20 +352,23 @@ public sealed class LeaderTests : LeaderTestBase
     {
         const int Bytes = 1000;
         var limit = BatchEncoding.HeaderBytes + (2 * (BatchEncoding.RequestHeaderBytes + Bytes)) - less;
-        var leader = new Leader(new(0), Options with { BatchBytesMax = limit, BatchMax = 2 });
+        var leader = new Leader(new(0), Options with { MaxBatchBytes = limit, MaxBatchSize = 2 });
         leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
         leader.Step(Now, LeaderInput.Of(Make.Request(1)), Outbox);
         Outbox.Clear();
-        foreach (var number in new[] { 2, 3 }) leader.Step(Now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[Bytes])), Outbox);
+        foreach (var number in new[] { 2, 3 })
+            leader.Step(Now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[Bytes])), Outbox);
 
         Assert.Equal(requests, Assert.Single(Proposals).Batch.Requests.Length);
     }
 
-    /// <summary>The largest allowed request fills a batch alone, although its header makes it larger than the limit.</summary>
+    /// <summary>
+    /// The largest allowed request fills a batch alone, although its header makes it larger than the limit.
+    /// </summary>
     [Fact]
     public void The_largest_request_always_fits_into_a_batch()
     {
-        var leader = new Leader(new(0), Options with { RequestBytesMax = 4096, BatchBytesMax = 4096 });
+        var leader = new Leader(new(0), Options with { MaxRequestBytes = 4096, MaxBatchBytes = 4096 });
         leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
 
         leader.Step(Now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4096])), Outbox);
@@ -336,7 +383,10 @@ public sealed class LeaderTests : LeaderTestBase
         Lead();
         Order(Make.Request(1));
         var report = Outbox.Effects.ToArray().Single(static e => e.Kind == EffectKind.Report).Event;
-        Assert.Equal((ProtocolEventKind.Proposed, new SequenceNumber(1), 1L), (report.Kind, report.Sequence, report.Amount));
+        Assert.Equal(
+            (ProtocolEventKind.Proposed, new SequenceNumber(1), 1L),
+            (report.Kind, report.Sequence, report.Amount)
+        );
 
         Order(Make.Request(2));
         Assert.Single(Outbox.Effects.ToArray(), static e => e.Kind == EffectKind.WakeAt);
@@ -359,6 +409,7 @@ public sealed class LeaderTests : LeaderTestBase
         Order(Make.Request(2));
         Assert.Empty(Proposals);
 
-        (long, int)[] Proposed() => [.. Proposals.Select(static one => (one.Sequence.Value, one.Batch.Requests.Length))];
+        (long, int)[] Proposed() =>
+            [.. Proposals.Select(static one => (one.Sequence.Value, one.Batch.Requests.Length))];
     }
 }

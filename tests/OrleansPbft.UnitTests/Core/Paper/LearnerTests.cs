@@ -2,10 +2,16 @@ using static OrleansPbft.Core.Tests.Learners;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>What a replica that started without its journal does while it recovers, and what it does not do (ADR 0014). K = 4, L = 8.</summary>
+/// <summary>
+/// What a replica that started without its journal does while it recovers, and what it does not do (ADR 0014). K = 4, L
+/// = 8.
+/// </summary>
 public sealed class LearnerTests
 {
-    /// <summary>Why a replica must recover first: the lost incarnation voted for one proposal. If it took part at once, the next incarnation would vote for another.</summary>
+    /// <summary>
+    /// Why a replica must recover first: the lost incarnation voted for one proposal. If it took part at once, the next
+    /// incarnation would vote for another.
+    /// </summary>
     [Fact]
     public void Without_the_rule_a_wiped_replica_would_contradict_its_earlier_vote()
     {
@@ -14,8 +20,12 @@ public sealed class LearnerTests
         before.Step(First);
         var wiped = new ReplicaUnderTest();
         wiped.Step(other);
-        Assert.Equal((VotePhase.Prepare, View.Initial, new SequenceNumber(1)), (before.Votes.Single().Phase, before.Votes.Single().View, before.Votes.Single().Sequence));
-        Assert.NotEqual(before.Votes.Single().Digest, wiped.Votes.Single().Digest); // this would be evidence against a replica that only lost a disk
+        Assert.Equal(
+            (VotePhase.Prepare, View.Initial, new SequenceNumber(1)),
+            (before.Votes.Single().Phase, before.Votes.Single().View, before.Votes.Single().Sequence)
+        );
+        // This would be evidence against a replica that only lost a disk.
+        Assert.NotEqual(before.Votes.Single().Digest, wiped.Votes.Single().Digest);
 
         var recovering = Learner();
         recovering.Step(other);
@@ -28,47 +38,72 @@ public sealed class LearnerTests
     {
         var recovering = Learner();
 
-        var persisted = Array.FindIndex(recovering.Effects, static e => e is { Kind: EffectKind.Persist, Record.Kind: JournalRecordKind.Incarnations });
+        var persisted = Array.FindIndex(recovering.Effects, static e =>
+            e is { Kind: EffectKind.Persist, Record.Kind: JournalRecordKind.Incarnations }
+        );
         var incarnations = Assert.IsType<KnownIncarnations>(recovering.Effects[persisted].Record.Subject);
-        Assert.Equal((Incarnation, IncarnationStage.Recovering, 4), (incarnations.Own, incarnations.Stage, incarnations.Known.Length));
+        Assert.Equal(
+            (Incarnation, IncarnationStage.Recovering, 4),
+            (incarnations.Own, incarnations.Stage, incarnations.Known.Length)
+        );
         Assert.True(persisted < Array.FindIndex(recovering.Effects, static e => e.Kind == EffectKind.Broadcast));
         Assert.Equal(Incarnation, Assert.Single(recovering.Broadcast<Status>()).Incarnation);
         Assert.Single(recovering.Events(ProtocolEventKind.RecoveryStarted));
         var snapshot = recovering.Replica.Snapshot();
-        Assert.Equal((ReplicaCondition.Recovering, null, true), (snapshot.Condition, snapshot.SilentUpTo, recovering.Replica.IsRecovering));
+        Assert.Equal(
+            (ReplicaCondition.Recovering, null, true),
+            (snapshot.Condition, snapshot.SilentUpTo, recovering.Replica.IsRecovering)
+        );
     }
 
     [Theory]
     [InlineData(0)]
     [InlineData(-1)]
-    [InlineData(WireLimits.NumberMax + 1)]
-    public void An_invalid_incarnation_number_is_refused(long incarnation) => Assert.Throws<ArgumentOutOfRangeException>(() => Learner(incarnation: incarnation));
+    [InlineData(WireLimits.MaxNumber + 1)]
+    public void An_invalid_incarnation_number_is_refused(long incarnation) =>
+        Assert.Throws<ArgumentOutOfRangeException>(() => Learner(incarnation: incarnation));
 
     [Fact]
     public void The_smallest_and_the_largest_incarnation_numbers_are_accepted()
     {
         Assert.Equal(1, Learner(incarnation: 1).Broadcast<Status>().Single().Incarnation);
-        Assert.Equal(WireLimits.NumberMax, Learner(incarnation: WireLimits.NumberMax).Broadcast<Status>().Single().Incarnation);
+        Assert.Equal(
+            WireLimits.MaxNumber,
+            Learner(incarnation: WireLimits.MaxNumber).Broadcast<Status>().Single().Incarnation
+        );
     }
 
-    /// <summary>A recovering replica executes what others commit. It does not vote or reply, and does not claim that it prepared anything.</summary>
+    /// <summary>
+    /// A recovering replica executes what others commit. It does not vote or reply, and does not claim that it prepared
+    /// anything.
+    /// </summary>
     [Fact]
     public void A_recovering_replica_executes_committed_batches_without_voting_or_replying()
     {
         var recovering = Learner();
         recovering.Step(Make.Ping());
         var all = new List<Effect>(recovering.Step(First));
-        foreach (var i in new[] { 2, 3 }) all.AddRange(recovering.Step(Make.Prepare(First, i)));
-        foreach (var i in new[] { 0, 2, 3 }) all.AddRange(recovering.Step(Make.Commit(First, i)));
+        foreach (var i in new[] { 2, 3 })
+            all.AddRange(recovering.Step(Make.Prepare(First, i)));
+        foreach (var i in new[] { 0, 2, 3 })
+            all.AddRange(recovering.Step(Make.Commit(First, i)));
         all.AddRange(recovering.Step(Make.Ping()));
 
         Assert.Equal(new(1), recovering.Replica.LastExecuted);
-        Assert.DoesNotContain(all, static e => e.Kind is EffectKind.Broadcast or EffectKind.Send or EffectKind.Reply or EffectKind.AnswerRead);
-        Assert.Equal([JournalRecordKind.Committed], all.Where(static e => e.Kind == EffectKind.Persist).Select(static e => e.Record.Kind));
+        Assert.DoesNotContain(all, static e =>
+            e.Kind is EffectKind.Broadcast or EffectKind.Send or EffectKind.Reply or EffectKind.AnswerRead
+        );
+        Assert.Equal(
+            [JournalRecordKind.Committed],
+            all.Where(static e => e.Kind == EffectKind.Persist).Select(static e => e.Record.Kind)
+        );
         Assert.Equal(0, recovering.Replica.Pending);
     }
 
-    /// <summary>Under load a recovering replica executes all the time. If it missed an answer it must still ask again, or it would never return.</summary>
+    /// <summary>
+    /// Under load a recovering replica executes all the time. If it missed an answer it must still ask again, or it
+    /// would never return.
+    /// </summary>
     [Fact]
     public void A_recovering_replica_keeps_asking_its_peers_under_load()
     {
@@ -87,7 +122,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_answers_no_client()
     {
-        var recovering = Learner(configure: static o => o with { PendingMax = 1 });
+        var recovering = Learner(configure: static o => o with { MaxPendingRequests = 1 });
         Follow(recovering, 4);
 
         recovering.Step(Make.Request(1));
@@ -123,7 +158,8 @@ public sealed class LearnerTests
         var digest = Follow(recovering, 4);
         Assert.Empty(recovering.Broadcast<Checkpoint>());
 
-        foreach (var i in new[] { 0, 2 }) recovering.Step(new Checkpoint(new(4), digest, new(i)));
+        foreach (var i in new[] { 0, 2 })
+            recovering.Step(new Checkpoint(new(4), digest, new(i)));
 
         Assert.Equal(new(4), recovering.Replica.StableCheckpoint);
         recovering.Tick(recovering.Options.StatusInterval);
@@ -135,8 +171,10 @@ public sealed class LearnerTests
         Assert.Empty(Said<Checkpoint>(recovering));
     }
 
-    /// <summary>A recovering replica follows f + 1 others that left a view. It sends and records no VIEW-CHANGE. SUSPECTs are not enough, because
-    /// others may not have received them.</summary>
+    /// <summary>
+    /// A recovering replica follows f + 1 others that left a view. It sends and records no VIEW-CHANGE. SUSPECTs are
+    /// not enough, because others may not have received them.
+    /// </summary>
     [Fact]
     public void A_recovering_replica_leaves_a_view_with_the_others_but_sends_no_view_change()
     {
@@ -146,7 +184,8 @@ public sealed class LearnerTests
         LeaveWith(recovering, 2, 3);
 
         Assert.DoesNotContain(recovering.Effects, static e => e.Kind is EffectKind.Broadcast or EffectKind.Persist);
-        recovering.StepAll(Claims.Of(0, view: 1), Claims.Of(2, view: 1), Claims.Of(3, view: 1)); // it would be the primary of view 1
+        // It would be the primary of view 1.
+        recovering.StepAll(Claims.Of(0, view: 1), Claims.Of(2, view: 1), Claims.Of(3, view: 1));
         Assert.False(recovering.Replica.IsActive);
         Assert.Empty(recovering.Broadcast<NewView>());
         recovering.Tick(recovering.Options.StatusInterval);
@@ -156,7 +195,10 @@ public sealed class LearnerTests
         Assert.Empty(recovering.Broadcast<Suspect>());
     }
 
-    /// <summary>A recovering replica executes the re-proposals of a NEW-VIEW when q replicas commit them. It votes for them only if it takes part before that.</summary>
+    /// <summary>
+    /// A recovering replica executes the re-proposals of a NEW-VIEW when q replicas commit them. It votes for them only
+    /// if it takes part before that.
+    /// </summary>
     [Fact]
     public void A_recovering_replica_votes_for_the_reproposals_of_a_new_view_only_when_it_takes_part()
     {
@@ -166,7 +208,11 @@ public sealed class LearnerTests
         recovering.Step(NewViewTests.Choosing(recovering, First.Digest));
         Assert.True(recovering.Replica.IsActive);
         Assert.DoesNotContain(recovering.Effects, static e => e.IsVote);
-        Assert.Equal([(new SequenceNumber(1), First.Digest)], recovering.Sent<FetchBatch>(1).Select(static f => (f.Sequence, f.Digest))); // it keeps only accepted batches
+        // It keeps only accepted batches.
+        Assert.Equal(
+            [(new SequenceNumber(1), First.Digest)],
+            recovering.Sent<FetchBatch>(1).Select(static f => (f.Sequence, f.Digest))
+        );
         recovering.Step(new FetchedBatch(new(1), First.Batch, new(1)));
         Assert.Empty(recovering.Votes);
 
@@ -182,7 +228,8 @@ public sealed class LearnerTests
         LeaveWith(recovering, 0, 2);
         recovering.Step(NewViewTests.Choosing(recovering, First.Digest));
         var reproposal = new PrePrepare(new(1), new(1), First.Batch, new(1));
-        foreach (var i in new[] { 0, 1, 2 }) recovering.Step(Make.Commit(reproposal, i));
+        foreach (var i in new[] { 0, 1, 2 })
+            recovering.Step(Make.Commit(reproposal, i));
         Assert.Equal(SequenceNumber.Zero, recovering.Replica.LastExecuted);
 
         recovering.Step(new FetchedBatch(new(1), First.Batch, new(1)));
@@ -218,6 +265,7 @@ public sealed class LearnerTests
         var update = recovering.Effects.Last(static e => e.Kind == EffectKind.InformLeader).LeaderUpdate;
         Assert.Equal((true, new SequenceNumber(1)), (update.IsPrimary, update.NextSequence));
         var told = Array.FindIndex(recovering.Effects, static e => e.Kind == EffectKind.InformLeader);
-        Assert.True(told < Array.FindLastIndex(recovering.Effects, static e => e.Kind == EffectKind.Order)); // now the waiting request is ordered
+        // Now the waiting request is ordered.
+        Assert.True(told < Array.FindLastIndex(recovering.Effects, static e => e.Kind == EffectKind.Order));
     }
 }

@@ -8,7 +8,10 @@ public sealed class LeftBehindTests
 {
     private const int Far = 20;
 
-    /// <summary>The donors dropped the target. Two of them have a newer one, which may be within the log, and the third is silent.</summary>
+    /// <summary>
+    /// The donors dropped the target. Two of them have a newer one, which may be within the log, and the third is
+    /// silent.
+    /// </summary>
     [Theory]
     [InlineData(12)]
     [InlineData(16)]
@@ -18,17 +21,24 @@ public sealed class LeftBehindTests
         var donors = Donors();
         var behind = new ReplicaUnderTest(self: 3);
         Announce(behind, donors);
-        foreach (var donor in donors) Run(donor, Far + 1, Far + ahead);
+        foreach (var donor in donors)
+            Run(donor, Far + 1, Far + ahead);
         var asked = Fetches(behind).ToList();
         for (var i = 0; i < 400 && behind.Replica.LastExecuted < new SequenceNumber(Far + ahead); i++)
         {
             List<(int, FetchChunks)> next = [];
             foreach (var (to, fetch) in asked)
             {
-                if (to == 2) continue; // this one is silent
+                if (to == 2)
+                    continue; // this one is silent
                 donors[to].Now = donors[to].Now.Plus(donors[to].Options.StatusInterval);
                 donors[to].Step(fetch);
-                foreach (var message in donors[to].Effects.Where(static e => e.Kind == EffectKind.Send && e.To.Index == 3 && !e.IsVote).Select(static e => e.Message).ToArray())
+                foreach (
+                    var message in donors[to]
+                        .Effects.Where(static e => e.Kind == EffectKind.Send && e.To.Index == 3 && !e.IsVote)
+                        .Select(static e => e.Message)
+                        .ToArray()
+                )
                 {
                     behind.Step(message);
                     next.AddRange(Fetches(behind));
@@ -43,7 +53,12 @@ public sealed class LeftBehindTests
                 {
                     donors[to].Now = donors[to].Now.Plus(donors[to].Options.StatusInterval);
                     donors[to].Step(status);
-                    foreach (var message in donors[to].Effects.Where(static e => e.Kind == EffectKind.Send && e.To.Index == 3 && !e.IsVote).Select(static e => e.Message).ToArray())
+                    foreach (
+                        var message in donors[to]
+                            .Effects.Where(static e => e.Kind == EffectKind.Send && e.To.Index == 3 && !e.IsVote)
+                            .Select(static e => e.Message)
+                            .ToArray()
+                    )
                     {
                         behind.Step(message);
                         next.AddRange(Fetches(behind));
@@ -54,10 +69,16 @@ public sealed class LeftBehindTests
             asked = next;
         }
 
-        Assert.True(behind.Replica.LastExecuted == new SequenceNumber(Far + ahead), $"{behind.Replica.LastExecuted} {behind.Replica.Snapshot().Condition}");
+        Assert.True(
+            behind.Replica.LastExecuted == new SequenceNumber(Far + ahead),
+            $"{behind.Replica.LastExecuted} {behind.Replica.Snapshot().Condition}"
+        );
     }
 
-    /// <summary>Only one of f + 1 signers need be correct. The replicas that have not executed the batches before their checkpoint still need this one's votes.</summary>
+    /// <summary>
+    /// Only one of f + 1 signers need be correct. The replicas that have not executed the batches before their
+    /// checkpoint still need this one's votes.
+    /// </summary>
     [Theory]
     [InlineData(8)]
     [InlineData(Far)]
@@ -72,7 +93,10 @@ public sealed class LeftBehindTests
         Assert.Equal([VotePhase.Prepare], behind.Votes.Select(static vote => vote.Phase));
     }
 
-    /// <summary>A replica that is too slow for the others only fetches states, and executes no checkpoint itself. It must not keep all these states.</summary>
+    /// <summary>
+    /// A replica that is too slow for the others only fetches states, and executes no checkpoint itself. It must not
+    /// keep all these states.
+    /// </summary>
     [Fact]
     public void A_replica_that_only_fetches_states_keeps_only_a_few_of_them()
     {
@@ -80,22 +104,28 @@ public sealed class LeftBehindTests
         var slow = new ReplicaUnderTest(self: 3);
         for (var at = 20; at <= 160; at += 20)
         {
-            foreach (var donor in donors) Run(donor, (int)donor.Replica.LastExecuted.Value + 1, at, operations: 1);
+            foreach (var donor in donors)
+                Run(donor, (int)donor.Replica.LastExecuted.Value + 1, at, operations: 1);
             Announce(slow, donors, at);
             Serve(slow, donors);
             Assert.Equal(at, slow.Replica.LastExecuted.Value);
         }
 
-        var kept = Enumerable.Range(1, 8).Count(i =>
-        {
-            slow.Step(new FetchChunks(new(20 * i), [ChunkId.Header], new(0)));
-            return !Assert.Single(slow.Sent<Chunks>(0)).Items.IsEmpty;
-        });
+        var kept = Enumerable
+            .Range(1, 8)
+            .Count(i =>
+            {
+                slow.Step(new FetchChunks(new(20 * i), [ChunkId.Header], new(0)));
+                return !Assert.Single(slow.Sent<Chunks>(0)).Items.IsEmpty;
+            });
 
         Assert.InRange(kept, 1, 5);
     }
 
-    /// <summary>A replica does not blame the primary for requests that were late while it fetched the state. After that, they get their full time.</summary>
+    /// <summary>
+    /// A replica does not blame the primary for requests that were late while it fetched the state. After that, they
+    /// get their full time.
+    /// </summary>
     [Fact]
     public void A_replica_that_has_caught_up_does_not_blame_the_primary_for_earlier_delays()
     {
@@ -113,7 +143,9 @@ public sealed class LeftBehindTests
         Assert.Single(behind.Broadcast<Suspect>());
     }
 
-    /// <summary>The same if a view began with that state, and the state contains everything that the view carried over.</summary>
+    /// <summary>
+    /// The same if a view began with that state, and the state contains everything that the view carried over.
+    /// </summary>
     [Fact]
     public void Fetching_the_starting_checkpoint_of_a_new_view_gives_waiting_requests_their_full_time()
     {
@@ -121,7 +153,13 @@ public sealed class LeftBehindTests
         var behind = new ReplicaUnderTest(self: 3).WithFirstBatch();
         CheckpointId held = new(new(Far), donors[0].State.ComputeDigest());
         behind.Step(Make.Request(Far));
-        behind.Step(ViewChangeTests.NewView(behind, 1, [.. Enumerable.Range(0, 3).Select(i => Claims.Of(i, view: 1, stable: Far, held: held))]));
+        behind.Step(
+            ViewChangeTests.NewView(
+                behind,
+                1,
+                [.. Enumerable.Range(0, 3).Select(i => Claims.Of(i, view: 1, stable: Far, held: held))]
+            )
+        );
         List<(int, FetchChunks)> fetches = [.. Fetches(behind)];
         behind.Tick(behind.Options.RequestTimeout * 0.9);
         Serve(behind, donors, fetches);
@@ -148,15 +186,19 @@ public sealed class LeftBehindTests
         Assert.Empty(behind.Broadcast<Suspect>());
     }
 
-    /// <summary>A batch committed beyond the window of a replica that was behind. It is old when the window gets there, but others may still need the vote.</summary>
+    /// <summary>
+    /// A batch committed beyond the window of a replica that was behind. It is old when the window gets there, but
+    /// others may still need the vote.
+    /// </summary>
     [Fact]
     public void A_committed_batch_gets_a_late_vote_however_old_it_is()
     {
         var behind = new ReplicaUnderTest(self: 3);
         var next = Make.PrePrepare(9, Make.Request(8));
         behind.Step(next);
-        foreach (var i in new[] { 0, 1, 2 }) behind.Step(Make.Commit(next, i));
-        behind.Tick(behind.Options.TimestampSkewMax * 2);
+        foreach (var i in new[] { 0, 1, 2 })
+            behind.Step(Make.Commit(next, i));
+        behind.Tick(behind.Options.MaxTimestampSkew * 2);
         Assert.Empty(behind.Votes);
 
         behind.StepAll(Enumerable.Range(0, 3).Select(static i => new Checkpoint(new(8), D("x"), new(i))));
@@ -177,32 +219,54 @@ public sealed class LeftBehindTests
         Assert.Equal(new(36), Assert.Single(behind.Events(ProtocolEventKind.TransferStarted)).Sequence);
     }
 
-    /// <summary>While a replica repairs itself, its window does not move to a state that only f + 1 confirm. If f of them fall silent, only this replica and one other
-    /// are left there, and the rest need its votes to catch up.</summary>
+    /// <summary>
+    /// While a replica repairs itself, its window does not move to a state that only f + 1 confirm. If f of them fall
+    /// silent, only this replica and one other are left there, and the rest need its votes to catch up.
+    /// </summary>
     [Fact]
     public void A_repair_does_not_move_the_window_to_a_state_that_only_f_plus_1_confirm()
     {
-        ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 7, last: 8))];
+        ReplicaUnderTest[] donors =
+        [
+            .. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 7, last: 8)),
+        ];
         var rotten = VotesTests.Donor(6, replicas: 7, last: 3);
         rotten.Service.Corrupt();
         rotten.Execute(Make.PrePrepare(4, Make.Request(3)));
         rotten.StepAll(Enumerable.Range(0, 5).Select(static i => new Checkpoint(new(4), D("x"), new(i))));
-        Assert.Equal((ReplicaCondition.Diverged, 4L), (rotten.Replica.Condition, rotten.Replica.StableCheckpoint.Value));
+        Assert.Equal(
+            (ReplicaCondition.Diverged, 4L),
+            (rotten.Replica.Condition, rotten.Replica.StableCheckpoint.Value)
+        );
         var five = Make.PrePrepare(5, Make.Request(4));
         rotten.Step(five);
 
-        rotten.StepAll(Enumerable.Range(0, 3).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i))));
-        rotten.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i)))); // nobody keeps that state any more
-        Assert.Equal((ReplicaCondition.Diverged, 4L), (rotten.Replica.Condition, rotten.Replica.StableCheckpoint.Value));
+        rotten.StepAll(
+            Enumerable.Range(0, 3).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i)))
+        );
+        // Nobody keeps that state any more.
+        rotten.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i))));
+        Assert.Equal(
+            (ReplicaCondition.Diverged, 4L),
+            (rotten.Replica.Condition, rotten.Replica.StableCheckpoint.Value)
+        );
 
-        rotten.StepAll(Enumerable.Range(3, 2).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i))));
+        rotten.StepAll(
+            Enumerable.Range(3, 2).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i)))
+        );
         rotten.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i))));
         VotesTests.ServeTo(rotten, donors, Fetches(rotten).ToArray(), self: 6);
 
-        Assert.Equal((ReplicaCondition.Normal, 8L, 8L), (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value, rotten.Replica.StableCheckpoint.Value));
+        Assert.Equal(
+            (ReplicaCondition.Normal, 8L, 8L),
+            (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value, rotten.Replica.StableCheckpoint.Value)
+        );
     }
 
-    /// <summary>Replica 5 had a wrong state, and repaired it. Its correction is lost. Two Byzantine replicas sign the wrong state too, and serve it.</summary>
+    /// <summary>
+    /// Replica 5 had a wrong state, and repaired it. Its correction is lost. Two Byzantine replicas sign the wrong
+    /// state too, and serve it.
+    /// </summary>
     /// <param name="at">The sequence number. It may be beyond everything that this replica keeps.</param>
     [Theory]
     [InlineData(20)]
@@ -215,7 +279,11 @@ public sealed class LeftBehindTests
         var wrong = rotten.State.ComputeDigest();
         var behind = new ReplicaUnderTest(self: 6, replicas: 7);
 
-        behind.StepAll(new Checkpoint(new(at), wrong, new(5)), new Checkpoint(new(at), wrong, new(0)), new Checkpoint(new(at), wrong, new(1)));
+        behind.StepAll(
+            new Checkpoint(new(at), wrong, new(5)),
+            new Checkpoint(new(at), wrong, new(0)),
+            new Checkpoint(new(at), wrong, new(1))
+        );
         var asked = Fetches(behind).ToList();
         behind.Tick(behind.Options.StatusInterval);
         VotesTests.ServeTo(behind, [rotten, rotten], [.. asked, .. Fetches(behind)], self: 6);
@@ -223,7 +291,9 @@ public sealed class LeftBehindTests
         Assert.NotEqual(wrong, behind.State.ComputeDigest());
     }
 
-    /// <summary>One replica missed batches that are no longer in the logs of the others. Then another replica crashes.</summary>
+    /// <summary>
+    /// One replica missed batches that are no longer in the logs of the others. Then another replica crashes.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(4)]
@@ -232,12 +302,14 @@ public sealed class LeftBehindTests
         var cluster = new ClusterUnderTest();
         cluster.Cut.Add(3);
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 3; i++) cluster.Submit(Make.Request(i));
+        for (var i = 1; i <= 3; i++)
+            cluster.Submit(Make.Request(i));
         cluster.AssertAllAt(4, 0, 1, 2);
         cluster.Pass(TimeSpan.FromSeconds(1));
         cluster.Cut.Clear();
         cluster.Cut.Add(2);
-        for (var i = 0; i < requests; i++) cluster.Submit(Make.Request(4 + i));
+        for (var i = 0; i < requests; i++)
+            cluster.Submit(Make.Request(4 + i));
         cluster.Pass(TimeSpan.FromMinutes(5), () => cluster[3].Replica.LastExecuted == cluster[0].Replica.LastExecuted);
         cluster.AssertAllAt(4 + requests, 0, 1, 3);
         Assert.Equal(View.Initial, cluster[3].Replica.View);
@@ -250,44 +322,62 @@ public sealed class LeftBehindTests
         var cluster = new ClusterUnderTest();
         cluster.Cut.Add(3);
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 3; i++) cluster.Submit(Make.Request(i));
+        for (var i = 1; i <= 3; i++)
+            cluster.Submit(Make.Request(i));
         cluster.Pass(TimeSpan.FromSeconds(1));
         cluster.Cut.Clear();
         cluster.Cut.Add(2);
-        for (var i = 4; i <= 20; i++) cluster.Submit(Make.Request(i));
-        cluster.Pass(TimeSpan.FromMinutes(5), () => cluster[3].Replica.LastExecuted == cluster[0].Replica.LastExecuted && cluster[0].Replica.Pending == 0);
+        for (var i = 4; i <= 20; i++)
+            cluster.Submit(Make.Request(i));
+        cluster.Pass(TimeSpan.FromMinutes(5), () =>
+            cluster[3].Replica.LastExecuted == cluster[0].Replica.LastExecuted && cluster[0].Replica.Pending == 0
+        );
         Assert.True(cluster[0].Replica.View == View.Initial, cluster.ToString());
     }
 
-    /// <summary>Replica 2 fetches the state, but only gets one chunk a second from replica 3. The answers of the others are lost.</summary>
-    /// <remarks>Replica 3 signs no checkpoints, so the window of the others fills up. It moves when their answers arrive, however slow replica 3 is.</remarks>
+    /// <summary>
+    /// Replica 2 fetches the state, but only gets one chunk a second from replica 3. The answers of the others are
+    /// lost.
+    /// </summary>
+    /// <remarks>
+    /// Replica 3 signs no checkpoints, so the window of the others fills up. It moves when their answers arrive,
+    /// however slow replica 3 is.
+    /// </remarks>
     [Fact]
     public void A_full_window_moves_when_the_missing_signer_has_fetched_the_state()
     {
         var cluster = new ClusterUnderTest();
         cluster.Submit(Make.Ping());
         cluster.Cut.Add(2);
-        for (var i = 1; i <= 43; i++) cluster.Submit(Make.Request(i, operations: [.. Enumerable.Range(0, 3).Select(part => $"{i} {part}".PadRight(40_000))]));
+        for (var i = 1; i <= 43; i++)
+            cluster.Submit(
+                Make.Request(i, operations: [.. Enumerable.Range(0, 3).Select(part => $"{i} {part}".PadRight(40_000))])
+            );
         cluster.AssertAllAt(44, 0, 1, 3);
         Chunks? little = null;
         var isHealed = false;
         cluster.Loses = (from, to, input) =>
         {
-            if (from != 3) return !isHealed && to == 2 && input.Kind == InputKind.Chunks;
-            if (input is { Kind: InputKind.Chunks, Chunks.Items: [var first, _, ..] }) little = input.Chunks with { Items = [first] };
-            return input.Kind is InputKind.Checkpoint or InputKind.Suspect or InputKind.ViewChange || (input.Kind == InputKind.Chunks && input.Chunks.Items.Length > 1);
+            if (from != 3)
+                return !isHealed && to == 2 && input.Kind == InputKind.Chunks;
+            if (input is { Kind: InputKind.Chunks, Chunks.Items: [var first, _, ..] })
+                little = input.Chunks with { Items = [first] };
+            return input.Kind is InputKind.Checkpoint or InputKind.Suspect or InputKind.ViewChange
+                || (input.Kind == InputKind.Chunks && input.Chunks.Items.Length > 1);
         };
         cluster.Cut.Clear();
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => little is not null));
 
-        for (var i = 44; i <= 63; i++) cluster.Submit(Make.Request(i));
+        for (var i = 44; i <= 63; i++)
+            cluster.Submit(Make.Request(i));
         Assert.Equal(52, cluster[0].Replica.LastExecuted.Value);
         var healsAt = cluster.Now.Plus(TimeSpan.FromSeconds(5));
-        var end = healsAt.Plus(cluster[0].Options.ViewChangeTimeoutMax);
+        var end = healsAt.Plus(cluster[0].Options.MaxViewChangeTimeout);
         while (cluster.Now < end && cluster[0].Replica.Pending > 0)
         {
             isHealed = cluster.Now >= healsAt;
-            if (little is { } chunk) cluster.Send(3, 2, chunk);
+            if (little is { } chunk)
+                cluster.Send(3, 2, chunk);
             little = null;
             cluster.Pass(TimeSpan.FromSeconds(0.9));
         }

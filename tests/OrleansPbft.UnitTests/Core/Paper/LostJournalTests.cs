@@ -1,13 +1,18 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Whole clusters that start, and replicas of them that lose their journals (ADR 0014). K = 4, L = 8.</summary>
+/// <summary>
+/// Whole clusters that start, and replicas of them that lose their journals (ADR 0014). K = 4, L = 8.
+/// </summary>
 public sealed class LostJournalTests
 {
     private static readonly TimeSpan Long = TimeSpan.FromSeconds(30);
 
     private long _number;
 
-    /// <summary>If all journals are new, the cluster begins without an operator, and without waiting for the last replica to start.</summary>
+    /// <summary>
+    /// If all journals are new, the cluster begins without an operator, and without waiting for the last replica to
+    /// start.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
@@ -19,7 +24,9 @@ public sealed class LostJournalTests
         var cluster = new ClusterUnderTest(replicas, hasIncarnations: true, down: down);
 
         int[] up = [.. Enumerable.Range(0, replicas - f)];
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => up.All(i => StageOf(cluster, i) == IncarnationStage.Original)));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(1), () => up.All(i => StageOf(cluster, i) == IncarnationStage.Original))
+        );
         cluster.Submit(Make.Ping());
         cluster.AssertAllAt(1, up);
         Assert.All(down, i => Assert.True(cluster[i].Replica.IsRecovering));
@@ -33,10 +40,15 @@ public sealed class LostJournalTests
         Assert.All(cluster.Members, static m => Assert.True(m.Replica.IsRecovering));
         cluster.Cut.Clear();
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster.Members.All(static m => !m.Replica.IsRecovering)));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(1), () => cluster.Members.All(static m => !m.Replica.IsRecovering))
+        );
     }
 
-    /// <summary>The last of four replicas starts when the others already serve, and one of these may soon fail. It never spoke before, so it takes part at once.</summary>
+    /// <summary>
+    /// The last of four replicas starts when the others already serve, and one of these may soon fail. It never spoke
+    /// before, so it takes part at once.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(3)]
@@ -47,7 +59,11 @@ public sealed class LostJournalTests
         Load(cluster, requests);
         cluster.Cut.Clear();
 
-        Assert.True(cluster.Pass(Long, () => !cluster[3].Replica.IsRecovering && cluster[3].Replica.LastExecuted == cluster[0].Replica.LastExecuted));
+        Assert.True(
+            cluster.Pass(Long, () =>
+                !cluster[3].Replica.IsRecovering && cluster[3].Replica.LastExecuted == cluster[0].Replica.LastExecuted
+            )
+        );
 
         Assert.Equal(IncarnationStage.Original, StageOf(cluster, 3));
         cluster.Cut.Add(2);
@@ -55,7 +71,10 @@ public sealed class LostJournalTests
         cluster.AssertAllAt(cluster[0].Replica.LastExecuted.Value, 0, 1, 3);
     }
 
-    /// <summary>A replica that lost its journal is a recovering replica and follows. It takes part again when the others are L and one checkpoint further.</summary>
+    /// <summary>
+    /// A replica that lost its journal is a recovering replica and follows. It takes part again when the others are L
+    /// and one checkpoint further.
+    /// </summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
@@ -79,14 +98,22 @@ public sealed class LostJournalTests
         var returned = cluster.Events(wiped, ProtocolEventKind.RecoveryCompleted).Single().Sequence;
         Assert.True(returned >= highest.Plus(8), $"{returned} after {highest}");
         Assert.All(
-            cluster.Log.Where(l => l.Of == wiped && l.Effect is { Kind: EffectKind.Broadcast or EffectKind.Send, IsVote: true }),
-            l => Assert.True(l.Effect.Vote.Sequence > returned));
+            cluster.Log.Where(l =>
+                l.Of == wiped && l.Effect is { Kind: EffectKind.Broadcast or EffectKind.Send, IsVote: true }
+            ),
+            l => Assert.True(l.Effect.Vote.Sequence > returned)
+        );
         cluster.Cut.Add((wiped + 1) % 4);
         Load(cluster, 6, wait: true); // this needs its votes
-        Assert.Equal(3, Enumerable.Range(0, 4).Count(i => cluster[i].Replica.LastExecuted == cluster[wiped].Replica.LastExecuted));
+        Assert.Equal(
+            3,
+            Enumerable.Range(0, 4).Count(i => cluster[i].Replica.LastExecuted == cluster[wiped].Replica.LastExecuted)
+        );
     }
 
-    /// <summary>An idle cluster makes no progress, so the recovering replica waits. This is known, and its status shows it.</summary>
+    /// <summary>
+    /// An idle cluster makes no progress, so the recovering replica waits. This is known, and its status shows it.
+    /// </summary>
     [Fact]
     public void A_wiped_replica_waits_while_the_cluster_is_idle()
     {
@@ -124,7 +151,8 @@ public sealed class LostJournalTests
             {
                 Load(cluster, 1);
                 cluster.Pass(TimeSpan.FromSeconds(2));
-                if (i == 2) cluster.Restart(wiped); // it also crashes while it recovers
+                if (i == 2)
+                    cluster.Restart(wiped); // it also crashes while it recovers
             }
 
             Assert.Equal(IncarnationStage.Returned, StageOf(cluster, wiped));
@@ -134,7 +162,10 @@ public sealed class LostJournalTests
         cluster.AssertAllAt(cluster[0].Replica.LastExecuted.Value, 0, 1, 2, 3);
     }
 
-    /// <summary>In a cluster that keeps no record of incarnations, as older versions did, such a replica is a recovering replica too: nobody can say that it is new.</summary>
+    /// <summary>
+    /// In a cluster that keeps no record of incarnations, as older versions did, such a replica is a recovering replica
+    /// too: nobody can say that it is new.
+    /// </summary>
     [Fact]
     public void A_new_replica_is_recovering_if_the_others_keep_no_record_of_incarnations()
     {
@@ -159,7 +190,11 @@ public sealed class LostJournalTests
         {
             var before = cluster.Members.Max(static m => m.Replica.LastExecuted);
             cluster.Submit(_number++ == 0 ? Make.Ping() : Make.Request(_number - 1));
-            if (wait) Assert.True(cluster.Pass(Long, () => cluster.Members.Max(static m => m.Replica.LastExecuted) > before), cluster.ToString());
+            if (wait)
+                Assert.True(
+                    cluster.Pass(Long, () => cluster.Members.Max(static m => m.Replica.LastExecuted) > before),
+                    cluster.ToString()
+                );
         }
     }
 }

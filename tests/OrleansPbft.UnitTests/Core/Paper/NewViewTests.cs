@@ -9,7 +9,10 @@ public sealed class NewViewTests
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(1);
     internal static readonly PrePrepare Known = Make.PrePrepare(1, Make.Ping());
 
-    /// <summary>With q VIEW-CHANGEs, the primary of the new view broadcasts S, the starting checkpoint and the re-proposals. Its leader continues after them.</summary>
+    /// <summary>
+    /// With q VIEW-CHANGEs, the primary of the new view broadcasts S, the starting checkpoint and the re-proposals. Its
+    /// leader continues after them.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
@@ -29,14 +32,20 @@ public sealed class NewViewTests
         primary.Step(Of(cluster.Quorum, view: 1));
 
         var newView = Assert.Single(primary.Broadcast<NewView>());
-        Assert.Equal((new View(1), new ReplicaId(1), cluster.Quorum), (newView.View, newView.Sender, newView.ViewChanges.Length));
+        Assert.Equal(
+            (new View(1), new ReplicaId(1), cluster.Quorum),
+            (newView.View, newView.Sender, newView.ViewChanges.Length)
+        );
         Assert.Equal(Enumerable.Range(1, cluster.Quorum), newView.ViewChanges.Select(static v => v.Sender.Index));
         Assert.True(primary.Replica.IsActive);
         var update = primary.Effects.Last(static e => e.Kind == EffectKind.InformLeader).LeaderUpdate;
         Assert.Equal((new View(1), true, new SequenceNumber(1)), (update.View, update.IsPrimary, update.NextSequence));
     }
 
-    /// <summary>A view starts at the highest checkpoint that any VIEW-CHANGE proves. The journal has that certificate before the NEW-VIEW that relies on it.</summary>
+    /// <summary>
+    /// A view starts at the highest checkpoint that any VIEW-CHANGE proves. The journal has that certificate before the
+    /// NEW-VIEW that relies on it.
+    /// </summary>
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
@@ -44,14 +53,23 @@ public sealed class NewViewTests
     {
         var replica = new ReplicaUnderTest(self);
         Leave(replica, 0, 2);
-        ViewChange[] others = [Of(0, "41:null@0", "41:null@0", stable: 40, view: 1), Of(2, "", "41:null@0", stable: 36, view: 1)];
+        ViewChange[] others =
+        [
+            Of(0, "41:null@0", "41:null@0", stable: 40, view: 1),
+            Of(2, "", "41:null@0", stable: 36, view: 1),
+        ];
 
         replica.StepAll(self == 1 ? others : [NewView(replica, 1, others[0], Of(1, view: 1), others[1])]);
 
         Assert.Equal((true, 40), (replica.Replica.IsActive, replica.Replica.StableCheckpoint.Value));
         Assert.Equal(
-            [(JournalRecordKind.Certificate, 40L), (JournalRecordKind.ViewEntered, 40L), (JournalRecordKind.PrePrepared, 41L)],
-            replica.Journal.TakeLast(3).Select(static r => (r.Kind, r.Sequence.Value)));
+            [
+                (JournalRecordKind.Certificate, 40L),
+                (JournalRecordKind.ViewEntered, 40L),
+                (JournalRecordKind.PrePrepared, 41L),
+            ],
+            replica.Journal.TakeLast(3).Select(static r => (r.Kind, r.Sequence.Value))
+        );
     }
 
     /// <summary>Only the primary of a view begins it.</summary>
@@ -67,7 +85,10 @@ public sealed class NewViewTests
         Assert.Empty(backup.Broadcast<NewView>());
     }
 
-    /// <summary>Re-proposals count as PRE-PREPAREs of the new view. Backups record them in the journal, send a PREPARE, and execute them with q COMMITs.</summary>
+    /// <summary>
+    /// Re-proposals count as PRE-PREPAREs of the new view. Backups record them in the journal, send a PREPARE, and
+    /// execute them with q COMMITs.
+    /// </summary>
     [Fact]
     public void Reproposals_count_as_proposals_of_the_new_view()
     {
@@ -79,14 +100,20 @@ public sealed class NewViewTests
 
         Assert.Equal([new Vote(VotePhase.Prepare, new(1), new(1), Known.Digest, new(3))], backup.Votes);
         var records = entered.Where(static e => e.Kind == EffectKind.Persist).Select(static e => e.Record).ToArray();
-        Assert.Equal([JournalRecordKind.ViewEntered, JournalRecordKind.PrePrepared], records.Select(static r => r.Kind));
+        Assert.Equal(
+            [JournalRecordKind.ViewEntered, JournalRecordKind.PrePrepared],
+            records.Select(static r => r.Kind)
+        );
         Assert.Equal(new View(1), records[1].View);
         Commit(backup, new(new(1), new(1), Known.Batch, new(1)));
         Assert.Equal(ReplyStatus.Executed, Assert.Single(backup.Replies).Status);
         Assert.Equal(new(1), backup.Replica.LastExecuted);
     }
 
-    /// <summary>Operators are told when a replica enters a view, with its primary, its starting checkpoint and the number of re-proposals.</summary>
+    /// <summary>
+    /// Operators are told when a replica enters a view, with its primary, its starting checkpoint and the number of
+    /// re-proposals.
+    /// </summary>
     [Fact]
     public void An_entered_view_is_reported()
     {
@@ -97,10 +124,16 @@ public sealed class NewViewTests
         backup.Step(Choosing(backup, Known.Digest));
 
         var told = Assert.Single(backup.Events(ProtocolEventKind.ViewEntered));
-        Assert.Equal((new View(1), SequenceNumber.Zero, new ReplicaId(1), 1L), (told.View, told.Sequence, told.About, told.Amount));
+        Assert.Equal(
+            (new View(1), SequenceNumber.Zero, new ReplicaId(1), 1L),
+            (told.View, told.Sequence, told.About, told.Amount)
+        );
     }
 
-    /// <summary>The re-proposals are the new primary's own vote. It sends no PREPARE, and records its re-proposals in the journal.</summary>
+    /// <summary>
+    /// The re-proposals are the new primary's own vote. It sends no PREPARE, and records its re-proposals in the
+    /// journal.
+    /// </summary>
     [Fact]
     public void The_new_primary_sends_no_prepare_for_its_reproposals()
     {
@@ -109,7 +142,8 @@ public sealed class NewViewTests
         Leave(primary);
 
         primary.StepAll(Of(2, $"1:x@0", "", view: 1), Of(3, view: 1));
-        Assert.False(primary.Replica.IsActive); // x does not satisfy A2, and two VIEW-CHANGEs that name nothing are not q
+        // x does not satisfy A2, and two VIEW-CHANGEs that name nothing are not q.
+        Assert.False(primary.Replica.IsActive);
         primary = new ReplicaUnderTest(self: 1);
         primary.Step(Known);
         primary.Step(Make.Prepare(Known, 2));
@@ -119,14 +153,22 @@ public sealed class NewViewTests
         Assert.True(primary.Replica.IsActive);
         Assert.Equal(Known.Digest, Assert.Single(Assert.Single(primary.Broadcast<NewView>()).Decision.Reproposals));
         Assert.Empty(primary.Votes);
-        Assert.Contains(primary.Effects, static e => e.Kind == EffectKind.Persist && e.Record is { Kind: JournalRecordKind.PrePrepared, View.Number: 1 });
-        Assert.Equal(new(2), primary.Effects.Last(static e => e.Kind == EffectKind.InformLeader).LeaderUpdate.NextSequence);
+        Assert.Contains(primary.Effects, static e =>
+            e.Kind == EffectKind.Persist && e.Record is { Kind: JournalRecordKind.PrePrepared, View.Number: 1 }
+        );
+        Assert.Equal(
+            new(2),
+            primary.Effects.Last(static e => e.Kind == EffectKind.InformLeader).LeaderUpdate.NextSequence
+        );
         primary.Step(Make.Prepare(new(new(1), new(1), Known.Batch, new(1)), 2));
         primary.Step(Make.Prepare(new(new(1), new(1), Known.Batch, new(1)), 3));
         Assert.Equal([VotePhase.Commit], primary.Votes.Select(static v => v.Phase));
     }
 
-    /// <summary>A replica votes again for a batch that it executed before, because others may lack it. It does not execute it twice.</summary>
+    /// <summary>
+    /// A replica votes again for a batch that it executed before, because others may lack it. It does not execute it
+    /// twice.
+    /// </summary>
     [Fact]
     public void An_executed_batch_is_not_executed_again_in_a_new_view()
     {
@@ -135,7 +177,8 @@ public sealed class NewViewTests
         Leave(backup, 0, 2);
 
         backup.Step(Choosing(backup, Known.Digest));
-        Assert.Equal([VotePhase.Prepare, VotePhase.Commit], backup.Votes.Select(static v => v.Phase)); // nothing else can ever be decided here
+        // Nothing else can ever be decided here.
+        Assert.Equal([VotePhase.Prepare, VotePhase.Commit], backup.Votes.Select(static v => v.Phase));
         Commit(backup, new(new(1), new(1), Known.Batch, new(1)));
 
         Assert.Equal(new(1), backup.Replica.LastExecuted);
@@ -154,7 +197,8 @@ public sealed class NewViewTests
 
         var second = new PrePrepare(new(0), new(2), Known.Batch, new(0));
         backup.Step(NewView(backup, 1, Of(0, view: 1), Naming(1, second, prepared: true), Naming(2, second)));
-        Assert.Equal([BatchEncoding.Null.Digest], backup.Votes.Select(static v => v.Digest)); // the batch at n = 2 must be fetched first
+        // The batch at n = 2 must be fetched first.
+        Assert.Equal([BatchEncoding.Null.Digest], backup.Votes.Select(static v => v.Digest));
         Commit(backup, new(new(1), new(1), BatchEncoding.Null, new(1)));
 
         Assert.Equal(new(1), backup.Replica.LastExecuted);
@@ -162,7 +206,10 @@ public sealed class NewViewTests
         Assert.Empty(backup.Replies);
     }
 
-    /// <summary>Backups make the decision again. A NEW-VIEW that does not follow from its S is evidence, and its primary is suspected.</summary>
+    /// <summary>
+    /// Backups make the decision again. A NEW-VIEW that does not follow from its S is evidence, and its primary is
+    /// suspected.
+    /// </summary>
     [Fact]
     public void A_new_view_that_does_not_follow_from_its_view_changes_is_rejected()
     {
@@ -192,7 +239,10 @@ public sealed class NewViewTests
             Assert.Empty(backup.Votes);
             Assert.Equal([IgnoreReason.WrongNewView], backup.Ignored);
             var evidence = Assert.Single(backup.Accusations);
-            Assert.Equal((EvidenceKind.WrongNewView, 1, new View(1)), (evidence.Kind, evidence.Accused.Index, evidence.View));
+            Assert.Equal(
+                (EvidenceKind.WrongNewView, 1, new View(1)),
+                (evidence.Kind, evidence.Accused.Index, evidence.View)
+            );
             Assert.Equal(new Suspect(new(1), new(3)) { At = backup.Now }, Assert.Single(backup.Broadcast<Suspect>()));
             Assert.DoesNotContain(backup.Journal, static r => r.Kind == JournalRecordKind.ViewEntered);
         }
@@ -259,8 +309,10 @@ public sealed class NewViewTests
         Leave(backup, 0, 2);
         var early = Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Ping()), sender: 1, view: 1);
         backup.Step(early);
-        foreach (var i in new[] { 0, 2 }) backup.Step(Make.Prepare(early, i));
-        foreach (var i in new[] { 0, 1, 2 }) backup.Step(Make.Commit(early, i));
+        foreach (var i in new[] { 0, 2 })
+            backup.Step(Make.Prepare(early, i));
+        foreach (var i in new[] { 0, 1, 2 })
+            backup.Step(Make.Commit(early, i));
         Assert.Empty(backup.Votes);
         Assert.Equal(SequenceNumber.Zero, backup.Replica.LastExecuted);
 
@@ -288,7 +340,10 @@ public sealed class NewViewTests
         Assert.Single(backup.Broadcast<Suspect>());
     }
 
-    /// <summary>Requests that waited before the view change continue to wait, with new timers. Each is sent to the new primary once.</summary>
+    /// <summary>
+    /// Requests that waited before the view change continue to wait, with new timers. Each is sent to the new primary
+    /// once.
+    /// </summary>
     [Fact]
     public void Pending_requests_go_to_the_new_primary_with_fresh_timers()
     {
@@ -298,7 +353,9 @@ public sealed class NewViewTests
         backup.Step(Known); // already proposed and about to be chosen, so it need not be forwarded
         backup.Tick(TimeSpan.FromSeconds(1.5));
         Leave(backup, 0, 2);
-        Assert.DoesNotContain(backup.Tick(TimeSpan.FromSeconds(60)), static e => e is { Kind: EffectKind.Broadcast, IsVote: false, Message: Suspect });
+        Assert.DoesNotContain(backup.Tick(TimeSpan.FromSeconds(60)), static e =>
+            e is { Kind: EffectKind.Broadcast, IsVote: false, Message: Suspect }
+        );
 
         backup.Step(Choosing(backup, Known.Digest));
 
@@ -311,7 +368,9 @@ public sealed class NewViewTests
         Assert.NotEmpty(backup.Broadcast<Suspect>());
     }
 
-    /// <summary>The new primary orders the requests that waited at its replica, except those in its re-proposals.</summary>
+    /// <summary>
+    /// The new primary orders the requests that waited at its replica, except those in its re-proposals.
+    /// </summary>
     [Fact]
     public void The_new_primary_orders_the_waiting_requests()
     {
@@ -324,10 +383,15 @@ public sealed class NewViewTests
 
         primary.StepAll(Naming(2, Known), Of(3, view: 1));
 
-        Assert.Equal([Make.Ping(2).Id], primary.Effects.Where(static e => e.Kind == EffectKind.Order).Select(static e => e.Request!.Id));
+        Assert.Equal(
+            [Make.Ping(2).Id],
+            primary.Effects.Where(static e => e.Kind == EffectKind.Order).Select(static e => e.Request!.Id)
+        );
     }
 
-    /// <summary>A request that arrives while no view is active waits. When a view begins, it is forwarded and its timer starts.</summary>
+    /// <summary>
+    /// A request that arrives while no view is active waits. When a view begins, it is forwarded and its timer starts.
+    /// </summary>
     [Fact]
     public void A_request_that_comes_between_views_waits_for_the_next()
     {
@@ -359,13 +423,19 @@ public sealed class NewViewTests
     internal static void Commit(ReplicaUnderTest backup, PrePrepare proposal)
     {
         var all = new List<Effect>();
-        if (proposal.Envelope.Length > 0) all.AddRange(backup.Step(proposal));
-        foreach (var i in Enumerable.Range(0, 4).Where(i => i != proposal.Sender.Index)) all.AddRange(backup.Step(Make.Prepare(proposal, i)));
-        foreach (var i in Enumerable.Range(0, 4)) all.AddRange(backup.Step(Make.Commit(proposal, i)));
+        if (proposal.Envelope.Length > 0)
+            all.AddRange(backup.Step(proposal));
+        foreach (var i in Enumerable.Range(0, 4).Where(i => i != proposal.Sender.Index))
+            all.AddRange(backup.Step(Make.Prepare(proposal, i)));
+        foreach (var i in Enumerable.Range(0, 4))
+            all.AddRange(backup.Step(Make.Commit(proposal, i)));
         backup.Remember(all);
     }
 
-    /// <summary>A NEW-VIEW for view 1 from replicas 0, 1 and 2 that chooses <paramref name="digest"/> at n = 1. Replica 1 prepared it, and replica 2 got the proposal.</summary>
+    /// <summary>
+    /// A NEW-VIEW for view 1 from replicas 0, 1 and 2 that chooses <paramref name="digest"/> at n = 1. Replica 1
+    /// prepared it, and replica 2 got the proposal.
+    /// </summary>
     internal static NewView Choosing(ReplicaUnderTest backup, Digest digest)
     {
         LogEntry entry = new(new(1), digest, View.Initial);
@@ -376,5 +446,12 @@ public sealed class NewViewTests
         Naming(sender, new LogEntry(proposal.Sequence, proposal.Digest, proposal.View), prepared);
 
     private static ViewChange Naming(int sender, LogEntry entry, bool prepared) =>
-        new(new(1), CheckpointCertificate.Genesis, prepared ? [entry] : [], [entry], new(sender), Make.Bytes($"naming {sender} {entry} {prepared}"));
+        new(
+            new(1),
+            CheckpointCertificate.Genesis,
+            prepared ? [entry] : [],
+            [entry],
+            new(sender),
+            Make.Bytes($"naming {sender} {entry} {prepared}")
+        );
 }

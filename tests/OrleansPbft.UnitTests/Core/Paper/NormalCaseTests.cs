@@ -3,7 +3,9 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>The three phases: PBFT 4.2 sentence by sentence.</summary>
 public sealed class NormalCaseTests
 {
-    /// <summary>A batch is prepared with its PRE-PREPARE and q - 1 matching PREPAREs of different backups (2f at n = 3f + 1).</summary>
+    /// <summary>
+    /// A batch is prepared with its PRE-PREPARE and q - 1 matching PREPAREs of different backups (2f at n = 3f + 1).
+    /// </summary>
     [Fact]
     public void A_backup_commits_once_it_holds_the_pre_prepare_and_2f_matching_prepares()
     {
@@ -40,7 +42,9 @@ public sealed class NormalCaseTests
         }
     }
 
-    /// <summary>A batch is committed with q matching COMMITs of different replicas. Then it is executed and answered.</summary>
+    /// <summary>
+    /// A batch is committed with q matching COMMITs of different replicas. Then it is executed and answered.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
@@ -83,7 +87,8 @@ public sealed class NormalCaseTests
         var proposal = Make.PrePrepare(1, Make.Ping());
         primary.Step(proposal);
 
-        for (var i = 1; i < replicas - primary.Options.Cluster.MaxFaulty; i++) primary.Step(Make.Prepare(proposal, i));
+        for (var i = 1; i < replicas - primary.Options.Cluster.MaxFaulty; i++)
+            primary.Step(Make.Prepare(proposal, i));
 
         Assert.Single(primary.Votes, v => v.Phase == VotePhase.Commit);
     }
@@ -108,7 +113,10 @@ public sealed class NormalCaseTests
         backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Ping()), sender: 2));
 
         Assert.Empty(backup.Votes);
-        Assert.Equal((EvidenceKind.ProposalByBackup, new ReplicaId(2)), backup.Accusations.Select(a => (a.Kind, a.Accused)).Single());
+        Assert.Equal(
+            (EvidenceKind.ProposalByBackup, new ReplicaId(2)),
+            backup.Accusations.Select(a => (a.Kind, a.Accused)).Single()
+        );
     }
 
     /// <summary>A proposal is accepted only in the current view.</summary>
@@ -123,7 +131,9 @@ public sealed class NormalCaseTests
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>Only one digest is accepted at (v, n). The first one stays, and the second is evidence, with both envelopes.</summary>
+    /// <summary>
+    /// Only one digest is accepted at (v, n). The first one stays, and the second is evidence, with both envelopes.
+    /// </summary>
     [Fact]
     public void A_second_proposal_at_one_sequence_is_evidence_and_changes_no_vote()
     {
@@ -142,7 +152,10 @@ public sealed class NormalCaseTests
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>h &lt; n &lt;= h + L. A proposal in the next window is kept, and gets its vote when the window moves. Nothing beyond that is kept.</summary>
+    /// <summary>
+    /// h &lt; n &lt;= h + L. A proposal in the next window is kept, and gets its vote when the window moves. Nothing
+    /// beyond that is kept.
+    /// </summary>
     [Fact]
     public void A_proposal_beyond_the_window_gets_no_vote()
     {
@@ -162,12 +175,14 @@ public sealed class NormalCaseTests
         Assert.Equal([IgnoreReason.BelowWindow], backup.Ignored);
     }
 
-    /// <summary>The proposed time must be close to the backup's clock, whatever the previous proposal's time is.</summary>
+    /// <summary>
+    /// The proposed time must be close to the backup's clock, whatever the previous proposal's time is.
+    /// </summary>
     [Fact]
     public void A_proposal_with_an_untimely_timestamp_gets_no_vote()
     {
         var backup = new ReplicaUnderTest();
-        var skew = backup.Options.TimestampSkewMax;
+        var skew = backup.Options.MaxTimestampSkew;
 
         backup.Step(Make.PrePrepare(1, Make.Batch(Make.Noon.Plus(skew + TimeSpan.FromMilliseconds(1)), Make.Ping())));
         Assert.Equal([IgnoreReason.TimestampOutOfBounds], backup.Ignored);
@@ -183,8 +198,12 @@ public sealed class NormalCaseTests
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>q COMMITs and the batch are enough, even if this replica refused the proposal or missed every PREPARE. It also votes itself after f + 1 others sent a COMMIT.
-    /// Found by simulation, seeds 421732098448 and 965316627832: Byzantine replicas sent their COMMITs only to some, and the vote of a replica whose clock had been wrong was missing.</summary>
+    /// <summary>
+    /// q COMMITs and the batch are enough, even if this replica refused the proposal or missed every PREPARE. It also
+    /// votes itself after f + 1 others sent a COMMIT. Found by simulation, seeds 421732098448 and 965316627832:
+    /// Byzantine replicas sent their COMMITs only to some, and the vote of a replica whose clock had been wrong was
+    /// missing.
+    /// </summary>
     [Fact]
     public void Q_commits_execute_a_batch_this_replica_did_not_vote_for()
     {
@@ -203,8 +222,11 @@ public sealed class NormalCaseTests
         Assert.Equal(new(1), backup.Replica.LastExecuted);
     }
 
-    /// <summary>Found by simulation, seed 235. A replica missed a PREPARE, executed the batch with q COMMITs, and sent no COMMIT itself. Another one that had missed a COMMIT
-    /// waited for it in vain, because the fourth replica was a Byzantine replica.</summary>
+    /// <summary>
+    /// Found by simulation, seed 235. A replica missed a PREPARE, executed the batch with q COMMITs, and sent no COMMIT
+    /// itself. Another one that had missed a COMMIT waited for it in vain, because the fourth replica was a Byzantine
+    /// replica.
+    /// </summary>
     [Fact]
     public void Q_commits_for_the_accepted_proposal_make_a_replica_commit_too()
     {
@@ -221,7 +243,8 @@ public sealed class NormalCaseTests
         Assert.Equal(proposal.Sequence, backup.Replica.LastExecuted);
         Assert.Equal(
             [JournalRecordKind.Prepared, JournalRecordKind.Committed],
-            backup.Effects.Where(e => e.Kind == EffectKind.Persist).Select(e => e.Record.Kind));
+            backup.Effects.Where(e => e.Kind == EffectKind.Persist).Select(e => e.Record.Kind)
+        );
     }
 
     /// <summary>COMMITs count only for the digest that they name.</summary>
@@ -302,22 +325,29 @@ public sealed class NormalCaseTests
         Assert.Equal(EvidenceKind.PrepareByPrimary, Assert.Single(backup.Accusations).Kind);
     }
 
-    /// <summary>Votes that arrive before their PRE-PREPARE are kept, so the batch is executed with any order of arrival.</summary>
+    /// <summary>
+    /// Votes that arrive before their PRE-PREPARE are kept, so the batch is executed with any order of arrival.
+    /// </summary>
     [Fact]
     public void Every_order_of_arrival_executes_the_batch()
     {
         var proposal = Make.PrePrepare(1, Make.Ping());
         Input[] inputs =
         [
-            Input.Of(proposal), Input.Of(Make.Prepare(proposal, 2)), Input.Of(Make.Prepare(proposal, 3)),
-            Input.Of(Make.Commit(proposal, 0)), Input.Of(Make.Commit(proposal, 2)), Input.Of(Make.Commit(proposal, 3)),
+            Input.Of(proposal),
+            Input.Of(Make.Prepare(proposal, 2)),
+            Input.Of(Make.Prepare(proposal, 3)),
+            Input.Of(Make.Commit(proposal, 0)),
+            Input.Of(Make.Commit(proposal, 2)),
+            Input.Of(Make.Commit(proposal, 3)),
         ];
 
         var orders = 0;
         foreach (var order in Permutations(Enumerable.Range(0, inputs.Length).ToArray()))
         {
             var backup = new ReplicaUnderTest();
-            foreach (var index in order) backup.Step(inputs[index]);
+            foreach (var index in order)
+                backup.Step(inputs[index]);
             Assert.Equal(new(1), backup.Replica.LastExecuted);
             orders++;
         }
@@ -326,23 +356,31 @@ public sealed class NormalCaseTests
 
         static IEnumerable<int[]> Permutations(int[] items)
         {
-            if (items.Length <= 1) return [items];
-            return items.SelectMany(item => Permutations([.. items.Where(other => other != item)]).Select(rest => (int[])[item, .. rest]));
+            if (items.Length <= 1)
+                return [items];
+            return items.SelectMany(item =>
+                Permutations([.. items.Where(other => other != item)]).Select(rest => (int[])[item, .. rest])
+            );
         }
     }
 
-    /// <summary>Batches execute strictly in the order of their sequence numbers, in whatever order they commit.</summary>
+    /// <summary>
+    /// Batches execute strictly in the order of their sequence numbers, in whatever order they commit.
+    /// </summary>
     [Fact]
     public void A_later_batch_waits_for_the_one_before_it()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
         var second = Make.PrePrepare(2, Make.Request(1));
         var third = Make.PrePrepare(3, Make.Request(2));
-        foreach (var proposal in new[] { third, second }) backup.Step(proposal);
-        foreach (var sender in new[] { 0, 2, 3 }) backup.Step(Make.Commit(third, sender));
+        foreach (var proposal in new[] { third, second })
+            backup.Step(proposal);
+        foreach (var sender in new[] { 0, 2, 3 })
+            backup.Step(Make.Commit(third, sender));
         Assert.Empty(backup.Service.Applied);
 
-        foreach (var sender in new[] { 0, 2, 3 }) backup.Step(Make.Commit(second, sender));
+        foreach (var sender in new[] { 0, 2, 3 })
+            backup.Step(Make.Commit(second, sender));
 
         Assert.Equal(["op 1/1/1", "op 1/1/2"], backup.Service.Applied);
     }
@@ -355,14 +393,17 @@ public sealed class NormalCaseTests
         var proposal = Make.PrePrepare(1, BatchEncoding.Null);
         backup.Step(proposal);
 
-        foreach (var sender in new[] { 0, 2, 3 }) backup.Step(Make.Commit(proposal, sender));
+        foreach (var sender in new[] { 0, 2, 3 })
+            backup.Step(Make.Commit(proposal, sender));
 
         Assert.Equal(new(1), backup.Replica.LastExecuted);
         Assert.Empty(backup.Service.Applied);
         Assert.Empty(backup.Replies);
     }
 
-    /// <summary>Whatever a peer sends, it has one vote for each phase and sequence number of two windows. Nothing else is kept.</summary>
+    /// <summary>
+    /// Whatever a peer sends, it has one vote for each phase and sequence number of two windows. Nothing else is kept.
+    /// </summary>
     [Fact]
     public void A_flood_of_votes_from_one_peer_causes_neither_errors_nor_work()
     {
@@ -370,7 +411,9 @@ public sealed class NormalCaseTests
         for (var n = -5L; n < 100; n++)
         {
             backup.Step(new Vote(VotePhase.Commit, View.Initial, new(n), Make.Digest($"{n}"), new(3)));
-            backup.Step(new Vote(VotePhase.Prepare, new(long.MaxValue), new(long.MaxValue - n), Make.Digest($"{n}"), new(3)));
+            backup.Step(
+                new Vote(VotePhase.Prepare, new(long.MaxValue), new(long.MaxValue - n), Make.Digest($"{n}"), new(3))
+            );
         }
 
         Assert.Equal(0, backup.Replica.Snapshot().InFlight);

@@ -3,12 +3,17 @@ using static OrleansPbft.Core.Tests.TransferTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>f Byzantine replicas send something to some replicas, and then fall silent. Every correct replica is needed now, and the view must still begin.</summary>
+/// <summary>
+/// f Byzantine replicas send something to some replicas, and then fall silent. Every correct replica is needed now, and
+/// the view must still begin.
+/// </summary>
 public sealed class SilentLiarTests
 {
     private const int Far = 20;
 
-    /// <summary>q replicas are in the view, and its primary is silent. Meanwhile a certificate made this replica fetch a state.</summary>
+    /// <summary>
+    /// q replicas are in the view, and its primary is silent. Meanwhile a certificate made this replica fetch a state.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -41,7 +46,10 @@ public sealed class SilentLiarTests
         Assert.True(suspected);
     }
 
-    /// <summary>A Byzantine primary completes a certificate in secret, and shows the NEW-VIEW that starts there to one replica only.</summary>
+    /// <summary>
+    /// A Byzantine primary completes a certificate in secret, and shows the NEW-VIEW that starts there to one replica
+    /// only.
+    /// </summary>
     [Theory]
     [InlineData(0)] // it has executed nothing
     [InlineData(2)]
@@ -58,47 +66,84 @@ public sealed class SilentLiarTests
         }
 
         Assert.Equal([0, 4, 4], correct.Select(i => cluster[i].Replica.LastExecuted.Value));
-        cluster.Loses = static (_, _, input) => input.Kind is InputKind.Vote or InputKind.Status or InputKind.NewView or InputKind.StableCheckpoint;
-        for (var view = 0; view < 3; view++) Depose(cluster, view, correct);
-        var said = correct.Select(i => cluster.BroadcastBy<ViewChange>(i).Last(static v => v.View == new View(3))).ToArray();
+        cluster.Loses = static (_, _, input) =>
+            input.Kind is InputKind.Vote or InputKind.Status or InputKind.NewView or InputKind.StableCheckpoint;
+        for (var view = 0; view < 3; view++)
+            Depose(cluster, view, correct);
+        var said = correct
+            .Select(i => cluster.BroadcastBy<ViewChange>(i).Last(static v => v.View == new View(3)))
+            .ToArray();
         CheckpointId four = new(new(4), cluster[2].State.ComputeDigest());
-        cluster.Give(receiver, Input.Of(Claims.NewView(cluster[2].Options.Cluster, said[0], said[2], Of(3, view: 3, held: four))));
+        cluster.Give(
+            receiver,
+            Input.Of(Claims.NewView(cluster[2].Options.Cluster, said[0], said[2], Of(3, view: 3, held: four)))
+        );
         Assert.Equal([receiver], correct.Where(i => cluster[i].Replica.StableCheckpoint == four.Sequence));
         Depose(cluster, 3, correct);
         cluster.Loses = static (_, _, _) => false; // the network works again
 
         cluster.Submit(Make.Request(5));
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => correct.All(i => cluster[i].Service.Applied.Count == 5)), cluster.ToString());
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(5), () => correct.All(i => cluster[i].Service.Applied.Count == 5)),
+            cluster.ToString()
+        );
     }
 
-    /// <summary>A Byzantine primary holds back its NEW-VIEW. When all others are in the next view, it sends that and its certificate to one replica.</summary>
+    /// <summary>
+    /// A Byzantine primary holds back its NEW-VIEW. When all others are in the next view, it sends that and its
+    /// certificate to one replica.
+    /// </summary>
     [Fact]
     public void The_cluster_continues_after_one_replica_received_a_delayed_new_view()
     {
-        // n = 7, and 1 and 6 are Byzantine. Only 0, 2 and 5 execute 1 ... 4, so a certificate needs the signatures of 1 and 6.
+        // n = 7, and 1 and 6 are Byzantine. Only 0, 2 and 5 execute 1 ... 4, so a certificate needs the signatures of 1
+        // and 6.
         int[] correct = [0, 2, 3, 4, 5];
         var cluster = new ClusterUnderTest(7);
         cluster.Cut.UnionWith([1, 6]);
         cluster.Loses = static (_, to, input) => IsCommit(input) && to is 3 or 4;
-        for (var i = 1; i <= 4; i++) cluster.Submit(Make.Request(i));
+        for (var i = 1; i <= 4; i++)
+            cluster.Submit(Make.Request(i));
         Assert.Equal([4, 4, 0, 0, 4], correct.Select(i => cluster[i].Replica.LastExecuted.Value));
 
-        cluster.Loses = static (_, _, input) => input.Kind is InputKind.Vote or InputKind.Status or InputKind.Checkpoint;
-        for (var view = 0; view < 2; view++) Depose(cluster, view, correct);
-        Assert.All(correct, i => Assert.Equal((2L, true), (cluster[i].Replica.View.Number, cluster[i].Replica.IsActive)));
+        cluster.Loses = static (_, _, input) =>
+            input.Kind is InputKind.Vote or InputKind.Status or InputKind.Checkpoint;
+        for (var view = 0; view < 2; view++)
+            Depose(cluster, view, correct);
+        Assert.All(correct, i =>
+            Assert.Equal((2L, true), (cluster[i].Replica.View.Number, cluster[i].Replica.IsActive))
+        );
         CheckpointId four = new(new(4), cluster[0].State.ComputeDigest());
         ViewChange Said(int i) => cluster.BroadcastBy<ViewChange>(i).Last(static v => v.View == new View(1));
-        cluster.Give(3, Input.Of(Claims.NewView(cluster[0].Options.Cluster, Said(0), Of(1, view: 1, held: four), Said(2), Said(3), Of(6, view: 1, held: four))));
+        cluster.Give(
+            3,
+            Input.Of(
+                Claims.NewView(
+                    cluster[0].Options.Cluster,
+                    Said(0),
+                    Of(1, view: 1, held: four),
+                    Said(2),
+                    Said(3),
+                    Of(6, view: 1, held: four)
+                )
+            )
+        );
         cluster.Give(3, new StableCheckpoint(Certificate(four), new(1)).AsInput()); // both are silent from here on
         cluster.Pass(cluster[3].Options.StatusInterval);
         Assert.Equal([0, 0, 4, 0, 0], correct.Select(i => cluster[i].Replica.StableCheckpoint.Value));
         cluster.Loses = static (_, _, _) => false; // the network works again
 
         cluster.Submit(Make.Request(5));
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => correct.All(i => cluster[i].Service.Applied.Count == 5)), cluster.ToString());
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(5), () => correct.All(i => cluster[i].Service.Applied.Count == 5)),
+            cluster.ToString()
+        );
     }
 
-    /// <summary>The next view starts at a lower checkpoint. This replica has dropped the log after it, so the others need its certificate.</summary>
+    /// <summary>
+    /// The next view starts at a lower checkpoint. This replica has dropped the log after it, so the others need its
+    /// certificate.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -107,24 +152,34 @@ public sealed class SilentLiarTests
         var ahead = new ReplicaUnderTest(self: 3, replicas: 7);
         ViewChange[] first = [.. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: i == 1 ? 8 : 4, view: 1))];
         ahead.Step(ViewChangeTests.NewView(ahead, 1, first));
-        ahead.Step(ViewChangeTests.NewView(ahead, 2, [.. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: 4, view: 2))]));
+        ahead.Step(
+            ViewChangeTests.NewView(
+                ahead,
+                2,
+                [.. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: 4, view: 2))]
+            )
+        );
         Assert.Equal((8L, 2L), (ahead.Replica.StableCheckpoint.Value, ahead.Replica.View.Number));
-        if (afterRestart) ahead = new(self: 3, replicas: 7, journal: ahead.Journal);
+        if (afterRestart)
+            ahead = new(self: 3, replicas: 7, journal: ahead.Journal);
 
         ahead.Step(new Status(new(2), true, new(4), new(4), new(4)));
 
         Assert.Equal(Held(8), Assert.Single(ahead.Sent<StableCheckpoint>(4)).Certificate.Id);
     }
 
-    /// <summary>Q forgets the oldest digest when there are five. That digest may be what another correct replica prepared.</summary>
+    /// <summary>
+    /// Q forgets the oldest digest when there are five. That digest may be what another correct replica prepared.
+    /// </summary>
     [Fact]
     public void The_correct_replicas_can_always_decide_however_often_the_digest_at_n_changed()
     {
-        // n = 4, and 3 lies. 1 prepares d at n = 1 in view 0, and is then cut off. 0, 2 and the Byzantine replica go through views 2, 3, 4 and 6. In
-        // each, a proposal at n = 1 does not prepare.
+        // n = 4, and 3 lies. 1 prepares d at n = 1 in view 0, and is then cut off. 0, 2 and the Byzantine replica go
+        // through views 2, 3, 4 and 6. In each, a proposal at n = 1 does not prepare.
         ReplicaUnderTest[] r = [new(0), new(1), new(2)];
         var d = Make.PrePrepare(1, Make.Ping());
-        foreach (var one in r) one.Step(d);
+        foreach (var one in r)
+            one.Step(d);
         r[1].Step(Make.Prepare(d, 2));
         Assert.NotEmpty(r[1].Events(ProtocolEventKind.Prepared));
         for (var view = 1L; view <= 6; view++)
@@ -137,15 +192,29 @@ public sealed class SilentLiarTests
             }
 
             var primary = (int)(view % 4);
-            if (primary == 1) continue;
+            if (primary == 1)
+                continue;
             ViewChange[] set = [said[0], said[2], Of(3, view: view)];
             foreach (var i in new[] { 0, 2 })
             {
-                if (i == primary) r[i].StepAll(set.Where(s => s.Sender.Index != i));
-                else r[i].Step(Claims.NewView(r[i].Options.Cluster, set));
+                if (i == primary)
+                    r[i].StepAll(set.Where(s => s.Sender.Index != i));
+                else
+                    r[i].Step(Claims.NewView(r[i].Options.Cluster, set));
                 Assert.Equal((new View(view), true), (r[i].Replica.View, r[i].Replica.IsActive));
-                r[i].Step(Make.PrePrepare(1, Make.Batch(Make.Noon.Plus(TimeSpan.FromMilliseconds(view)), Make.Ping(client: (int)view)), sender: primary, view: view));
-                Assert.True(r[i].Events(ProtocolEventKind.PrePrepared).Any(), $"view {view} replica {i}: {string.Join("; ", r[i].Effects)}");
+                r[i]
+                    .Step(
+                        Make.PrePrepare(
+                            1,
+                            Make.Batch(Make.Noon.Plus(TimeSpan.FromMilliseconds(view)), Make.Ping(client: (int)view)),
+                            sender: primary,
+                            view: view
+                        )
+                    );
+                Assert.True(
+                    r[i].Events(ProtocolEventKind.PrePrepared).Any(),
+                    $"view {view} replica {i}: {string.Join("; ", r[i].Effects)}"
+                );
             }
         }
 
@@ -165,33 +234,47 @@ public sealed class SilentLiarTests
         r[0].Step(new Status(new(8), false, SequenceNumber.Zero, SequenceNumber.Zero, new(1)));
         var shown = Assert.Single(r[0].Effects, static e => e is { Kind: EffectKind.Relay, Message: NewView });
         r[1].Step((NewView)shown.Message);
-        foreach (var i in new[] { 0, 1, 2 }) ViewChangeTests.Leave(r[i], i == 0 ? 2 : 0, 3);
-        Assert.NotNull(ViewChangeDecision.Decide(r[0].Options.Cluster, [.. r.Select(static one => one.Broadcast<ViewChange>().Last())]));
+        foreach (var i in new[] { 0, 1, 2 })
+            ViewChangeTests.Leave(r[i], i == 0 ? 2 : 0, 3);
+        Assert.NotNull(
+            ViewChangeDecision.Decide(
+                r[0].Options.Cluster,
+                [.. r.Select(static one => one.Broadcast<ViewChange>().Last())]
+            )
+        );
     }
 
-    /// <summary>f Byzantine replicas and one correct replica confirm a far checkpoint to a replica that is behind. Then the Byzantine replicas fall
-    /// silent and the view ends.</summary>
+    /// <summary>
+    /// f Byzantine replicas and one correct replica confirm a far checkpoint to a replica that is behind. Then the
+    /// Byzantine replicas fall silent and the view ends.
+    /// </summary>
     [Fact]
     public void The_correct_replicas_can_decide_after_f_plus_1_signed_a_far_checkpoint_for_one_of_them()
     {
         var cluster = new ClusterUnderTest(7);
         cluster.Submit(Make.Ping());
         cluster.Cut.Add(6);
-        for (var i = 1; i <= 15; i++) cluster.Submit(Make.Request(i));
+        for (var i = 1; i <= 15; i++)
+            cluster.Submit(Make.Request(i));
         cluster.Pass(TimeSpan.FromSeconds(3));
         cluster.AssertAllAt(16, 0, 1, 2, 3, 4, 5);
         Assert.Equal(new SequenceNumber(16), cluster[1].Replica.StableCheckpoint);
 
-        // 0 executes 17 ... 20 (and so do the Byzantine replicas 4 and 5). The others prepare them, but receive no COMMIT. CHECKPOINT(20) goes only to 6.
+        // 0 executes 17 ... 20 (and so do the Byzantine replicas 4 and 5). The others prepare them, but receive no
+        // COMMIT. CHECKPOINT(20) goes only to 6.
         static bool IsCommit(Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
-        cluster.Loses = static (_, to, input) => (IsCommit(input) && to is 1 or 2 or 3)
-            || (input.Kind == InputKind.Checkpoint && to != 6) || input.Kind == InputKind.Status;
-        for (var i = 16; i <= 19; i++) cluster.Submit(Make.Request(i));
+        cluster.Loses = static (_, to, input) =>
+            (IsCommit(input) && to is 1 or 2 or 3)
+            || (input.Kind == InputKind.Checkpoint && to != 6)
+            || input.Kind == InputKind.Status;
+        for (var i = 16; i <= 19; i++)
+            cluster.Submit(Make.Request(i));
         Assert.Equal(new SequenceNumber(20), cluster[0].Replica.LastExecuted);
         Assert.Equal(new SequenceNumber(16), cluster[1].Replica.LastExecuted);
         cluster.Cut.Clear();
         cluster.Cut.UnionWith([1, 2, 3]);
-        cluster.Loses = static (_, to, input) => input.Kind is InputKind.PrePrepare or InputKind.Vote || (input.Kind == InputKind.Checkpoint && to != 6);
+        cluster.Loses = static (_, to, input) =>
+            input.Kind is InputKind.PrePrepare or InputKind.Vote || (input.Kind == InputKind.Checkpoint && to != 6);
         cluster.Pass(TimeSpan.FromSeconds(1.9), () => cluster[6].Replica.LastExecuted == new SequenceNumber(16));
         Assert.Equal(new SequenceNumber(16), cluster[6].Replica.StableCheckpoint); // not 20, which has no certificate
         Assert.Equal(View.Initial, cluster[1].Replica.View);
@@ -200,7 +283,8 @@ public sealed class SilentLiarTests
         cluster.Cut.Clear();
         foreach (var to in new[] { 0, 1, 2, 3, 6 })
         {
-            foreach (var from in new[] { 4, 5 }) cluster.Send(from, to, new Suspect(View.Initial, new(from)));
+            foreach (var from in new[] { 4, 5 })
+                cluster.Send(from, to, new Suspect(View.Initial, new(from)));
             cluster.Send(1, to, new Suspect(View.Initial, new(1)));
         }
 
@@ -212,26 +296,43 @@ public sealed class SilentLiarTests
         int[] correct = [0, 1, 2, 3, 6];
         var works = cluster.Pass(
             TimeSpan.FromMinutes(5),
-            () => correct.All(i => cluster[i].Replica.IsActive && cluster[i].Replica.LastExecuted >= new SequenceNumber(20)),
-            step: TimeSpan.FromMilliseconds(250));
+            () =>
+                correct.All(i =>
+                    cluster[i].Replica.IsActive && cluster[i].Replica.LastExecuted >= new SequenceNumber(20)
+                ),
+            step: TimeSpan.FromMilliseconds(250)
+        );
         Assert.True(works, cluster.ToString());
     }
 
-    /// <summary>A correct primary's replica left the view, so it does not accept its own leader's proposal. The proposal is missing in its Q.</summary>
+    /// <summary>
+    /// A correct primary's replica left the view, so it does not accept its own leader's proposal. The proposal is
+    /// missing in its Q.
+    /// </summary>
     [Fact]
     public void The_correct_replicas_can_decide_if_the_leader_proposed_after_its_replica_left_the_view()
     {
         ReplicaUnderTest[] r = [new(0), new(1), new(2)];
         var leader = new Leader(new(0), r[0].Options);
         var outbox = new Outbox();
-        leader.Step(r[0].Now, LeaderInput.Of(r[0].Effects.Last(static e => e.Kind == EffectKind.InformLeader).LeaderUpdate), outbox);
+        leader.Step(
+            r[0].Now,
+            LeaderInput.Of(r[0].Effects.Last(static e => e.Kind == EffectKind.InformLeader).LeaderUpdate),
+            outbox
+        );
         r[0].Step(Make.Ping());
         var ordered = Assert.Single(r[0].Effects, static e => e.Kind == EffectKind.Order).Request!;
 
-        ViewChangeTests.Leave(r[0], 2, 3); // the leader does not know that yet: it is another grain with its own mailbox
+        // The leader does not know that yet: it is another grain with its own mailbox.
+        ViewChangeTests.Leave(r[0], 2, 3);
         var said = r[0].Broadcast<ViewChange>().Last();
         leader.Step(r[0].Now, LeaderInput.Of(ordered), outbox);
-        var proposal = outbox.Effects.ToArray().Where(static e => e is { Kind: EffectKind.Broadcast, IsVote: false }).Select(static e => e.Message).OfType<PrePrepare>().Single();
+        var proposal = outbox
+            .Effects.ToArray()
+            .Where(static e => e is { Kind: EffectKind.Broadcast, IsVote: false })
+            .Select(static e => e.Message)
+            .OfType<PrePrepare>()
+            .Single();
 
         r[0].Step(proposal); // for a view that it left
         r[1].Step(proposal);
@@ -239,14 +340,31 @@ public sealed class SilentLiarTests
         Assert.NotEmpty(r[1].Events(ProtocolEventKind.Prepared));
         ViewChangeTests.Leave(r[1], 0, 2);
         ViewChangeTests.Leave(r[2], 0, 3); // before the proposal arrives
-        Assert.Null(ViewChangeDecision.Decide(r[0].Options.Cluster, [said, r[1].Broadcast<ViewChange>().Last(), r[2].Broadcast<ViewChange>().Last()]));
+        Assert.Null(
+            ViewChangeDecision.Decide(
+                r[0].Options.Cluster,
+                [said, r[1].Broadcast<ViewChange>().Last(), r[2].Broadcast<ViewChange>().Last()]
+            )
+        );
 
         ViewChangeTests.Leave(r[0], 2, 3);
         ViewChangeTests.Leave(r[1], 0, 2);
         ViewChangeTests.Leave(r[2], 0, 3);
-        var decided = ViewChangeDecision.Decide(r[0].Options.Cluster, [.. r.Select(static one => one.Broadcast<ViewChange>().Last())]);
+        var decided = ViewChangeDecision.Decide(
+            r[0].Options.Cluster,
+            [.. r.Select(static one => one.Broadcast<ViewChange>().Last())]
+        );
         Assert.Equal(proposal.Digest, decided?.ReproposalAt(new(1)));
-        var again = new ReplicaUnderTest(0, journal: [.. r[0].Journal.Append(new(JournalRecordKind.PrePrepared, View.Initial, new(1), proposal.Digest, proposal))]);
+        var again = new ReplicaUnderTest(
+            0,
+            journal:
+            [
+                .. r[0]
+                    .Journal.Append(
+                        new(JournalRecordKind.PrePrepared, View.Initial, new(1), proposal.Digest, proposal)
+                    ),
+            ]
+        );
         ViewChangeTests.Leave(again, 2, 3);
         Assert.Equal(proposal.Digest, Assert.Single(again.Broadcast<ViewChange>().Last().PrePrepared).Digest);
     }
@@ -267,8 +385,10 @@ public sealed class SilentLiarTests
                 cluster[1].Step(Make.Prepare(proposal, 3));
             }
 
-            foreach (var from in new[] { 0, 1, 2, 3 }.Where(from => from != i)) cluster.Send(from, i, new Suspect(View.Initial, new(from)));
-            if (i == 0) cluster[0].Step(proposal);
+            foreach (var from in new[] { 0, 1, 2, 3 }.Where(from => from != i))
+                cluster.Send(from, i, new Suspect(View.Initial, new(from)));
+            if (i == 0)
+                cluster[0].Step(proposal);
         }
 
         cluster.Loses = static (_, _, input) => input.Kind != InputKind.Suspect;
@@ -276,8 +396,14 @@ public sealed class SilentLiarTests
         cluster.Loses = static (_, _, _) => false; // the network works again; 3 is silent
         cluster.Submit(Make.Ping(client: 2));
         int[] correct = [0, 1, 2];
-        Assert.True(cluster.Pass(TimeSpan.FromMinutes(10), () => correct.All(i => cluster[i].Replica.LastExecuted > SequenceNumber.Zero), step: TimeSpan.FromMilliseconds(250)),
-            cluster.ToString());
+        Assert.True(
+            cluster.Pass(
+                TimeSpan.FromMinutes(10),
+                () => correct.All(i => cluster[i].Replica.LastExecuted > SequenceNumber.Zero),
+                step: TimeSpan.FromMilliseconds(250)
+            ),
+            cluster.ToString()
+        );
     }
 
     private static bool IsCommit(Input input) => input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };

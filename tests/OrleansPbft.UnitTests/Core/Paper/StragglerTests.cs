@@ -5,12 +5,16 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary> With f Byzantine replicas and a lost message, every correct replica is needed. If one of them does not repeat a message, nobody else
-/// will. Each of these cases stopped a simulated
-/// cluster, or one of its replicas, for good. </summary>
+/// <summary>
+/// With f Byzantine replicas and a lost message, every correct replica is needed. If one of them does not repeat a
+/// message, nobody else will. Each of these cases stopped a simulated cluster, or one of its replicas, for good.
+/// </summary>
 public sealed class StragglerTests
 {
-    /// <summary>A replica that left a view counts as suspecting it. Its SUSPECT may be lost, and it sends no more of them for that view.</summary>
+    /// <summary>
+    /// A replica that left a view counts as suspecting it. Its SUSPECT may be lost, and it sends no more of them for
+    /// that view.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
@@ -44,8 +48,11 @@ public sealed class StragglerTests
         Assert.True(backup.HasGivenUp);
     }
 
-    /// <summary>If a replica knows that a batch is committed, it sends its COMMIT in the new view at once. The PREPAREs that it lacks may never come, because their
-    /// senders see that it has executed the batch. P does not list the batch for this view, because there is no proof for that yet.</summary>
+    /// <summary>
+    /// If a replica knows that a batch is committed, it sends its COMMIT in the new view at once. The PREPAREs that it
+    /// lacks may never come, because their senders see that it has executed the batch. P does not list the batch for
+    /// this view, because there is no proof for that yet.
+    /// </summary>
     [Fact]
     public void A_batch_known_to_be_committed_gets_a_commit_without_prepares()
     {
@@ -55,9 +62,15 @@ public sealed class StragglerTests
 
         backup.Step(Choosing(backup, Known.Digest));
 
-        Vote[] cast = [new(VotePhase.Prepare, new(1), new(1), Known.Digest, new(3)), new(VotePhase.Commit, new(1), new(1), Known.Digest, new(3))];
+        Vote[] cast =
+        [
+            new(VotePhase.Prepare, new(1), new(1), Known.Digest, new(3)),
+            new(VotePhase.Commit, new(1), new(1), Known.Digest, new(3)),
+        ];
         Assert.Equal(cast, backup.Votes);
-        Assert.DoesNotContain(backup.Effects, static e => e.Kind == EffectKind.Persist && e.Record.Kind == JournalRecordKind.Prepared);
+        Assert.DoesNotContain(backup.Effects, static e =>
+            e.Kind == EffectKind.Persist && e.Record.Kind == JournalRecordKind.Prepared
+        );
         Leave(backup, 0, 2);
         Assert.Equal([new LogEntry(new(1), Known.Digest, View.Initial)], SaidBy(backup).Prepared);
         Assert.Equal([new LogEntry(new(1), Known.Digest, new(1))], SaidBy(backup).PrePrepared);
@@ -75,25 +88,40 @@ public sealed class StragglerTests
         PrePrepare again = new(new(1), new(1), Known.Batch, new(1));
         backup.Remember(backup.Step(Make.Prepare(again, 0)).Concat(backup.Step(Make.Prepare(again, 2))));
 
-        Assert.Contains(backup.Effects, static e => e.Kind == EffectKind.Persist && e.Record is { Kind: JournalRecordKind.Prepared, View.Number: 1 });
+        Assert.Contains(backup.Effects, static e =>
+            e.Kind == EffectKind.Persist && e.Record is { Kind: JournalRecordKind.Prepared, View.Number: 1 }
+        );
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>One of the three replicas that executed up to a checkpoint lies about it, so there is no certificate. The other two keep their logs, so the replica
-    /// that is behind gets there through the log, and its CHECKPOINT completes the certificate.</summary>
+    /// <summary>
+    /// One of the three replicas that executed up to a checkpoint lies about it, so there is no certificate. The other
+    /// two keep their logs, so the replica that is behind gets there through the log, and its CHECKPOINT completes the
+    /// certificate.
+    /// </summary>
     [Fact]
     public void A_checkpoint_that_only_f_plus_1_signed_is_reached_through_the_log()
     {
-        var cluster = new ClusterUnderTest { Loses = static (from, _, input) => from == 2 && input.Kind == InputKind.Checkpoint };
+        var cluster = new ClusterUnderTest
+        {
+            Loses = static (from, _, input) => from == 2 && input.Kind == InputKind.Checkpoint,
+        };
         cluster.Cut.Add(3);
-        for (var i = 1; i <= 4; i++) cluster.Submit(Make.Request(i));
+        for (var i = 1; i <= 4; i++)
+            cluster.Submit(Make.Request(i));
         cluster.AssertAllAt(4, 0, 1, 2);
         int[] correct = [0, 1, 3];
-        foreach (var to in correct) cluster.Give(to, Input.Of(new Checkpoint(new(4), D("lie"), new(2))));
+        foreach (var to in correct)
+            cluster.Give(to, Input.Of(new Checkpoint(new(4), D("lie"), new(2))));
         cluster.Cut.Remove(3);
         cluster.Cut.Add(2);
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(3), () => correct.All(i => cluster[i].Replica.StableCheckpoint.Value == 4)), cluster.ToString());
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(3), () =>
+                correct.All(i => cluster[i].Replica.StableCheckpoint.Value == 4)
+            ),
+            cluster.ToString()
+        );
 
         cluster.AssertAllAt(4, correct);
         Assert.Empty(cluster.Events(3, ProtocolEventKind.TransferStarted));
@@ -109,7 +137,8 @@ public sealed class StragglerTests
         Assert.Empty(Fetches(behind));
 
         behind.WithFirstBatch();
-        for (var n = 2; n <= 4; n++) behind.Execute(Big(n));
+        for (var n = 2; n <= 4; n++)
+            behind.Execute(Big(n));
 
         Assert.Equal(new(4), behind.Replica.StableCheckpoint);
         behind.Tick(behind.Options.RequestTimeout);
@@ -129,7 +158,9 @@ public sealed class StragglerTests
         Assert.Equal([2, 0], Fetches(behind).Select(static f => f.To));
     }
 
-    /// <summary>A donor that repeats an old answer helps no more than one that has nothing, even if the answer is true.</summary>
+    /// <summary>
+    /// A donor that repeats an old answer helps no more than one that has nothing, even if the answer is true.
+    /// </summary>
     [Fact]
     public void A_donor_that_repeats_an_old_answer_is_not_asked_again()
     {
@@ -140,7 +171,8 @@ public sealed class StragglerTests
         Serve(behind, donors, through: (donor, chunks) =>
         {
             isDropped |= behind.Events(ProtocolEventKind.DonorDropped).Any(static e => e.About.Index == 0);
-            if (donor != 0) return chunks;
+            if (donor != 0)
+                return chunks;
             Assert.False(isDropped, "It was asked again.");
             return stuck ??= chunks;
         });
@@ -150,7 +182,9 @@ public sealed class StragglerTests
         Assert.Equal(donors[0].State.ComputeDigest(), behind.State.ComputeDigest());
     }
 
-    /// <summary>If targets change faster than a slow donor answers, others are asked first for the next target.</summary>
+    /// <summary>
+    /// If targets change faster than a slow donor answers, others are asked first for the next target.
+    /// </summary>
     [Fact]
     public void A_donor_that_owes_an_answer_is_not_the_first_to_be_asked_for_a_newer_target()
     {
@@ -159,7 +193,15 @@ public sealed class StragglerTests
         Assert.Equal([0, 1], Fetches(behind).Select(static f => f.To));
 
         CheckpointId held = new(new(40), D("newer"));
-        behind.Step(NewView(behind, 1, Of(0, view: 1, stable: 40, held: held), Of(1, view: 1, stable: 40, held: held), Of(2, view: 1, stable: 40, held: held)));
+        behind.Step(
+            NewView(
+                behind,
+                1,
+                Of(0, view: 1, stable: 40, held: held),
+                Of(1, view: 1, stable: 40, held: held),
+                Of(2, view: 1, stable: 40, held: held)
+            )
+        );
 
         Assert.Equal((2, new SequenceNumber(40)), Fetches(behind).Select(static f => (f.To, f.Fetch.Sequence)).First());
     }

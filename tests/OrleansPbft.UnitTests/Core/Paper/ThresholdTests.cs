@@ -3,7 +3,10 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>What counts towards a threshold. More than enough is also enough. Without these tests, a broken variant (eng/mutants) was not found.</summary>
+/// <summary>
+/// What counts towards a threshold. More than enough is also enough. Without these tests, a broken variant
+/// (eng/mutants) was not found.
+/// </summary>
 public sealed class ThresholdTests
 {
     /// <summary>PREPAREs for another digest do not add up with those for the accepted one.</summary>
@@ -17,8 +20,10 @@ public sealed class ThresholdTests
         var proposal = Make.PrePrepare(1, Make.Ping());
         var other = Make.PrePrepare(1, Make.Ping(client: 2));
         backup.Step(proposal);
-        for (var i = 0; i < f; i++) backup.Step(Make.Prepare(other, 2 + i));
-        for (var i = 0; i < (2 * f) - 2; i++) backup.Step(Make.Prepare(proposal, 2 + f + i)); // 2f - 1 with its own
+        for (var i = 0; i < f; i++)
+            backup.Step(Make.Prepare(other, 2 + i));
+        for (var i = 0; i < (2 * f) - 2; i++)
+            backup.Step(Make.Prepare(proposal, 2 + f + i)); // 2f - 1 with its own
         Assert.DoesNotContain(backup.Journal, static r => r.Kind == JournalRecordKind.Prepared);
 
         backup.Step(Make.Prepare(proposal, replicas - 1));
@@ -32,14 +37,17 @@ public sealed class ThresholdTests
     {
         var backup = new ReplicaUnderTest();
         var proposal = Make.PrePrepare(1, Make.Ping());
-        foreach (var i in new[] { 2, 3 }) backup.Step(Make.Prepare(proposal, i));
+        foreach (var i in new[] { 2, 3 })
+            backup.Step(Make.Prepare(proposal, i));
 
         backup.Step(proposal);
 
         Assert.Equal([VotePhase.Prepare, VotePhase.Commit], backup.Votes.Select(static v => v.Phase));
     }
 
-    /// <summary>A replica gives up a view at once if more than f + 1 suspected it before the replica got there.</summary>
+    /// <summary>
+    /// A replica gives up a view at once if more than f + 1 suspected it before the replica got there.
+    /// </summary>
     [Fact]
     public void More_suspects_than_f_plus_1_end_a_view_too()
     {
@@ -74,7 +82,10 @@ public sealed class ThresholdTests
 
         primary.StepAll(Of(0, view: 1), Of(2, view: 1));
 
-        Assert.Equal([0, 1, 2], Assert.Single(primary.Broadcast<NewView>()).ViewChanges.Select(static v => v.Sender.Index));
+        Assert.Equal(
+            [0, 1, 2],
+            Assert.Single(primary.Broadcast<NewView>()).ViewChanges.Select(static v => v.Sender.Index)
+        );
     }
 
     /// <summary>A null batch keeps its place in the order and changes nothing else, not even the agreed time.</summary>
@@ -98,7 +109,9 @@ public sealed class ThresholdTests
     {
         var state = new ReplicaUnderTest().WithFirstBatch().State;
 
-        Assert.Throws<InvalidOperationException>(() => state.Execute(new(sequence), BatchEncoding.Null, View.Initial, new(1), new()));
+        Assert.Throws<InvalidOperationException>(() =>
+            state.Execute(new(sequence), BatchEncoding.Null, View.Initial, new(1), new())
+        );
 
         Assert.Equal(new(1), state.LastExecuted);
     }

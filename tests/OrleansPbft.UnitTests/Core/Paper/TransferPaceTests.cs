@@ -12,7 +12,8 @@ public sealed class TransferPaceTests
         var donor = Donors()[0];
         var fetch = new FetchChunks(new(Far), [ChunkId.Header], new(3));
         var served = 0;
-        while (donor.Step(fetch).Any(static e => e.Kind == EffectKind.Send)) served++;
+        while (donor.Step(fetch).Any(static e => e.Kind == EffectKind.Send))
+            served++;
         Assert.Equal([IgnoreReason.TooSoon], donor.Ignored);
         Assert.InRange(served, 8, 64);
         donor.Step(fetch with { Sender = new(1) });
@@ -21,8 +22,10 @@ public sealed class TransferPaceTests
         Assert.Equal([IgnoreReason.UnknownReplica], donor.Ignored);
     }
 
-    /// <summary>On a fast network, a replica asks no donor more often than the donor answers. Otherwise it would take the silence for a stall, and start again with the
-    /// next checkpoint.</summary>
+    /// <summary>
+    /// On a fast network, a replica asks no donor more often than the donor answers. Otherwise it would take the
+    /// silence for a stall, and start again with the next checkpoint.
+    /// </summary>
     [Fact]
     public void No_donor_is_asked_too_often()
     {
@@ -35,7 +38,8 @@ public sealed class TransferPaceTests
             {
                 Assert.True(++pauses < 20, "The transfer never ends.");
                 behind.Tick(behind.Options.StatusInterval);
-                foreach (var donor in donors) donor.Tick(behind.Options.StatusInterval);
+                foreach (var donor in donors)
+                    donor.Tick(behind.Options.StatusInterval);
             }
             else
             {
@@ -47,7 +51,8 @@ public sealed class TransferPaceTests
             }
 
             Assert.Empty(behind.Events(ProtocolEventKind.DonorDropped));
-            foreach (var next in Fetches(behind)) asked.Enqueue(next);
+            foreach (var next in Fetches(behind))
+                asked.Enqueue(next);
         }
 
         Assert.True(pauses > 0);

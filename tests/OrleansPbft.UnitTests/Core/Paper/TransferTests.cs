@@ -7,7 +7,9 @@ public sealed class TransferTests
 {
     internal const int Far = 20;
 
-    /// <summary>Only a certificate starts a transfer. q - 1 CHECKPOINTs are not enough, and different digests do not add up.</summary>
+    /// <summary>
+    /// Only a certificate starts a transfer. q - 1 CHECKPOINTs are not enough, and different digests do not add up.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
@@ -18,7 +20,11 @@ public sealed class TransferTests
         var behind = new ReplicaUnderTest(self: 3, replicas);
         var (f, q) = (behind.Options.Cluster.MaxFaulty, behind.Options.Cluster.Quorum);
         int[] others = [.. Enumerable.Range(0, replicas).Where(static i => i != 3)];
-        for (var i = 0; i < q - 1; i++) behind.StepAll(new Checkpoint(new(Far), D("x"), new(others[i])), new Checkpoint(new(Far), D("x"), new(others[i])));
+        for (var i = 0; i < q - 1; i++)
+            behind.StepAll(
+                new Checkpoint(new(Far), D("x"), new(others[i])),
+                new Checkpoint(new(Far), D("x"), new(others[i]))
+            );
         behind.Step(new Checkpoint(new(Far), D("y"), new(others[q - 1])));
         behind.Tick(behind.Options.RequestTimeout);
         Assert.Equal(SequenceNumber.Zero, behind.Replica.StableCheckpoint);
@@ -52,14 +58,20 @@ public sealed class TransferTests
         var completed = Assert.Single(behind.Events(ProtocolEventKind.TransferCompleted));
         Assert.True(completed.Amount > 1_000_000);
         var records = behind.Journal.Where(static r => r.Sequence.Value == Far);
-        Assert.Equal([JournalRecordKind.Certificate, JournalRecordKind.StateFetched], records.Select(static r => r.Kind)); // the window moved before the state came
+        // The window moved before the state came.
+        Assert.Equal(
+            [JournalRecordKind.Certificate, JournalRecordKind.StateFetched],
+            records.Select(static r => r.Kind)
+        );
         Assert.Equal(ReplicaCondition.Normal, behind.Replica.Snapshot().Condition);
 
         behind.Execute(Make.PrePrepare(Far + 1, Make.Request(Far)));
         Assert.Single(behind.Replies);
     }
 
-    /// <summary>Voting continues during the transfer. Batches that commit meanwhile execute after it, in order.</summary>
+    /// <summary>
+    /// Voting continues during the transfer. Batches that commit meanwhile execute after it, in order.
+    /// </summary>
     [Fact]
     public void Batches_that_commit_during_a_transfer_are_executed_after_it()
     {
@@ -69,8 +81,10 @@ public sealed class TransferTests
         var next = Make.PrePrepare(Far + 1, Make.Request(Far));
         behind.Step(next);
         Assert.Equal([VotePhase.Prepare], behind.Votes.Select(static v => v.Phase)); // the window has moved
-        foreach (var i in new[] { 1, 2 }) behind.Step(Make.Prepare(next, i));
-        foreach (var i in new[] { 0, 1, 2 }) behind.Step(Make.Commit(next, i));
+        foreach (var i in new[] { 1, 2 })
+            behind.Step(Make.Prepare(next, i));
+        foreach (var i in new[] { 0, 1, 2 })
+            behind.Step(Make.Commit(next, i));
         Assert.Equal(SequenceNumber.Zero, behind.Replica.LastExecuted);
 
         Serve(behind, donors, asked);
@@ -79,7 +93,10 @@ public sealed class TransferTests
         Assert.Equal($"op 1/1/{Far}", behind.Service.Applied[^1]);
     }
 
-    /// <summary>A donor is accused and not asked again if a chunk does not match its digest. The other donors complete the state.</summary>
+    /// <summary>
+    /// A donor is accused and not asked again if a chunk does not match its digest. The other donors complete the
+    /// state.
+    /// </summary>
     [Fact]
     public void A_lying_donor_is_accused_and_dropped()
     {
@@ -87,12 +104,24 @@ public sealed class TransferTests
         var behind = Behind(donors);
         var lies = 0;
         var accused = new List<Evidence>();
-        Serve(behind, donors, through: (donor, chunks) =>
-        {
-            if (donor != 0) return chunks;
-            lies++;
-            return chunks with { Items = [.. chunks.Items.Select(static c => c with { Bytes = c.Bytes.ToArray().Reverse().ToArray() })] };
-        }, accused: accused.AddRange);
+        Serve(
+            behind,
+            donors,
+            through: (donor, chunks) =>
+            {
+                if (donor != 0)
+                    return chunks;
+                lies++;
+                return chunks with
+                {
+                    Items =
+                    [
+                        .. chunks.Items.Select(static c => c with { Bytes = c.Bytes.ToArray().Reverse().ToArray() }),
+                    ],
+                };
+            },
+            accused: accused.AddRange
+        );
 
         Assert.Equal(1, lies);
         Assert.Equal([(EvidenceKind.WrongChunk, 0)], accused.Select(static e => (e.Kind, e.Accused.Index)));
@@ -106,18 +135,29 @@ public sealed class TransferTests
         var donors = Donors(operations: 8);
         var behind = Behind(donors);
         var accused = new List<Evidence>();
-        Serve(behind, donors, through: (donor, chunks) =>
-        {
-            Assert.False(donor == 0 && accused.Count > 0, "It was asked again.");
-            if (donor != 0 || chunks.Items is not [.. var good, var last] || good.IsEmpty) return chunks;
-            return chunks with { Items = [.. good, last with { Bytes = last.Bytes.ToArray().Reverse().ToArray() }] };
-        }, accused: accused.AddRange);
+        Serve(
+            behind,
+            donors,
+            through: (donor, chunks) =>
+            {
+                Assert.False(donor == 0 && accused.Count > 0, "It was asked again.");
+                if (donor != 0 || chunks.Items is not [.. var good, var last] || good.IsEmpty)
+                    return chunks;
+                return chunks with
+                {
+                    Items = [.. good, last with { Bytes = last.Bytes.ToArray().Reverse().ToArray() }],
+                };
+            },
+            accused: accused.AddRange
+        );
 
         Assert.Equal(0, Assert.Single(accused).Accused.Index);
         Assert.Equal(donors[0].State.ComputeDigest(), behind.State.ComputeDigest());
     }
 
-    /// <summary>What one donor does not give, another one is asked for at once. So a donor that stalls delays nothing.</summary>
+    /// <summary>
+    /// What one donor does not give, another one is asked for at once. So a donor that stalls delays nothing.
+    /// </summary>
     [Fact]
     public void A_stalling_donor_delays_nothing()
     {
@@ -136,14 +176,18 @@ public sealed class TransferTests
     {
         var donors = Donors();
         var behind = Behind(donors);
-        for (var i = 0; i < 12; i++) behind.Tick(behind.Options.StatusInterval * 64);
+        for (var i = 0; i < 12; i++)
+            behind.Tick(behind.Options.StatusInterval * 64);
 
         Serve(behind, donors);
 
         Assert.Equal(new(Far), behind.Replica.LastExecuted);
     }
 
-    /// <summary>Chunks of another state, or without a transfer, change nothing and blame nobody. Correct chunks are accepted from any replica.</summary>
+    /// <summary>
+    /// Chunks of another state, or without a transfer, change nothing and blame nobody. Correct chunks are accepted
+    /// from any replica.
+    /// </summary>
     [Fact]
     public void Chunks_that_nobody_asked_for_are_ignored()
     {
@@ -167,22 +211,30 @@ public sealed class TransferTests
         Assert.Equal(new(Far), behind.Replica.LastExecuted);
     }
 
-    /// <summary>A donor that dropped the target says so, and sends its certificate. If too few donors are left, the checkpoint becomes the target.</summary>
+    /// <summary>
+    /// A donor that dropped the target says so, and sends its certificate. If too few donors are left, the checkpoint
+    /// becomes the target.
+    /// </summary>
     [Fact]
     public void A_target_that_donors_dropped_is_replaced_by_a_newer_one()
     {
         var donors = Donors();
         var behind = Behind(donors);
         const int newer = Far + 24; // donors keep only the last few states
-        foreach (var donor in donors) Run(donor, Far + 1, newer);
+        foreach (var donor in donors)
+            Run(donor, Far + 1, newer);
         var asked = Fetches(behind).ToArray();
         var (to, fetch) = asked[0];
 
-        var (empty, hints) = (donors[to].Step(fetch), donors.Select(d => (d.Step(fetch), d.Sent<StableCheckpoint>(3).Single()).Item2).ToArray());
+        var (empty, hints) = (
+            donors[to].Step(fetch),
+            donors.Select(d => (d.Step(fetch), d.Sent<StableCheckpoint>(3).Single()).Item2).ToArray()
+        );
         Assert.NotEmpty(empty);
         Assert.All(hints, static hint => Assert.Equal(new(newer), hint.Certificate.Sequence));
         behind.StepAll(hints);
-        foreach (var ask in asked) behind.Step(Answer(donors[ask.To], ask.Fetch));
+        foreach (var ask in asked)
+            behind.Step(Answer(donors[ask.To], ask.Fetch));
         Assert.Equal(new SequenceNumber(newer), Fetches(behind).First().Fetch.Sequence);
 
         Serve(behind, donors);
@@ -202,7 +254,10 @@ public sealed class TransferTests
         var replies = new List<Reply>();
         Serve(behind, donors, replied: replies.AddRange);
 
-        Assert.Equal((ReplyStatus.Executed, new SequenceNumber(1)), replies.Select(static r => (r.Status, r.Sequence)).Single());
+        Assert.Equal(
+            (ReplyStatus.Executed, new SequenceNumber(1)),
+            replies.Select(static r => (r.Status, r.Sequence)).Single()
+        );
         Assert.Equal(0, behind.Replica.Pending);
         behind.Tick(TimeSpan.FromMinutes(1));
         Assert.Empty(behind.Broadcast<Suspect>());
@@ -212,7 +267,12 @@ public sealed class TransferTests
     [Fact]
     public void A_replica_that_is_behind_blames_nobody()
     {
-        var behind = new ReplicaUnderTest(self: 3, configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
+        var behind = new ReplicaUnderTest(self: 3, configure: static o =>
+            o with
+            {
+                PrimaryTerm = TimeSpan.FromDays(1),
+            }
+        );
         behind.Step(Make.Ping());
         Announce(behind, Donors());
 
@@ -223,28 +283,40 @@ public sealed class TransferTests
         }
     }
 
-    /// <summary>A replica that lacks the starting checkpoint of a new view fetches it, votes for the re-proposals above it, and does not suspect the primary.</summary>
+    /// <summary>
+    /// A replica that lacks the starting checkpoint of a new view fetches it, votes for the re-proposals above it, and
+    /// does not suspect the primary.
+    /// </summary>
     [Fact]
     public void The_starting_checkpoint_of_a_new_view_is_fetched()
     {
         var donors = Donors();
         var behind = new ReplicaUnderTest(self: 3);
         CheckpointId held = new(new(Far), donors[0].State.ComputeDigest());
-        behind.Step(ViewChangeTests.NewView(
-            behind,
-            1,
-            Of(0, $"{Far + 1}:null@0", $"{Far + 1}:null@0", Far, view: 1, held: held),
-            Of(1, "", $"{Far + 1}:null@0", Far, view: 1, held: held),
-            Of(2, view: 1, stable: Far, held: held)));
+        behind.Step(
+            ViewChangeTests.NewView(
+                behind,
+                1,
+                Of(0, $"{Far + 1}:null@0", $"{Far + 1}:null@0", Far, view: 1, held: held),
+                Of(1, "", $"{Far + 1}:null@0", Far, view: 1, held: held),
+                Of(2, view: 1, stable: Far, held: held)
+            )
+        );
 
-        Assert.Equal([(new SequenceNumber(Far + 1), BatchEncoding.Null.Digest)], behind.Votes.Select(static v => (v.Sequence, v.Digest)));
+        Assert.Equal(
+            [(new SequenceNumber(Far + 1), BatchEncoding.Null.Digest)],
+            behind.Votes.Select(static v => (v.Sequence, v.Digest))
+        );
         Assert.Equal(held.Digest, Assert.Single(behind.Events(ProtocolEventKind.TransferStarted)).Digest);
         Serve(behind, donors);
         Assert.Equal(new(Far), behind.Replica.LastExecuted);
         Assert.Equal((new View(1), true), (behind.Replica.View, behind.Replica.IsActive));
     }
 
-    /// <summary>A replica with a damaged state raises an alarm and stops voting and replying. It repairs itself, and then takes part again.</summary>
+    /// <summary>
+    /// A replica with a damaged state raises an alarm and stops voting and replying. It repairs itself, and then takes
+    /// part again.
+    /// </summary>
     [Fact]
     public void A_replica_with_a_damaged_state_repairs_itself()
     {
@@ -282,7 +354,9 @@ public sealed class TransferTests
         Assert.Equal([VotePhase.Prepare], rotten.Votes.Select(static v => v.Phase));
     }
 
-    /// <summary>A replica that was cut off for several checkpoints catches up under constant load, and keeps up.</summary>
+    /// <summary>
+    /// A replica that was cut off for several checkpoints catches up under constant load, and keeps up.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
@@ -292,7 +366,8 @@ public sealed class TransferTests
         cluster.Submit(Make.Ping());
         cluster.Cut.Add(3);
         var number = 0;
-        for (var i = 0; i < 20; i++) cluster.Submit(Make.Request(++number));
+        for (var i = 0; i < 20; i++)
+            cluster.Submit(Make.Request(++number));
         cluster.Cut.Clear();
 
         var back = false;
@@ -309,28 +384,44 @@ public sealed class TransferTests
         Assert.All(cluster.Members, static m => Assert.Equal(View.Initial, m.Replica.View));
     }
 
-    /// <summary>Three replicas that executed up to <paramref name="last"/>, with a few hundred kilobytes of state, all of it stable.</summary>
-    internal static ReplicaUnderTest[] Donors(int last = Far, int operations = 2) => [.. Enumerable.Range(0, 3).Select(i =>
-    {
-        var donor = new ReplicaUnderTest(i).WithFirstBatch();
-        Run(donor, 2, last, operations);
-        return donor;
-    })];
+    /// <summary>
+    /// Three replicas that executed up to <paramref name="last"/>, with a few hundred kilobytes of state, all of it
+    /// stable.
+    /// </summary>
+    internal static ReplicaUnderTest[] Donors(int last = Far, int operations = 2) =>
+        [
+            .. Enumerable
+                .Range(0, 3)
+                .Select(i =>
+                {
+                    var donor = new ReplicaUnderTest(i).WithFirstBatch();
+                    Run(donor, 2, last, operations);
+                    return donor;
+                }),
+        ];
 
     internal static void Run(ReplicaUnderTest replica, int first, int last, int operations = 2)
     {
         for (var n = first; n <= last; n++)
         {
             replica.Execute(Big(n, operations));
-            if (n % 4 != 0) continue;
+            if (n % 4 != 0)
+                continue;
             var digest = replica.State.ComputeDigest();
-            for (var i = 0; i < 4; i++) replica.Step(new Checkpoint(new(n), digest, new(i)));
+            for (var i = 0; i < 4; i++)
+                replica.Step(new Checkpoint(new(n), digest, new(i)));
             Assert.Equal(new(n), replica.Replica.StableCheckpoint);
         }
     }
 
     internal static PrePrepare Big(int n, int operations = 2) =>
-        Make.PrePrepare(n, Make.Request(n - 1, operations: [.. Enumerable.Range(0, operations).Select(i => $"op {n} {i}".PadRight(10_000))]));
+        Make.PrePrepare(
+            n,
+            Make.Request(
+                n - 1,
+                operations: [.. Enumerable.Range(0, operations).Select(i => $"op {n} {i}".PadRight(10_000))]
+            )
+        );
 
     /// <summary>A replica that only knows that the donors are at their last checkpoint.</summary>
     internal static ReplicaUnderTest Behind(ReplicaUnderTest[] donors)
@@ -344,10 +435,13 @@ public sealed class TransferTests
         behind.StepAll(donors.Select((donor, i) => new Checkpoint(new(at), donor.State.ComputeDigest(), new(i))));
 
     /// <summary>A peer sends the certificate of a checkpoint.</summary>
-    internal static void Certify(ReplicaUnderTest replica, CheckpointId id, int sender = 0) => replica.Step(new StableCheckpoint(Certificate(id), new(sender)));
+    internal static void Certify(ReplicaUnderTest replica, CheckpointId id, int sender = 0) =>
+        replica.Step(new StableCheckpoint(Certificate(id), new(sender)));
 
-    internal static IEnumerable<(int To, FetchChunks Fetch)> Fetches(ReplicaUnderTest replica) => replica.Effects
-        .Where(static e => e is { Kind: EffectKind.Send, IsVote: false, Message: FetchChunks }).Select(static e => (e.To.Index, (FetchChunks)e.Message));
+    internal static IEnumerable<(int To, FetchChunks Fetch)> Fetches(ReplicaUnderTest replica) =>
+        replica
+            .Effects.Where(static e => e is { Kind: EffectKind.Send, IsVote: false, Message: FetchChunks })
+            .Select(static e => (e.To.Index, (FetchChunks)e.Message));
 
     internal static Chunks Answer(ReplicaUnderTest donor, FetchChunks fetch)
     {
@@ -356,26 +450,33 @@ public sealed class TransferTests
         return Assert.Single(donor.Sent<Chunks>(3));
     }
 
-    /// <summary>Answers the replica's requests until there are no more. <paramref name="through"/> can change or drop the answers.</summary>
+    /// <summary>
+    /// Answers the replica's requests until there are no more. <paramref name="through"/> can change or drop the
+    /// answers.
+    /// </summary>
     internal static void Serve(
         ReplicaUnderTest behind,
         ReplicaUnderTest[] donors,
         IEnumerable<(int To, FetchChunks Fetch)>? first = null,
         Func<int, Chunks, Chunks?>? through = null,
         Action<IEnumerable<Evidence>>? accused = null,
-        Action<IEnumerable<Reply>>? replied = null)
+        Action<IEnumerable<Reply>>? replied = null
+    )
     {
         var asked = new Queue<(int To, FetchChunks Fetch)>(first ?? Fetches(behind));
         for (var i = 0; asked.TryDequeue(out var ask); i++)
         {
             Assert.True(i < 1000, "The transfer never ends.");
             var answer = Answer(donors[ask.To], ask.Fetch);
-            if ((through is null ? answer : through(ask.To, answer)) is not { } told) continue;
+            if ((through is null ? answer : through(ask.To, answer)) is not { } told)
+                continue;
             behind.Step(told);
             accused?.Invoke(behind.Accusations);
             replied?.Invoke(behind.Replies);
-            if (behind.Events(ProtocolEventKind.TransferCompleted).Any()) return; // the others are late
-            foreach (var next in Fetches(behind)) asked.Enqueue(next);
+            if (behind.Events(ProtocolEventKind.TransferCompleted).Any())
+                return; // the others are late
+            foreach (var next in Fetches(behind))
+                asked.Enqueue(next);
         }
     }
 }

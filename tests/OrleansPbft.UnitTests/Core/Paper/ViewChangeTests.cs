@@ -7,7 +7,9 @@ public sealed class ViewChangeTests
 {
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>When the request time-out expires, the replica first sends a SUSPECT, and continues to work in v.</summary>
+    /// <summary>
+    /// When the request time-out expires, the replica first sends a SUSPECT, and continues to work in v.
+    /// </summary>
     [Fact]
     public void An_expired_timer_causes_a_suspicion_but_no_view_change()
     {
@@ -24,7 +26,10 @@ public sealed class ViewChangeTests
         Assert.Single(backup.Replies);
     }
 
-    /// <summary>A second reason adds nothing. While the cause lasts, the SUSPECT is repeated four times in the time in which the first one would expire.</summary>
+    /// <summary>
+    /// A second reason adds nothing. While the cause lasts, the SUSPECT is repeated four times in the time in which the
+    /// first one would expire.
+    /// </summary>
     [Fact]
     public void A_suspicion_is_sent_again_while_its_cause_lasts()
     {
@@ -37,7 +42,10 @@ public sealed class ViewChangeTests
         Assert.Single(backup.Tick(Moment), IsSuspect);
     }
 
-    /// <summary>f + 1 SUSPECTs of different replicas make a replica give up the view, and f do not. The replica's own counts too.</summary>
+    /// <summary>
+    /// f + 1 SUSPECTs of different replicas make a replica give up the view, and f do not. The replica's own counts
+    /// too.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
@@ -112,20 +120,24 @@ public sealed class ViewChangeTests
         Assert.True(backup.HasGivenUp);
     }
 
-    /// <summary>A replica that left v ignores PRE-PREPAREs, PREPAREs and COMMITs for it. They cause no votes and no execution.</summary>
+    /// <summary>
+    /// A replica that left v ignores PRE-PREPAREs, PREPAREs and COMMITs for it. They cause no votes and no execution.
+    /// </summary>
     [Fact]
     public void Messages_for_a_view_that_a_replica_left_are_ignored()
     {
         var backup = new ReplicaUnderTest();
         var proposal = Make.PrePrepare(1, Make.Ping());
         backup.StepAll(proposal);
-        foreach (var i in new[] { 0, 2 }) backup.Step(Make.Commit(proposal, i));
+        foreach (var i in new[] { 0, 2 })
+            backup.Step(Make.Commit(proposal, i));
         Leave(backup);
 
         backup.Step(Make.PrePrepare(2, Make.Ping(2)));
         Assert.Equal([IgnoreReason.OtherView], backup.Ignored);
         Assert.Empty(backup.Votes);
-        foreach (var i in new[] { 2, 3 }) backup.Step(Make.Prepare(proposal, i));
+        foreach (var i in new[] { 2, 3 })
+            backup.Step(Make.Prepare(proposal, i));
         backup.Step(Make.Commit(proposal, 3));
 
         Assert.Equal(SequenceNumber.Zero, backup.Replica.LastExecuted);
@@ -138,7 +150,8 @@ public sealed class ViewChangeTests
     {
         var backup = new ReplicaUnderTest(); // K = 4
         backup.WithFirstBatch();
-        for (var n = 2; n <= 5; n++) backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        for (var n = 2; n <= 5; n++)
+            backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         var prepared = Make.PrePrepare(6, Make.Request(5));
         var proposed = Make.PrePrepare(7, Make.Request(6));
         backup.StepAll(prepared, proposed);
@@ -147,17 +160,29 @@ public sealed class ViewChangeTests
         Leave(backup);
 
         var said = Assert.Single(backup.Broadcast<ViewChange>());
-        Assert.Equal((new View(1), SequenceNumber.Zero, new ReplicaId(1)), (said.View, said.StableCheckpoint, said.Sender));
+        Assert.Equal(
+            (new View(1), SequenceNumber.Zero, new ReplicaId(1)),
+            (said.View, said.StableCheckpoint, said.Sender)
+        );
         Assert.Equal([1, 2, 3, 4, 5, 6], said.Prepared.Select(static p => p.Sequence.Value));
         Assert.Equal(new(new(6), prepared.Digest, View.Initial), said.Prepared[5]);
         Assert.Equal([1, 2, 3, 4, 5, 6, 7], said.PrePrepared.Select(static q => q.Sequence.Value));
         Assert.Equal(new(new(7), proposed.Digest, View.Initial), said.PrePrepared[6]);
-        var persisted = Array.FindIndex(backup.Effects, static e => e is { Kind: EffectKind.Persist, Record.Kind: JournalRecordKind.ViewLeft });
+        var persisted = Array.FindIndex(backup.Effects, static e =>
+            e is { Kind: EffectKind.Persist, Record.Kind: JournalRecordKind.ViewLeft }
+        );
         Assert.Same(said, backup.Effects[persisted].Record.Subject);
-        Assert.True(persisted < Array.FindIndex(backup.Effects, static e => e is { Kind: EffectKind.Broadcast, IsVote: false, Message: ViewChange }));
+        Assert.True(
+            persisted
+                < Array.FindIndex(backup.Effects, static e =>
+                    e is { Kind: EffectKind.Broadcast, IsVote: false, Message: ViewChange }
+                )
+        );
     }
 
-    /// <summary>P and Q survive views that do not begin. In views that begin, each digest gets the latest view.</summary>
+    /// <summary>
+    /// P and Q survive views that do not begin. In views that begin, each digest gets the latest view.
+    /// </summary>
     [Fact]
     public void P_and_Q_are_kept_and_updated_from_view_to_view()
     {
@@ -168,10 +193,14 @@ public sealed class ViewChangeTests
         Leave(backup, 0, 2);
         Assert.Equal([Entry(1, a.Digest, 0)], SaidBy(backup).Prepared);
 
-        // Views 1 and 2 never begin here. The NEW-VIEW of view 4 comes from others that do not know A (A2 fails), and chooses a null batch.
+        // Views 1 and 2 never begin here. The NEW-VIEW of view 4 comes from others that do not know A (A2 fails), and
+        // chooses a null batch.
         Leave(backup, 0, 2);
         Assert.Equal([Entry(1, a.Digest, 0)], SaidBy(backup).Prepared);
-        Enter(backup, NewView(backup, 4, Of(0, "2:B@1", "2:B@1", view: 4), Of(1, "", "2:B@1", view: 4), Of(2, view: 4)));
+        Enter(
+            backup,
+            NewView(backup, 4, Of(0, "2:B@1", "2:B@1", view: 4), Of(1, "", "2:B@1", view: 4), Of(2, view: 4))
+        );
         backup.Step(Make.Prepare(new PrePrepare(new(4), new(1), BatchEncoding.Null, new(0)), 1));
         Leave(backup, 1, 2);
 
@@ -179,10 +208,14 @@ public sealed class ViewChangeTests
         Assert.Equal([Entry(1, BatchEncoding.Null.Digest, 4)], said.Prepared);
         Assert.Equal(
             new[] { Entry(1, a.Digest, 0), Entry(1, BatchEncoding.Null.Digest, 4) }.OrderBy(static e => e.Digest),
-            said.PrePrepared);
+            said.PrePrepared
+        );
     }
 
-    /// <summary>Q has a limit at each n, and the oldest entry goes first. P drops a batch that a later NEW-VIEW did not choose, because it cannot have committed.</summary>
+    /// <summary>
+    /// Q has a limit at each n, and the oldest entry goes first. P drops a batch that a later NEW-VIEW did not choose,
+    /// because it cannot have committed.
+    /// </summary>
     [Fact]
     public void Q_keeps_the_latest_four_digests_and_P_drops_disproved_batches()
     {
@@ -194,9 +227,15 @@ public sealed class ViewChangeTests
         for (var view = 1; view <= 6; view++)
         {
             Leave(backup, 0, 2);
-            if (view % 4 == 3) continue;
+            if (view % 4 == 3)
+                continue;
             backup.Step(NewView(backup, view, Of(0, view: view), Of(1, view: view), Of(2, view: view)));
-            var proposal = Make.PrePrepare(1, Make.Batch(Make.Noon, Make.Ping(client: view)), sender: view % 4, view: view);
+            var proposal = Make.PrePrepare(
+                1,
+                Make.Batch(Make.Noon, Make.Ping(client: view)),
+                sender: view % 4,
+                view: view
+            );
             backup.Step(proposal);
             Assert.Single(backup.Votes);
             proposed.Add(proposal.Digest);
@@ -224,7 +263,10 @@ public sealed class ViewChangeTests
         primary.Step(Of(2, "1:A@0", "1:A@0", view: 1));
         Assert.Equal([IgnoreReason.Contradiction], primary.Ignored);
         var evidence = Assert.Single(primary.Accusations);
-        Assert.Equal((EvidenceKind.EquivocatingViewChange, 2, new View(1)), (evidence.Kind, evidence.Accused.Index, evidence.View));
+        Assert.Equal(
+            (EvidenceKind.EquivocatingViewChange, 2, new View(1)),
+            (evidence.Kind, evidence.Accused.Index, evidence.View)
+        );
         Assert.Equal(first.Envelope, evidence.FirstEnvelope);
 
         primary.Step(Of(3, view: 1));
@@ -232,7 +274,10 @@ public sealed class ViewChangeTests
         Assert.True(Assert.Single(primary.Broadcast<NewView>()).ViewChanges[1].SaysTheSame(first)); // senders 1, 2, 3
     }
 
-    /// <summary>If f + 1 replicas are in later views, this replica joins the lowest of these views, and repeats this as long as it is true.</summary>
+    /// <summary>
+    /// If f + 1 replicas are in later views, this replica joins the lowest of these views, and repeats this as long as
+    /// it is true.
+    /// </summary>
     [Fact]
     public void A_replica_joins_the_lowest_later_view_when_f_plus_1_others_are_ahead()
     {
@@ -261,13 +306,18 @@ public sealed class ViewChangeTests
         {
             for (var i = 0; i < backup.Options.Cluster.MaxFaulty; i++)
             {
-                backup.StepAll(Of(2 + i, view: view), new Suspect(new(view), new(2 + i)), new Status(new(view), true, new(0), new(0), new(2 + i)));
+                backup.StepAll(
+                    Of(2 + i, view: view),
+                    new Suspect(new(view), new(2 + i)),
+                    new Status(new(view), true, new(0), new(0), new(2 + i))
+                );
             }
         }
 
         Assert.Equal((View.Initial, true), (backup.Replica.View, backup.Replica.IsActive));
         backup.Step(Of(0, view: 3));
-        Assert.Equal(new View(3), backup.Replica.View); // the lowest view, because the replica that named it may be correct
+        // The lowest view, because the replica that named it may be correct.
+        Assert.Equal(new View(3), backup.Replica.View);
     }
 
     /// <summary>A replica never returns to an earlier view. Messages for earlier views are ignored.</summary>
@@ -278,7 +328,13 @@ public sealed class ViewChangeTests
         backup.StepAll(Of(0, view: 6), Of(1, view: 6));
         Assert.Equal(new View(6), backup.Replica.View);
 
-        backup.StepAll(Of(0, view: 2), Of(1, view: 2), Of(2, view: 2), new Suspect(new(1), new(0)), new Suspect(new(1), new(2)));
+        backup.StepAll(
+            Of(0, view: 2),
+            Of(1, view: 2),
+            Of(2, view: 2),
+            new Suspect(new(1), new(0)),
+            new Suspect(new(1), new(2))
+        );
         Assert.Equal(Enumerable.Repeat(IgnoreReason.OtherView, 5), backup.Ignored);
         backup.Step(Claims.NewView(backup.Options.Cluster, Of(0, view: 4), Of(1, view: 4), Of(2, view: 4)));
         Assert.Equal([IgnoreReason.OtherView], backup.Ignored);
@@ -297,7 +353,10 @@ public sealed class ViewChangeTests
         backup.Step(Make.PrePrepare(1, Make.Ping(client: 2)));
 
         Assert.Equal(new Suspect(View.Initial, new(1)) { At = backup.Now }, Assert.Single(backup.Broadcast<Suspect>()));
-        Assert.Equal((long)SuspicionCause.Equivocation, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
+        Assert.Equal(
+            (long)SuspicionCause.Equivocation,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount
+        );
         Assert.Equal(EvidenceKind.EquivocatingProposal, Assert.Single(backup.Accusations).Kind);
         Assert.True(backup.Replica.IsActive);
     }
@@ -337,7 +396,8 @@ public sealed class ViewChangeTests
 
     internal static void Leave(ReplicaUnderTest replica, params int[] suspecting)
     {
-        if (suspecting.Length == 0) suspecting = [.. Enumerable.Range(2, replica.Options.Cluster.Quorum - 1)];
+        if (suspecting.Length == 0)
+            suspecting = [.. Enumerable.Range(2, replica.Options.Cluster.Quorum - 1)];
         var view = replica.Replica.View.Number;
         replica.StepAll(suspecting.Select(i => GivesUp(i, view)));
         Assert.False(replica.Replica.IsActive);
@@ -359,5 +419,6 @@ public sealed class ViewChangeTests
 
     private static LogEntry Entry(long n, Digest digest, long view) => new(new(n), digest, new(view));
 
-    private static bool IsSuspect(Effect effect) => effect is { Kind: EffectKind.Broadcast, IsVote: false, Message: Suspect };
+    private static bool IsSuspect(Effect effect) =>
+        effect is { Kind: EffectKind.Broadcast, IsVote: false, Message: Suspect };
 }

@@ -31,7 +31,8 @@ public sealed class DigestTests
         {
             var (low, high) = (new byte[Digest.Bytes], new byte[Digest.Bytes]);
             (low[at], high[at]) = (0x7F, 0x80);
-            if (at + 1 < Digest.Bytes) low[at + 1] = 0xFF;
+            if (at + 1 < Digest.Bytes)
+                low[at + 1] = 0xFF;
 
             Assert.True(new Digest(low).CompareTo(new(high)) < 0 && new Digest(high).CompareTo(new(low)) > 0);
             Assert.Equal(0, new Digest(low).CompareTo(new(low)));

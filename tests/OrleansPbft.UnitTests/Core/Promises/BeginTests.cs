@@ -3,13 +3,18 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>ADR 0014: a new cluster begins if at most f replicas are down, whatever the network did at first.</summary>
 public sealed class BeginTests
 {
-    /// <summary>Replicas 0 and 1 take part before they hear of each other. A replica that takes part no longer says its incarnation, so they never hear of each other.</summary>
+    /// <summary>
+    /// Replicas 0 and 1 take part before they hear of each other. A replica that takes part no longer says its
+    /// incarnation, so they never hear of each other.
+    /// </summary>
     private static ClusterUnderTest TwoThatNeverMet()
     {
         var cluster = new ClusterUnderTest(hasIncarnations: true, down: [0, 1, 2, 3]);
         cluster.Cut.Clear();
-        cluster.Loses = static (from, to, input) => (from, to) is (0, 1) or (1, 0) || (to == 2 && input.Kind == InputKind.Status && input.Status.Echo != 0);
-        for (var i = 0; i < 4; i++) cluster.Restart(i); // each says again that it is there
+        cluster.Loses = static (from, to, input) =>
+            (from, to) is (0, 1) or (1, 0) || (to == 2 && input.Kind == InputKind.Status && input.Status.Echo != 0);
+        for (var i = 0; i < 4; i++)
+            cluster.Restart(i); // each says again that it is there
         cluster.Pass(TimeSpan.FromSeconds(5));
         Assert.Equal([false, false, true, false], cluster.Members.Select(static m => m.Replica.IsRecovering));
         cluster.Loses = static (_, _, _) => false; // the network is good from now on
@@ -23,7 +28,11 @@ public sealed class BeginTests
         var cluster = TwoThatNeverMet();
         cluster.Cut.Add(3);
         cluster.Submit(Make.Ping());
-        cluster.Pass(TimeSpan.FromMinutes(30), () => cluster[0].Replica.LastExecuted.Value > 0, TimeSpan.FromMilliseconds(250));
+        cluster.Pass(
+            TimeSpan.FromMinutes(30),
+            () => cluster[0].Replica.LastExecuted.Value > 0,
+            TimeSpan.FromMilliseconds(250)
+        );
         Assert.False(cluster[2].Replica.IsRecovering, "2 never takes part, so nothing is executed: " + cluster);
         cluster.AssertAllAt(1, 0, 1, 2);
     }
@@ -35,12 +44,19 @@ public sealed class BeginTests
         var cluster = TwoThatNeverMet();
         cluster.Wipe(3);
         cluster.Submit(Make.Ping());
-        cluster.Pass(TimeSpan.FromMinutes(30), () => cluster[0].Replica.LastExecuted.Value > 0, TimeSpan.FromMilliseconds(250));
+        cluster.Pass(
+            TimeSpan.FromMinutes(30),
+            () => cluster[0].Replica.LastExecuted.Value > 0,
+            TimeSpan.FromMilliseconds(250)
+        );
         Assert.False(cluster[2].Replica.IsRecovering, "2 never takes part, so nothing is executed: " + cluster);
         cluster.AssertAllAt(1, 0, 1, 2);
     }
 
-    /// <summary>0 lost its disk when only 3 knew it, and began anew with 1 and 2. 3 remembers the first incarnation of 0, so it does not count 0.</summary>
+    /// <summary>
+    /// 0 lost its disk when only 3 knew it, and began anew with 1 and 2. 3 remembers the first incarnation of 0, so it
+    /// does not count 0.
+    /// </summary>
     [Fact]
     public void A_new_cluster_begins_with_one_replica_down_after_another_lost_its_disk()
     {
@@ -50,16 +66,28 @@ public sealed class BeginTests
         cluster.Restart(0); // only 3 hears it
         cluster.Wipe(0);
         cluster.Loses = static (from, to, _) => from == 3 || to == 3;
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster.Members.Take(3).All(static m => !m.Replica.IsRecovering)), cluster.ToString());
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(5), () =>
+                cluster.Members.Take(3).All(static m => !m.Replica.IsRecovering)
+            ),
+            cluster.ToString()
+        );
 
         cluster.Cut.Add(2); // 0 takes part, so only 2 is faulty
         cluster.Loses = static (_, _, _) => false;
         cluster.Submit(Make.Ping());
-        cluster.Pass(TimeSpan.FromMinutes(30), () => cluster[0].Replica.LastExecuted.Value > 0, TimeSpan.FromMilliseconds(250));
+        cluster.Pass(
+            TimeSpan.FromMinutes(30),
+            () => cluster[0].Replica.LastExecuted.Value > 0,
+            TimeSpan.FromMilliseconds(250)
+        );
         Assert.False(cluster[3].Replica.IsRecovering, "3 never takes part, so nothing is executed: " + cluster);
     }
 
-    /// <summary>The network loses messages at random for the first seconds. Then f replicas are down. The test counts how often the cluster never begins.</summary>
+    /// <summary>
+    /// The network loses messages at random for the first seconds. Then f replicas are down. The test counts how often
+    /// the cluster never begins.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
@@ -84,12 +112,17 @@ public sealed class BeginTests
             var down = Enumerable.Range(0, n).OrderBy(_ => random.Next()).Take(f).ToArray();
             cluster.Cut.UnionWith(down);
             cluster.Pass(TimeSpan.FromSeconds(20), () => Begun(cluster, n));
-            if (!Begun(cluster, n)) stuck.Add(seed);
+            if (!Begun(cluster, n))
+                stuck.Add(seed);
         }
 
-        Assert.True(stuck.Count == 0, $"n={n}: {stuck.Count} of {runs} new clusters never begin, seeds {string.Join(' ', stuck.Take(20))}");
+        Assert.True(
+            stuck.Count == 0,
+            $"n={n}: {stuck.Count} of {runs} new clusters never begin, seeds {string.Join(' ', stuck.Take(20))}"
+        );
     }
 
     private static bool Begun(ClusterUnderTest cluster, int n) =>
-        Enumerable.Range(0, n).Count(i => !cluster.Cut.Contains(i) && !cluster[i].Replica.IsRecovering) >= cluster[0].Options.Cluster.Quorum;
+        Enumerable.Range(0, n).Count(i => !cluster.Cut.Contains(i) && !cluster[i].Replica.IsRecovering)
+        >= cluster[0].Options.Cluster.Quorum;
 }

@@ -1,7 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Promise 4, "I do not walk alone": a correct replica leaves a view only for reasons that make the other correct replicas leave
-/// too. A suspicion is a lease.</summary>
+/// <summary>
+/// Promise 4, "I do not walk alone": a correct replica leaves a view only for reasons that make the other correct
+/// replicas leave too. A suspicion is a lease.
+/// </summary>
 public sealed class CompanyTests
 {
     /// <summary>A backup whose machine stood still blames nobody, because the COMMITs wait in its own queue.</summary>
@@ -12,7 +14,8 @@ public sealed class CompanyTests
         backup.Step(Make.Request(1));
         var proposal = Make.PrePrepare(2, Make.Request(1));
         backup.Step(proposal);
-        foreach (var i in new[] { 2, 3 }) backup.Step(Make.Prepare(proposal, i));
+        foreach (var i in new[] { 2, 3 })
+            backup.Step(Make.Prepare(proposal, i));
 
         backup.Now = backup.Now.Plus(TimeSpan.FromSeconds(30));
         foreach (var i in new[] { 0, 2, 3 })
@@ -47,7 +50,10 @@ public sealed class CompanyTests
         Assert.False(backup.HasGivenUp, "given up for one SUSPECT and for what was true a minute ago");
     }
 
-    /// <summary>The suspicion of another replica counts only as long as its lease, so f + 1 replicas must suspect the view at the same time.</summary>
+    /// <summary>
+    /// The suspicion of another replica counts only as long as its lease, so f + 1 replicas must suspect the view at
+    /// the same time.
+    /// </summary>
     [Fact]
     public void Suspicions_far_apart_do_not_add_up()
     {
@@ -61,7 +67,10 @@ public sealed class CompanyTests
         Assert.True(backup.HasGivenUp);
     }
 
-    /// <summary>A Byzantine replica keeps the signed SUSPECT of a correct replica, and shows it weeks later together with its own.</summary>
+    /// <summary>
+    /// A Byzantine replica keeps the signed SUSPECT of a correct replica, and shows it weeks later together with its
+    /// own.
+    /// </summary>
     [Fact]
     public void An_old_suspicion_does_not_count()
     {
@@ -75,7 +84,10 @@ public sealed class CompanyTests
         Assert.False(backup.HasGivenUp);
     }
 
-    /// <summary>All replicas suspected the view once, long ago. Then their clocks were set back by an hour. Now the primary fails, and they must hear each other.</summary>
+    /// <summary>
+    /// All replicas suspected the view once, long ago. Then their clocks were set back by an hour. Now the primary
+    /// fails, and they must hear each other.
+    /// </summary>
     [Fact]
     public void A_suspicion_counts_though_clocks_were_set_back()
     {
@@ -94,16 +106,22 @@ public sealed class CompanyTests
         Assert.True(backup.HasGivenUp);
     }
 
-    /// <summary>If clocks can not be compared, the largest skew may be allowed. Replicas still accept a SUSPECT then, and none stops because of it.</summary>
+    /// <summary>
+    /// If clocks can not be compared, the largest skew may be allowed. Replicas still accept a SUSPECT then, and none
+    /// stops because of it.
+    /// </summary>
     [Fact]
     public void The_largest_clock_skew_can_be_allowed()
     {
-        var backup = new ReplicaUnderTest(configure: static o => o with { TimestampSkewMax = TimeSpan.MaxValue });
+        var backup = new ReplicaUnderTest(configure: static o => o with { MaxTimestampSkew = TimeSpan.MaxValue });
         backup.StepAll(new Suspect(View.Initial, new(2)), new Suspect(View.Initial, new(3)));
         Assert.True(backup.HasGivenUp);
     }
 
-    /// <summary>The call that tells a leader that it leads is lost. It is repeated before anybody suspects a primary that can not know what to do.</summary>
+    /// <summary>
+    /// The call that tells a leader that it leads is lost. It is repeated before anybody suspects a primary that can
+    /// not know what to do.
+    /// </summary>
     [Fact]
     public void A_leader_that_was_not_told_that_it_leads_is_told_again()
     {
@@ -115,8 +133,12 @@ public sealed class CompanyTests
         Assert.Contains(primary.Effects, static e => e.Kind == EffectKind.InformLeader && e.LeaderUpdate.IsPrimary);
     }
 
-    /// <summary>A request waits at the backups and never reaches the primary. Meanwhile its session moves past it, or expires.</summary>
-    /// <remarks>Such a request is never executed. One faulty client could get one correct primary after another replaced.</remarks>
+    /// <summary>
+    /// A request waits at the backups and never reaches the primary. Meanwhile its session moves past it, or expires.
+    /// </summary>
+    /// <remarks>
+    /// Such a request is never executed. One faulty client could get one correct primary after another replaced.
+    /// </remarks>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -125,23 +147,42 @@ public sealed class CompanyTests
         var cluster = new ClusterUnderTest();
         cluster.Submit(Make.Ping());
         var late = Make.Request(1);
-        if (expires) late = new(late.Id with { Session = SessionId.Create(cluster.Now.Plus(TimeSpan.FromSeconds(1)), 1) }, late.Operations, late.Envelope);
+        if (expires)
+            late = new(
+                late.Id with
+                {
+                    Session = SessionId.Create(cluster.Now.Plus(TimeSpan.FromSeconds(1)), 1),
+                },
+                late.Operations,
+                late.Envelope
+            );
         cluster.Loses = (_, to, input) => to == 0 && input.Kind == InputKind.Request && input.Request.Id == late.Id;
         cluster.Submit(late);
         Assert.Equal(1, cluster[1].Replica.Pending);
 
         cluster.Pass(TimeSpan.FromSeconds(1.1));
-        cluster.Submit(Make.Request(cluster[0].Options.SessionWindow), Make.Request(cluster[0].Options.SessionWindow + 1));
+        cluster.Submit(
+            Make.Request(cluster[0].Options.SessionWindow),
+            Make.Request(cluster[0].Options.SessionWindow + 1)
+        );
         cluster.Pass(TimeSpan.FromSeconds(20));
 
-        Assert.All(cluster.Members, static member => Assert.Equal((View.Initial, 0), (member.Replica.View, member.Replica.Pending)));
+        Assert.All(cluster.Members, static member =>
+            Assert.Equal((View.Initial, 0), (member.Replica.View, member.Replica.Pending))
+        );
     }
 
-    /// <summary>Only a recovering replica hears f + 1 SUSPECTs. It sends no VIEW-CHANGE that the others would follow, so it could never come back to them.</summary>
+    /// <summary>
+    /// Only a recovering replica hears f + 1 SUSPECTs. It sends no VIEW-CHANGE that the others would follow, so it
+    /// could never come back to them.
+    /// </summary>
     [Fact]
     public void A_recovering_replica_does_not_leave_alone()
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) }, hasIncarnations: true);
+        var cluster = new ClusterUnderTest(
+            configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) },
+            hasIncarnations: true
+        );
         cluster.Pass(TimeSpan.FromSeconds(1));
         cluster.Submit(Make.Ping());
         cluster.Wipe(3);
@@ -156,6 +197,9 @@ public sealed class CompanyTests
             cluster.Pass(TimeSpan.FromMilliseconds(500));
         }
 
-        Assert.False(cluster[3].Replica.IsRecovering, $"{cluster}, silent up to {cluster[3].Replica.Snapshot().SilentUpTo}");
+        Assert.False(
+            cluster[3].Replica.IsRecovering,
+            $"{cluster}, silent up to {cluster[3].Replica.Snapshot().SilentUpTo}"
+        );
     }
 }

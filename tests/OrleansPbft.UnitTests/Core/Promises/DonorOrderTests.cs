@@ -1,7 +1,10 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A Byzantine replica that gives chunks slowly, or none, does not keep a replica from the state. In <see cref="SlowDonorTests"/> it is asked last, and here it is
-/// not, or the others have dropped the target meanwhile. n = 4; no message of a correct replica is lost.</summary>
+/// <summary>
+/// A Byzantine replica that gives chunks slowly, or none, does not keep a replica from the state. In
+/// <see cref="SlowDonorTests"/> it is asked last, and here it is not, or the others have dropped the target meanwhile.
+/// n = 4; no message of a correct replica is lost.
+/// </summary>
 public sealed class DonorOrderTests
 {
     private const int K = 128;
@@ -9,40 +12,74 @@ public sealed class DonorOrderTests
     /// <summary>The others have 15 MB of state, and have dropped the log that would lead replica 3 there.</summary>
     internal static ClusterUnderTest WithReplica3Away()
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = K, LogWindow = 2 * K, PrimaryTerm = TimeSpan.FromDays(1) });
+        var cluster = new ClusterUnderTest(configure: static o =>
+            o with
+            {
+                CheckpointInterval = K,
+                LogWindow = 2 * K,
+                PrimaryTerm = TimeSpan.FromDays(1),
+            }
+        );
         cluster.Submit(Make.Ping());
         cluster.Cut.Add(3);
         var next = 1;
-        for (; next < K; next++) cluster.Submit(Make.Request(next, operations: [.. Enumerable.Range(0, 3).Select(part => $"{next} {part}".PadRight(40_000))]));
-        for (; next < 5 * K; next++) cluster.Submit(Make.Request(next));
+        for (; next < K; next++)
+            cluster.Submit(
+                Make.Request(
+                    next,
+                    operations: [.. Enumerable.Range(0, 3).Select(part => $"{next} {part}".PadRight(40_000))]
+                )
+            );
+        for (; next < 5 * K; next++)
+            cluster.Submit(Make.Request(next));
         cluster.AssertAllAt(5 * K, 0, 1, 2);
         return cluster;
     }
 
-    /// <summary>The Byzantine primary, 0, hides from the replicas <paramref name="firstBehind"/> to 3 how the cluster comes to 2K.</summary>
+    /// <summary>
+    /// The Byzantine primary, 0, hides from the replicas <paramref name="firstBehind"/> to 3 how the cluster comes to
+    /// 2K.
+    /// </summary>
     internal static ClusterUnderTest WithReplicasBehind(int firstBehind)
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = K, LogWindow = 2 * K });
         cluster.Submit(Make.Ping());
-        cluster.Loses = (from, to, input) => from == 0 && (input.Kind switch
-        {
-            InputKind.PrePrepare => to == 3,
-            InputKind.Vote => to >= firstBehind && input.Vote.Phase == VotePhase.Commit,
-            _ => to >= firstBehind && input.Kind == InputKind.Checkpoint,
-        });
+        cluster.Loses = (from, to, input) =>
+            from == 0
+            && (
+                input.Kind switch
+                {
+                    InputKind.PrePrepare => to == 3,
+                    InputKind.Vote => to >= firstBehind && input.Vote.Phase == VotePhase.Commit,
+                    _ => to >= firstBehind && input.Kind == InputKind.Checkpoint,
+                }
+            );
         for (var next = 1; next < 2 * K; next++)
         {
-            cluster.Submit(Make.Request(next, operations: [.. Enumerable.Range(0, 3).Select(part => $"{next} {part}".PadRight(40_000))]), to: 0);
+            cluster.Submit(
+                Make.Request(
+                    next,
+                    operations: [.. Enumerable.Range(0, 3).Select(part => $"{next} {part}".PadRight(40_000))]
+                ),
+                to: 0
+            );
             cluster.Settle();
         }
 
-        Assert.Equal([2L * K, firstBehind > 2 ? 2L * K : 1L, 1L], cluster.Members[1..].Select(static member => member.Replica.LastExecuted.Value));
+        Assert.Equal(
+            [2L * K, firstBehind > 2 ? 2L * K : 1L, 1L],
+            cluster.Members[1..].Select(static member => member.Replica.LastExecuted.Value)
+        );
         return cluster;
     }
 
-    /// <summary>Replica 3 was away. The others go on under load, and the Byzantine replica votes like a correct replica.</summary>
+    /// <summary>
+    /// Replica 3 was away. The others go on under load, and the Byzantine replica votes like a correct replica.
+    /// </summary>
     /// <param name="byzantine">Who lies.</param>
-    /// <param name="every">How many milliseconds the Byzantine replica takes to give one chunk; 0 if it gives none.</param>
+    /// <param name="every">
+    /// How many milliseconds the Byzantine replica takes to give one chunk; 0 if it gives none.
+    /// </param>
     /// <param name="rate">Batches per second.</param>
     /// <param name="delay">How many milliseconds messages take to replica 3, except from the Byzantine replica.</param>
     [Theory]
@@ -62,14 +99,21 @@ public sealed class DonorOrderTests
         var next = 5 * K;
 
         // The Byzantine replica keeps every state, and answers from there. Correct replicas keep the last few.
-        var kept = new Dictionary<SequenceNumber, StateSnapshot> { [new(5 * K)] = cluster[byzantine].State.TakeSnapshot() };
+        var kept = new Dictionary<SequenceNumber, StateSnapshot>
+        {
+            [new(5 * K)] = cluster[byzantine].State.TakeSnapshot(),
+        };
         var late = new Queue<(Instant At, Chunks Chunks)>();
         cluster.Loses = (_, to, input) =>
         {
-            if (to != byzantine || input.Kind != InputKind.FetchChunks) return false;
+            if (to != byzantine || input.Kind != InputKind.FetchChunks)
+                return false;
             var (sequence, id) = (input.FetchChunks.Sequence, input.FetchChunks.Ids[0]);
-            if (every == 0 || !kept[sequence].TryRead(id, StateSnapshot.ChunkBytesDefault, out var bytes)) return true;
-            late.Enqueue((cluster.Now.Plus(TimeSpan.FromMilliseconds(every)), new(sequence, [new(id, bytes)], new(byzantine))));
+            if (every == 0 || !kept[sequence].TryRead(id, StateSnapshot.ChunkBytesDefault, out var bytes))
+                return true;
+            late.Enqueue(
+                (cluster.Now.Plus(TimeSpan.FromMilliseconds(every)), new(sequence, [new(id, bytes)], new(byzantine)))
+            );
             return true;
         };
         cluster.Delay = (from, to) => TimeSpan.FromMilliseconds(to == 3 && from >= 0 && from != byzantine ? delay : 0);
@@ -77,25 +121,33 @@ public sealed class DonorOrderTests
 
         var healed = cluster.Now;
         var step = TimeSpan.FromSeconds(1.0 / Math.Max(100, rate));
-        while (cluster.Now < healed.Plus(TimeSpan.FromMinutes(1)) && cluster[3].Replica.LastExecuted.Value < cluster[1].Replica.LastExecuted.Value - rate)
+        while (
+            cluster.Now < healed.Plus(TimeSpan.FromMinutes(1))
+            && cluster[3].Replica.LastExecuted.Value < cluster[1].Replica.LastExecuted.Value - rate
+        )
         {
             var request = Make.Request(next++);
-            for (var i = 0; i < 4; i++) cluster.Submit(request, i);
+            for (var i = 0; i < 4; i++)
+                cluster.Submit(request, i);
             for (var part = 0; part < Math.Max(1, 100 / rate); part++)
             {
                 cluster.Pass(step, step: step);
-                while (late.TryPeek(out var one) && one.At <= cluster.Now) cluster.Send(byzantine, 3, late.Dequeue().Chunks);
+                while (late.TryPeek(out var one) && one.At <= cluster.Now)
+                    cluster.Send(byzantine, 3, late.Dequeue().Chunks);
             }
 
-            if (cluster[byzantine].Replica.LastExecuted.Value % K == 0) kept[cluster[byzantine].Replica.LastExecuted] = cluster[byzantine].State.TakeSnapshot();
+            if (cluster[byzantine].Replica.LastExecuted.Value % K == 0)
+                kept[cluster[byzantine].Replica.LastExecuted] = cluster[byzantine].State.TakeSnapshot();
             cluster.ForgetAll();
         }
 
         Assert.True(cluster.Now.Since(healed) < TimeSpan.FromMinutes(1), $"not back: {cluster}");
     }
 
-    /// <summary>If only 3 is behind, view 1 starts at a checkpoint, and 3 fetches that state. If 2 is behind too, no checkpoint is stable, and
-    /// view 1 re-proposes a whole window, which 3 fetches.</summary>
+    /// <summary>
+    /// If only 3 is behind, view 1 starts at a checkpoint, and 3 fetches that state. If 2 is behind too, no checkpoint
+    /// is stable, and view 1 re-proposes a whole window, which 3 fetches.
+    /// </summary>
     /// <param name="firstBehind">The first replica that is behind.</param>
     /// <param name="every">How many milliseconds the Byzantine replica takes to give one chunk.</param>
     /// <param name="delay">How many milliseconds the messages of replica 1 take.</param>
@@ -104,24 +156,41 @@ public sealed class DonorOrderTests
     [InlineData(2, 80, 100)]
     [InlineData(3, 700, 0)]
     [InlineData(3, 80, 100)]
-    public void A_cluster_continues_even_if_its_last_primary_left_replicas_far_behind(int firstBehind, int every, int delay)
+    public void A_cluster_continues_even_if_its_last_primary_left_replicas_far_behind(
+        int firstBehind,
+        int every,
+        int delay
+    )
     {
         var cluster = WithReplicasBehind(firstBehind);
         const int next = 2 * K;
 
-        // It contradicts itself, so 2 and 3 suspect it at once. From then on it only says VIEW-CHANGE, and gives a chunk now and then.
+        // It contradicts itself, so 2 and 3 suspect it at once. From then on it only says VIEW-CHANGE, and gives a
+        // chunk now and then.
         var late = new Queue<(Instant At, int To, Chunks Chunks)>();
         var given = new HashSet<Chunks>(ReferenceEqualityComparer.Instance);
         cluster.Loses = (from, to, input) =>
         {
-            if (from != 0 || to == 0 || input.Kind == InputKind.ViewChange) return false;
-            if (input.Kind != InputKind.Chunks || given.Contains(input.Chunks)) return input.Kind != InputKind.Chunks;
-            late.Enqueue((cluster.Now.Plus(TimeSpan.FromMilliseconds(every)), to, input.Chunks with { Items = [.. input.Chunks.Items.Take(1)] }));
+            if (from != 0 || to == 0 || input.Kind == InputKind.ViewChange)
+                return false;
+            if (input.Kind != InputKind.Chunks || given.Contains(input.Chunks))
+                return input.Kind != InputKind.Chunks;
+            late.Enqueue(
+                (
+                    cluster.Now.Plus(TimeSpan.FromMilliseconds(every)),
+                    to,
+                    input.Chunks with
+                    {
+                        Items = [.. input.Chunks.Items.Take(1)],
+                    }
+                )
+            );
             return true;
         };
         foreach (var to in new[] { 2, 3 })
         {
-            foreach (var what in new[] { "this", "that" }) cluster.Give(to, Input.Of(Make.PrePrepare(next + 1, Make.Request(next, operations: what))));
+            foreach (var what in new[] { "this", "that" })
+                cluster.Give(to, Input.Of(Make.PrePrepare(next + 1, Make.Request(next, operations: what))));
         }
 
         cluster.Delay = (from, to) => TimeSpan.FromMilliseconds(from == 1 && to >= 2 ? delay : 0);
@@ -131,7 +200,8 @@ public sealed class DonorOrderTests
             cluster.ForgetAll();
             if (cluster.Now.Microseconds / 10_000 % 100 == 0)
             {
-                for (var i = 0; i < 4; i++) cluster.Submit(request, i); // the client asks again
+                for (var i = 0; i < 4; i++)
+                    cluster.Submit(request, i); // the client asks again
             }
 
             while (late.TryPeek(out var one) && one.At <= cluster.Now)

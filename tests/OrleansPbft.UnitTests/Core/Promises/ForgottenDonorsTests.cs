@@ -1,11 +1,17 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Donors that once had nothing to give are not asked again as long as one donor is left that may be a Byzantine replica, or down. n = 4.</summary>
+/// <summary>
+/// Donors that once had nothing to give are not asked again as long as one donor is left that may be a Byzantine
+/// replica, or down. n = 4.
+/// </summary>
 public sealed class ForgottenDonorsTests
 {
     private const int K = 128;
 
-    /// <summary>Nobody lies, and nothing is ordered. Replica 0 is down. The network repeats one answer of 1 and of 2, and loses the next ones. From then on it is good.</summary>
+    /// <summary>
+    /// Nobody lies, and nothing is ordered. Replica 0 is down. The network repeats one answer of 1 and of 2, and loses
+    /// the next ones. From then on it is good.
+    /// </summary>
     [Fact]
     public void A_replica_gets_the_state_although_one_donor_is_down()
     {
@@ -20,14 +26,16 @@ public sealed class ForgottenDonorsTests
         for (var i = 0; i < 50 && !(IsAskedForMore(1) && IsAskedForMore(2)); i++)
         {
             var from = open.ContainsKey(1 + (i % 2)) ? 1 + (i % 2) : 2 - (i % 2);
-            if (!open.Remove(from, out var fetch)) break;
+            if (!open.Remove(from, out var fetch))
+                break;
             behind.Step(given[from] = TransferTests.Answer(donors[from], fetch));
             here.UnionWith(given[from].Items.Select(static item => item.Id));
             Note();
         }
 
         Assert.True(IsAskedForMore(1) && IsAskedForMore(2), "the schedule is wrong");
-        foreach (var from in new[] { 1, 2 }) behind.Step(given[from]); // repeated by the network
+        foreach (var from in new[] { 1, 2 })
+            behind.Step(given[from]); // repeated by the network
 
         open.Clear(); // the answers to what they were asked for are lost
 
@@ -40,27 +48,34 @@ public sealed class ForgottenDonorsTests
             {
                 var (to, fetch) = open.First();
                 open.Remove(to);
-                if (to == 0) continue; // it is down
+                if (to == 0)
+                    continue; // it is down
                 behind.Step(TransferTests.Answer(donors[to], fetch));
                 Note();
             }
 
-            foreach (var up in new[] { 1, 2 }) behind.Step(new Checkpoint(new(TransferTests.Far), donors[up].State.ComputeDigest(), new(up)));
+            foreach (var up in new[] { 1, 2 })
+                behind.Step(new Checkpoint(new(TransferTests.Far), donors[up].State.ComputeDigest(), new(up)));
         }
         Assert.Equal(new(TransferTests.Far), behind.Replica.LastExecuted);
 
         bool IsAskedForMore(int donor) =>
-            open.TryGetValue(donor, out var fetch) && given.TryGetValue(donor, out var last)
-            && !last.Items.Any(item => fetch.Ids.Contains(item.Id)) && !fetch.Ids.All(here.Contains);
+            open.TryGetValue(donor, out var fetch)
+            && given.TryGetValue(donor, out var last)
+            && !last.Items.Any(item => fetch.Ids.Contains(item.Id))
+            && !fetch.Ids.All(here.Contains);
 
         void Note()
         {
-            foreach (var (to, fetch) in TransferTests.Fetches(behind)) open[to] = fetch;
+            foreach (var (to, fetch) in TransferTests.Fetches(behind))
+                open[to] = fetch;
         }
     }
 
-    /// <summary>Replica 0 lies: it gives replica 3 one chunk every 800 ms, and is correct otherwise. The others drop the target while the network is bad. It is good from
-    /// the moment when both have said so.</summary>
+    /// <summary>
+    /// Replica 0 lies: it gives replica 3 one chunk every 800 ms, and is correct otherwise. The others drop the target
+    /// while the network is bad. It is good from the moment when both have said so.
+    /// </summary>
     [Fact]
     public void A_replica_leaves_a_target_that_only_a_Byzantine_replica_still_has()
     {
@@ -75,35 +90,57 @@ public sealed class ForgottenDonorsTests
             if (to == 0 && input.Kind == InputKind.FetchChunks)
             {
                 var fetch = input.FetchChunks;
-                if (!kept.TryGetValue(fetch.Sequence, out var state)) return true;
+                if (!kept.TryGetValue(fetch.Sequence, out var state))
+                    return true;
                 foreach (var id in fetch.Ids)
                 {
-                    if (!state.TryRead(id, StateSnapshot.ChunkBytesDefault, out var bytes)) continue;
-                    late.Enqueue((cluster.Now.Plus(TimeSpan.FromMilliseconds(800)), new(fetch.Sequence, [new(id, bytes)], new(0))));
+                    if (!state.TryRead(id, StateSnapshot.ChunkBytesDefault, out var bytes))
+                        continue;
+                    late.Enqueue(
+                        (
+                            cluster.Now.Plus(TimeSpan.FromMilliseconds(800)),
+                            new(fetch.Sequence, [new(id, bytes)], new(0))
+                        )
+                    );
                     break;
                 }
 
                 return true;
             }
 
-            if (!isBad || (from != 3 && to != 3) || from < 0) return false;
-            if (isCut) return true;
-            if (to == 3 && input.Kind == InputKind.Chunks && input.Chunks.Items.IsEmpty) dropped.Add(from);
+            if (!isBad || (from != 3 && to != 3) || from < 0)
+                return false;
+            if (isCut)
+                return true;
+            if (to == 3 && input.Kind == InputKind.Chunks && input.Chunks.Items.IsEmpty)
+                dropped.Add(from);
             return to == 3 && input.Kind != InputKind.Chunks && cluster[3].Replica.Condition == ReplicaCondition.Behind;
         };
 
         // It learns of the state at 5 K, and begins to fetch it. Then it is cut off.
         cluster.Delay = static (from, to) => TimeSpan.FromMilliseconds(from >= 0 && (from == 3 || to == 3) ? 20 : 0);
         cluster.Cut.Clear();
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[3].Replica.Condition == ReplicaCondition.Behind, TimeSpan.FromMilliseconds(10)));
+        Assert.True(
+            cluster.Pass(
+                TimeSpan.FromSeconds(5),
+                () => cluster[3].Replica.Condition == ReplicaCondition.Behind,
+                TimeSpan.FromMilliseconds(10)
+            )
+        );
         isCut = true;
-        for (; next < 12 * K; next++) Order();
+        for (; next < 12 * K; next++)
+            Order();
         isCut = false; // but all that comes through are answers
-        Assert.True(cluster.Pass(TimeSpan.FromMinutes(1), () => Serve() && dropped.Count == 2, TimeSpan.FromMilliseconds(10)));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromMinutes(1), () => Serve() && dropped.Count == 2, TimeSpan.FromMilliseconds(10))
+        );
         isBad = false;
 
         var healed = cluster.Now;
-        while (cluster.Now.Since(healed) < TimeSpan.FromMinutes(10) && cluster[3].Replica.LastExecuted.Value < cluster[1].Replica.LastExecuted.Value - 10)
+        while (
+            cluster.Now.Since(healed) < TimeSpan.FromMinutes(10)
+            && cluster[3].Replica.LastExecuted.Value < cluster[1].Replica.LastExecuted.Value - 10
+        )
         {
             Order();
             next++;
@@ -117,12 +154,14 @@ public sealed class ForgottenDonorsTests
         void Order()
         {
             cluster.Submit(Make.Request(next));
-            if (cluster[0].Replica.LastExecuted.Value % K == 0) kept[cluster[0].Replica.LastExecuted] = cluster[0].State.TakeSnapshot();
+            if (cluster[0].Replica.LastExecuted.Value % K == 0)
+                kept[cluster[0].Replica.LastExecuted] = cluster[0].State.TakeSnapshot();
         }
 
         bool Serve()
         {
-            while (late.TryPeek(out var one) && one.At <= cluster.Now) cluster.Send(0, 3, late.Dequeue().Chunks);
+            while (late.TryPeek(out var one) && one.At <= cluster.Now)
+                cluster.Send(0, 3, late.Dequeue().Chunks);
             return true;
         }
 

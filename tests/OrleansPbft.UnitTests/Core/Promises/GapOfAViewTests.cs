@@ -1,34 +1,51 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A view chooses less than the one before it. Its primary is correct and never restarted. It must begin right behind the re-proposals.</summary>
+/// <summary>
+/// A view chooses less than the one before it. Its primary is correct and never restarted. It must begin right behind
+/// the re-proposals.
+/// </summary>
 public sealed class GapOfAViewTests
 {
-    /// <summary>Nobody lies. View 1 chooses n = 1, because 3 prepared it. Then 3 is cut off, and view 2 chooses nothing. From then on all
-    /// messages between 0, 1 and 2 arrive.</summary>
+    /// <summary>
+    /// Nobody lies. View 1 chooses n = 1, because 3 prepared it. Then 3 is cut off, and view 2 chooses nothing. From
+    /// then on all messages between 0, 1 and 2 arrive.
+    /// </summary>
     [Fact]
     public void The_primary_leaves_no_gap_if_its_view_chose_less_than_the_one_before()
     {
         var cluster = new ClusterUnderTest();
         int[] others = [0, 1, 2];
         cluster.Loses = static (_, to, input) =>
-            input.Kind == InputKind.Status || input is { Kind: InputKind.ViewChange, ViewChange: { Sender.Index: 0, View.Number: 1 } }
-            || (input.Kind == InputKind.Vote && (to != 3 || input.Vote.Phase == VotePhase.Commit || input.Vote.View.Number > 0));
+            input.Kind == InputKind.Status
+            || input is { Kind: InputKind.ViewChange, ViewChange: { Sender.Index: 0, View.Number: 1 } }
+            || (
+                input.Kind == InputKind.Vote
+                && (to != 3 || input.Vote.Phase == VotePhase.Commit || input.Vote.View.Number > 0)
+            );
         cluster.Submit(Make.Ping());
         cluster.Pass(TimeSpan.FromMilliseconds(100), step: TimeSpan.FromMilliseconds(10));
         Assert.NotEmpty(cluster.Events(3, ProtocolEventKind.Prepared));
 
         Leave(view: 0);
-        Assert.All(cluster.Members, static one => Assert.Equal((true, 1L), (one.Replica.IsActive, one.Replica.View.Number)));
-        Assert.All(others, i => Assert.Equal(1, cluster.Events(i, ProtocolEventKind.ViewEntered).Last().Amount)); // one re-proposal
+        Assert.All(cluster.Members, static one =>
+            Assert.Equal((true, 1L), (one.Replica.IsActive, one.Replica.View.Number))
+        );
+        // One re-proposal.
+        Assert.All(others, i => Assert.Equal(1, cluster.Events(i, ProtocolEventKind.ViewEntered).Last().Amount));
         cluster.Cut.Add(3);
         Leave(view: 1);
-        Assert.All(others, i => Assert.Equal((true, 2L), (cluster[i].Replica.IsActive, cluster[i].Replica.View.Number)));
-        Assert.All(others, i => Assert.Equal(0, cluster.Events(i, ProtocolEventKind.ViewEntered).Last().Amount)); // none
+        Assert.All(others, i =>
+            Assert.Equal((true, 2L), (cluster[i].Replica.IsActive, cluster[i].Replica.View.Number))
+        );
+        // None.
+        Assert.All(others, i => Assert.Equal(0, cluster.Events(i, ProtocolEventKind.ViewEntered).Last().Amount));
 
         cluster.Loses = static (_, _, _) => false;
         var works = cluster.Pass(TimeSpan.FromMinutes(5), () =>
         {
-            if (cluster.Now.Microseconds % 1_000_000 == 0) cluster.Submit(Make.Ping()); // the client asks all of them, every second
+            // The client asks all of them, every second.
+            if (cluster.Now.Microseconds % 1_000_000 == 0)
+                cluster.Submit(Make.Ping());
             return others.All(i => cluster[i].Replica.LastExecuted.Value > 0);
         });
         Assert.True(works, cluster.ToString());

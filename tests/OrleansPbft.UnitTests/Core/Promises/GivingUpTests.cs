@@ -1,7 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Promise 4: a replica gives a view up when f + 1 suspect it, and leaves it only when q have given it up. So nobody is left behind, and
-/// nobody has to follow a single replica.</summary>
+/// <summary>
+/// Promise 4: a replica gives a view up when f + 1 suspect it, and leaves it only when q have given it up. So nobody is
+/// left behind, and nobody has to follow a single replica.
+/// </summary>
 public sealed class GivingUpTests
 {
     [Theory]
@@ -14,7 +16,8 @@ public sealed class GivingUpTests
     {
         var backup = new ReplicaUnderTest(1, replicas);
         backup.StepAll(Enumerable.Range(2, replicas - 2).Select(static i => new Suspect(View.Initial, new(i))));
-        for (var i = 2; i < backup.Options.Cluster.Quorum; i++) backup.Step(Claims.GivesUp(i));
+        for (var i = 2; i < backup.Options.Cluster.Quorum; i++)
+            backup.Step(Claims.GivesUp(i));
         Assert.True(backup.Replica.IsActive);
 
         backup.Step(Claims.GivesUp(0));
@@ -35,7 +38,10 @@ public sealed class GivingUpTests
         Assert.Equal(new View(1), backup.Broadcast<Status>().Last().WantedView);
     }
 
-    /// <summary>A replica without progress asks for what it lacks, and may fetch the state. One Byzantine replica must not make it do that for the rest of the view.</summary>
+    /// <summary>
+    /// A replica without progress asks for what it lacks, and may fetch the state. One Byzantine replica must not make
+    /// it do that for the rest of the view.
+    /// </summary>
     [Fact]
     public void A_replica_that_gave_up_a_view_still_notices_progress()
     {
@@ -48,6 +54,20 @@ public sealed class GivingUpTests
             backup.Tick(backup.Options.StatusInterval * 0.8);
             Assert.Empty(backup.Broadcast<Status>());
         }
+    }
+
+    /// <summary>The others may have begun a later view, and only its STATUS makes them send the NEW-VIEW.</summary>
+    [Fact]
+    public void Progress_does_not_delay_the_status_in_a_view_that_f_plus_1_others_gave_up()
+    {
+        var backup = new ReplicaUnderTest(replicas: 7);
+        backup.StepAll(Claims.GivesUp(2), Claims.GivesUp(3), Claims.GivesUp(4));
+        backup.Tick(backup.Options.StatusInterval * 0.8);
+        backup.Execute(Make.PrePrepare(1, Make.Ping()));
+
+        backup.Tick(backup.Options.StatusInterval * 0.8);
+
+        Assert.Single(backup.Broadcast<Status>());
     }
 
     /// <summary>Clocks play no part: what was given up stays so.</summary>
@@ -64,7 +84,10 @@ public sealed class GivingUpTests
         Assert.Equal((new View(1), false), (backup.Replica.View, backup.Replica.IsActive));
     }
 
-    /// <summary>n = 7. A Byzantine replica names a far view, so the third highest is the first that a correct replica stands for.</summary>
+    /// <summary>
+    /// n = 7. A Byzantine replica names a far view, so the third highest is the first that a correct replica stands
+    /// for.
+    /// </summary>
     [Fact]
     public void A_replica_that_is_behind_gives_up_as_many_views_as_f_plus_1_others()
     {
@@ -77,7 +100,10 @@ public sealed class GivingUpTests
         Assert.Equal(new View(4), backup.Replica.View);
     }
 
-    /// <summary>For an hour, the last f replicas claim all that a replica can claim about later views. Their requests are answered meanwhile.</summary>
+    /// <summary>
+    /// For an hour, the last f replicas claim all that a replica can claim about later views. Their requests are
+    /// answered meanwhile.
+    /// </summary>
     [Theory]
     [InlineData(4, false)]
     [InlineData(4, true)]
@@ -90,23 +116,42 @@ public sealed class GivingUpTests
         for (var round = 1; round <= 3600; round++)
         {
             var view = round < 1800 ? 1 : round;
-            foreach (var (byzantine, to) in Enumerable.Range(correct, n - correct).SelectMany(byzantine => Enumerable.Range(0, correct), static (byzantine, to) => (byzantine, to)))
+            foreach (
+                var (byzantine, to) in Enumerable
+                    .Range(correct, n - correct)
+                    .SelectMany(byzantine => Enumerable.Range(0, correct), static (byzantine, to) => (byzantine, to))
+            )
             {
-                cluster.Send(byzantine, to, new Status(new(view), false, default, default, new(byzantine)) { Incarnation = claimToRecover ? round : 0 });
+                cluster.Send(
+                    byzantine,
+                    to,
+                    new Status(new(view), false, default, default, new(byzantine))
+                    {
+                        Incarnation = claimToRecover ? round : 0,
+                    }
+                );
                 cluster.Send(byzantine, to, Claims.Of(byzantine, view: view));
                 cluster.Send(byzantine, to, Claims.GivesUp(byzantine, view));
             }
 
             var request = Make.Request(1);
             var session = SessionId.Create(cluster.Now.Plus(TimeSpan.FromMinutes(1)), round);
-            if (round % 100 == 0) cluster.Submit(new Request(request.Id with { Session = session }, request.Operations, request.Envelope));
+            if (round % 100 == 0)
+                cluster.Submit(
+                    new Request(request.Id with { Session = session }, request.Operations, request.Envelope)
+                );
             cluster.PassUnrecorded(1, step: TimeSpan.FromMilliseconds(500));
         }
 
-        Assert.All(cluster.Members, static member => Assert.Equal((View.Initial, 37), (member.Replica.View, member.Replica.LastExecuted.Value)));
+        Assert.All(cluster.Members, static member =>
+            Assert.Equal((View.Initial, 37), (member.Replica.View, member.Replica.LastExecuted.Value))
+        );
     }
 
-    /// <summary>Byzantine replicas tell one replica alone that they have given up. When it suspects the view for a moment, it gives it up. But it is not lost to the others.</summary>
+    /// <summary>
+    /// Byzantine replicas tell one replica alone that they have given up. When it suspects the view for a moment, it
+    /// gives it up. But it is not lost to the others.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
@@ -116,10 +161,13 @@ public sealed class GivingUpTests
         var cluster = new ClusterUnderTest(n);
         int[] faulty = [.. Enumerable.Range(n - ((n - 1) / 3), (n - 1) / 3)];
         cluster.Submit(Make.Ping());
-        foreach (var byzantine in faulty) cluster.Send(byzantine, 2, Claims.Of(byzantine, view: 1000));
+        foreach (var byzantine in faulty)
+            cluster.Send(byzantine, 2, Claims.Of(byzantine, view: 1000));
         cluster.Loses = static (from, _, input) => from == 2 && input.Kind == InputKind.Request;
         cluster.Submit(Make.Request(1), to: 2);
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster.BroadcastBy<Suspect>(2).Any(static one => one.IsFinal)));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(10), () => cluster.BroadcastBy<Suspect>(2).Any(static one => one.IsFinal))
+        );
 
         cluster.Cut.UnionWith(faulty);
         cluster.Submit(Make.Request(1));
@@ -128,20 +176,25 @@ public sealed class GivingUpTests
         Assert.Equal((View.Initial, true), (cluster[2].Replica.View, cluster[2].Replica.IsActive));
     }
 
-    /// <summary>n = 7; 5 and 6 lie. 1, 2 and 3 give up the view, and only 3 hears that, so it leaves with the help of the Byzantine replicas. The others are busy, and
-    /// have no reason to say where they stand.</summary>
+    /// <summary>
+    /// n = 7; 5 and 6 lie. 1, 2 and 3 give up the view, and only 3 hears that, so it leaves with the help of the
+    /// Byzantine replicas. The others are busy, and have no reason to say where they stand.
+    /// </summary>
     [Fact]
     public void A_replica_that_left_is_joined_though_all_that_made_it_leave_was_lost_to_the_others()
     {
         var cluster = new ClusterUnderTest(7);
         cluster.Submit(Make.Ping());
         cluster.Loses = static (from, to, _) => to != 3 && from is >= 1 and <= 3;
-        foreach (var (from, to) in new[] { (4, 1), (5, 1), (6, 1), (4, 2), (5, 2), (6, 2) }) cluster.Send(from, to, new Suspect(View.Initial, new(from)));
-        foreach (var byzantine in new[] { 5, 6 }) cluster.Send(byzantine, 3, Claims.GivesUp(byzantine));
+        foreach (var (from, to) in new[] { (4, 1), (5, 1), (6, 1), (4, 2), (5, 2), (6, 2) })
+            cluster.Send(from, to, new Suspect(View.Initial, new(from)));
+        foreach (var byzantine in new[] { 5, 6 })
+            cluster.Send(byzantine, 3, Claims.GivesUp(byzantine));
         cluster.Settle();
         Assert.Equal([0, 0, 0, 1, 0, 0, 0], cluster.Members.Select(static member => member.Replica.View.Number));
         cluster.Loses = static (_, _, _) => false;
-        foreach (var restarted in new[] { 1, 2 }) cluster.Restart(restarted);
+        foreach (var restarted in new[] { 1, 2 })
+            cluster.Restart(restarted);
 
         var number = 0;
         var isTogether = cluster.Pass(TimeSpan.FromSeconds(2), () =>

@@ -1,10 +1,15 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A primary that crashed before its NEW-VIEW could leave has moved its window to the starting checkpoint of that view. It must be able to bring the
-/// others there. n = 4, K = 4; nobody lies.</summary>
+/// <summary>
+/// A primary that crashed before its NEW-VIEW could leave has moved its window to the starting checkpoint of that view.
+/// It must be able to bring the others there. n = 4, K = 4; nobody lies.
+/// </summary>
 public sealed class HiddenBaseTests
 {
-    /// <param name="isCertified">True if 0 executes 4 too, and only 3 gets the certificate. Otherwise f + 1 replicas have that state, which once was enough.</param>
+    /// <param name="isCertified">
+    /// True if 0 executes 4 too, and only 3 gets the certificate. Otherwise f + 1 replicas have that state, which once
+    /// was enough.
+    /// </param>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -15,50 +20,77 @@ public sealed class HiddenBaseTests
         static bool IsCommit(in Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
 
         // 1. All execute 1 to 3. Only 1 and 3 hear the COMMITs of 4, and execute it. Only 3 hears CHECKPOINTs.
-        for (var n = 1; n <= 3; n++) cluster.Submit(n == 1 ? Make.Ping() : Make.Request(n - 1));
+        for (var n = 1; n <= 3; n++)
+            cluster.Submit(n == 1 ? Make.Ping() : Make.Request(n - 1));
         cluster.AssertAllAt(3, 0, 1, 2, 3);
         cluster.Loses = (_, to, input) =>
-            input.Kind == InputKind.Status || (input.Kind == InputKind.Checkpoint && to != 3) || (IsCommit(input) && (to == 2 || (to == 0 && !isCertified)));
+            input.Kind == InputKind.Status
+            || (input.Kind == InputKind.Checkpoint && to != 3)
+            || (IsCommit(input) && (to == 2 || (to == 0 && !isCertified)));
         cluster.Submit(Make.Request(3));
         cluster.AssertAllAt(4, 1, 3);
         cluster.AssertAllAt(3, 2);
 
         // 2. 5 is prepared at 0, 2 and 3. 1 hears nothing of it. All suspect 0.
-        cluster.Loses = static (_, to, input) => input.Kind switch
-        {
-            InputKind.Checkpoint or InputKind.Status or InputKind.Request => true,
-            InputKind.PrePrepare => to == 1,
-            _ => IsCommit(input),
-        };
+        cluster.Loses = static (_, to, input) =>
+            input.Kind switch
+            {
+                InputKind.Checkpoint or InputKind.Status or InputKind.Request => true,
+                InputKind.PrePrepare => to == 1,
+                _ => IsCommit(input),
+            };
         cluster.Give(0, Input.Of(Make.Request(4)));
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster.Events(3, ProtocolEventKind.Prepared).Any(static one => one.Sequence.Value == 5)), $"{cluster}");
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(1), () =>
+                cluster.Events(3, ProtocolEventKind.Prepared).Any(static one => one.Sequence.Value == 5)
+            ),
+            $"{cluster}"
+        );
 
-        // 3. 1 hears the VIEW-CHANGEs of 2 and 3, fetches 5, and begins view 1. It dies in the middle of the flush that its NEW-VIEW needs.
-        cluster.Loses = static (_, to, input) => input.Kind switch
-        {
-            InputKind.Suspect or InputKind.FetchBatch or InputKind.Batch => false,
-            InputKind.ViewChange => to == 1 && input.ViewChange.Sender.Index == 0,
-            _ => true,
-        };
+        // 3. 1 hears the VIEW-CHANGEs of 2 and 3, fetches 5, and begins view 1. It dies in the middle of the flush that
+        // its NEW-VIEW needs.
+        cluster.Loses = static (_, to, input) =>
+            input.Kind switch
+            {
+                InputKind.Suspect or InputKind.FetchBatch or InputKind.Batch => false,
+                InputKind.ViewChange => to == 1 && input.ViewChange.Sender.Index == 0,
+                _ => true,
+            };
         cluster.Suspect(View.Initial, 0, 2);
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].Replica is { IsActive: true, View.Number: 1 }), $"{cluster}");
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].Replica is { IsActive: true, View.Number: 1 }),
+            $"{cluster}"
+        );
         Assert.Equal([0, isCertified ? 4 : 0, 0], correct.Select(i => cluster[i].Replica.StableCheckpoint.Value));
 
-        // 4. It starts again, and 3 is down for good. What 1 asks for is lost until the others have given up view 1, and so has it.
+        // 4. It starts again, and 3 is down for good. What 1 asks for is lost until the others have given up view 1,
+        // and so has it.
         cluster.Cut.Add(3);
         cluster.Loses = static (_, _, input) => input.Kind is not (InputKind.Suspect or InputKind.ViewChange);
-        cluster.Restart(1, records: cluster[1].Journal.FindLastIndex(static r => r.Kind == JournalRecordKind.ViewEntered) + 1);
-        Assert.True(cluster.Pass(TimeSpan.FromMinutes(1), () => correct.All(i => cluster[i].Replica.View.Number >= 2)), $"{cluster}");
+        cluster.Restart(
+            1,
+            records: cluster[1].Journal.FindLastIndex(static r => r.Kind == JournalRecordKind.ViewEntered) + 1
+        );
+        Assert.True(
+            cluster.Pass(TimeSpan.FromMinutes(1), () => correct.All(i => cluster[i].Replica.View.Number >= 2)),
+            $"{cluster}"
+        );
 
         // 5. The network is good from now on.
         cluster.Loses = static (_, _, _) => false;
         var steps = 0;
-        var works = cluster.Pass(TimeSpan.FromHours(1), () =>
-        {
-            if (steps++ % 4 == 0) cluster.Submit(Make.Request(4)); // the client asks all of them, every second
-            if (steps % 100 == 0) cluster.ForgetAll();
-            return correct.All(i => cluster[i].Replica.LastExecuted.Value >= 5);
-        }, step: TimeSpan.FromMilliseconds(250));
+        var works = cluster.Pass(
+            TimeSpan.FromHours(1),
+            () =>
+            {
+                if (steps++ % 4 == 0)
+                    cluster.Submit(Make.Request(4)); // the client asks all of them, every second
+                if (steps % 100 == 0)
+                    cluster.ForgetAll();
+                return correct.All(i => cluster[i].Replica.LastExecuted.Value >= 5);
+            },
+            step: TimeSpan.FromMilliseconds(250)
+        );
         Assert.True(works, $"nothing for an hour: {cluster}");
     }
 }

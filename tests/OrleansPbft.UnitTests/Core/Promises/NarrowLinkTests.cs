@@ -1,29 +1,40 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Nobody lies, is down, or orders anything, and the network loses nothing. But together the donors need more than a second for their answers. If each is
-/// asked again before it has answered, what waits to be sent grows faster than it is sent.</summary>
+/// <summary>
+/// Nobody lies, is down, or orders anything, and the network loses nothing. But together the donors need more than a
+/// second for their answers. If each is asked again before it has answered, what waits to be sent grows faster than it
+/// is sent.
+/// </summary>
 public sealed class NarrowLinkTests
 {
     private const int Last = 400; // 64 MB of state
-    private const int QueueBytesMax = 16 << 20; // of ReplicaLinkOptions: beyond this, a link drops the oldest
+    private const int MaxQueueBytes = 16 << 20; // of ReplicaLinkOptions: beyond this, a link drops the oldest
 
     /// <param name="replicas">How many replicas there are.</param>
     /// <param name="megabits">How much the last of them can receive in a second.</param>
-    /// <param name="pause">How many seconds pass from one batch to the next; 0 if nothing is ordered. With 6, the donors keep a state for 96 s, as with 5 batches a second and the
-    /// default options.</param>
+    /// <param name="pause">
+    /// How many seconds pass from one batch to the next; 0 if nothing is ordered. With 6, the donors keep a state for
+    /// 96 s, as with 5 batches a second and the default options.
+    /// </param>
     [Theory]
     [Trait("Category", "Nightly")]
     [InlineData(4, 5, 0)]
     [InlineData(16, 25, 0)]
     [InlineData(4, 5, 6)]
-    public void A_replica_gets_the_state_in_three_times_the_time_that_its_bytes_take(int replicas, int megabits, int pause)
+    public void A_replica_gets_the_state_in_three_times_the_time_that_its_bytes_take(
+        int replicas,
+        int megabits,
+        int pause
+    )
     {
         var self = replicas - 1;
-        var donor = new ReplicaUnderTest(0, replicas).WithFirstBatch(); // it stands for all of them: their states are equal
+        // It stands for all of them: their states are equal.
+        var donor = new ReplicaUnderTest(0, replicas).WithFirstBatch();
         var links = Enumerable.Range(0, self).Select(static _ => new LinkedList<Chunks>()).ToArray();
         var (next, credit) = (0, 0.0);
         var n = 1;
-        while (n < Last) Order(operations: 16);
+        while (n < Last)
+            Order(operations: 16);
 
         var size = donor.State.TakeSnapshot().Bytes;
         var ideal = TimeSpan.FromSeconds(size * 8.0 / 1e6 / megabits);
@@ -36,13 +47,15 @@ public sealed class NarrowLinkTests
             if (pause > 0 && behind.Now.Since(start) >= pause * TimeSpan.FromSeconds(n + 1 - Last))
             {
                 Order(operations: 1);
-                if (n % 4 == 0) Announce();
+                if (n % 4 == 0)
+                    Announce();
             }
 
             behind.Tick(step);
             Ask();
             credit = Math.Min(credit, 0) + (megabits * 1e6 / 8 * step.TotalSeconds);
-            for (var idle = 0; credit > 0 && idle < self; next = (next + 1) % self) // the links share what the replica can receive
+            // The links share what the replica can receive.
+            for (var idle = 0; credit > 0 && idle < self; next = (next + 1) % self)
             {
                 if (links[next].First is not { Value: var answer })
                 {
@@ -58,18 +71,32 @@ public sealed class NarrowLinkTests
             }
         }
 
-        Assert.True(behind.Replica.LastExecuted.Value >= Last && behind.Now.Since(start) < 3 * ideal, $"{behind.Now.Since(start)}, ideally {ideal}");
+        Assert.True(
+            behind.Replica.LastExecuted.Value >= Last && behind.Now.Since(start) < 3 * ideal,
+            $"{behind.Now.Since(start)}, ideally {ideal}"
+        );
 
         void Order(int operations)
         {
             donor.Execute(TransferTests.Big(++n, operations));
-            if (n % 4 == 0) donor.StepAll(Enumerable.Range(1, replicas - 1).Select(i => new Checkpoint(new(n), donor.State.ComputeDigest(), new(i))).ToArray());
+            if (n % 4 == 0)
+                donor.StepAll(
+                    Enumerable
+                        .Range(1, replicas - 1)
+                        .Select(i => new Checkpoint(new(n), donor.State.ComputeDigest(), new(i)))
+                        .ToArray()
+                );
             donor.Journal.Clear();
         }
 
         void Announce()
         {
-            foreach (var one in Enumerable.Range(0, self).Select(i => new Checkpoint(new(n), donor.State.ComputeDigest(), new(i))).ToArray())
+            foreach (
+                var one in Enumerable
+                    .Range(0, self)
+                    .Select(i => new Checkpoint(new(n), donor.State.ComputeDigest(), new(i)))
+                    .ToArray()
+            )
             {
                 behind.Step(one);
                 Ask();
@@ -83,7 +110,8 @@ public sealed class NarrowLinkTests
                 donor.Now = donor.Now.Plus(donor.Options.StatusInterval);
                 donor.Step(fetch);
                 links[to].AddLast(donor.Sent<Chunks>(self).Single() with { Sender = new(to) });
-                for (; links[to].Sum(BytesOf) > QueueBytesMax;) links[to].RemoveFirst();
+                for (; links[to].Sum(BytesOf) > MaxQueueBytes; )
+                    links[to].RemoveFirst();
             }
         }
     }

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>As <see cref="OwedVoteTests"/>, but 3 had not executed the batch that committed ahead of its window, and is away for longer than clocks may differ.</summary>
+/// <summary>
+/// As <see cref="OwedVoteTests"/>, but 3 had not executed the batch that committed ahead of its window, and is away for
+/// longer than clocks may differ.
+/// </summary>
 public sealed class OwedLateTests
 {
     /// <summary>2 is the faulty replica. It says COMMIT at 9 to 0 and 3 only, and does not vote later.</summary>
@@ -13,11 +16,23 @@ public sealed class OwedLateTests
         var cluster = new ClusterUnderTest();
         cluster.Loses = (from, to, input) =>
             (input.Kind == InputKind.Checkpoint && to == 3)
-            || (input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit && input.Vote.Sequence.Value == 9 && from == 2 && to == 1)
-            || (input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit && input.Vote.Sequence.Value == 8 && to == 3)
+            || (
+                input.Kind == InputKind.Vote
+                && input.Vote.Phase == VotePhase.Commit
+                && input.Vote.Sequence.Value == 9
+                && from == 2
+                && to == 1
+            )
+            || (
+                input.Kind == InputKind.Vote
+                && input.Vote.Phase == VotePhase.Commit
+                && input.Vote.Sequence.Value == 8
+                && to == 3
+            )
             || input.Kind == InputKind.Status;
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 7; i++) cluster.Submit(Make.Request(i));
+        for (var i = 1; i <= 7; i++)
+            cluster.Submit(Make.Request(i));
         cluster.Submit(Make.Request(8), to: 0); // the client asks the primary, and f + 1 replicas answer
         cluster.Settle();
         Assert.Equal((7L, 0L), (cluster[3].Replica.LastExecuted.Value, cluster[3].Replica.StableCheckpoint.Value));
@@ -29,13 +44,22 @@ public sealed class OwedLateTests
         cluster.Loses = static (from, _, input) => from == 2 && input.Kind == InputKind.Vote;
         cluster.Pass(TimeSpan.FromSeconds(away));
         cluster.Cut.Remove(3);
-        cluster.Loses = static (from, to, input) => input.Kind == InputKind.Vote && (from == 2 || (from == 0 && to == 3));
+        cluster.Loses = static (from, to, input) =>
+            input.Kind == InputKind.Vote && (from == 2 || (from == 0 && to == 3));
         cluster.Restart(3);
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[3].Replica.LastExecuted.Value == 9), $"{cluster}");
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[3].Replica.LastExecuted.Value == 9),
+            $"{cluster}"
+        );
 
-        cluster.Loses = static (from, _, input) => from == 2 && input.Kind == InputKind.Vote; // all is healed, except the faulty replica
+        // All is healed, except the faulty replica.
+        cluster.Loses = static (from, _, input) => from == 2 && input.Kind == InputKind.Vote;
         int[] correct = [0, 1, 3];
-        var works = cluster.Pass(TimeSpan.FromMinutes(30), () => correct.All(i => cluster[i].Replica.LastExecuted.Value == 9), TimeSpan.FromMilliseconds(250));
+        var works = cluster.Pass(
+            TimeSpan.FromMinutes(30),
+            () => correct.All(i => cluster[i].Replica.LastExecuted.Value == 9),
+            TimeSpan.FromMilliseconds(250)
+        );
         Assert.True(works, $"nobody asks for anything, and for half an hour: {cluster}");
     }
 }

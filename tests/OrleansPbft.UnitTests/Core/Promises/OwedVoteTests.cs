@@ -1,11 +1,19 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A batch that a replica executed ahead of its window still needs its vote once the window is there. After a crash in between, the
-/// replica forgot that for good.</summary>
+/// <summary>
+/// A batch that a replica executed ahead of its window still needs its vote once the window is there. After a crash in
+/// between, the replica forgot that for good.
+/// </summary>
 public sealed class OwedVoteTests
 {
-    /// <summary>2 is the faulty replica. It says COMMIT at 9 to 0 and 3 only, and is silent later. 3 hears no CHECKPOINT for a while, so 9 is ahead of its window.</summary>
-    /// <param name="crash">When 3 dies: not at all, before its window moves, or during the flush in which it moves, right after the record that says so.</param>
+    /// <summary>
+    /// 2 is the faulty replica. It says COMMIT at 9 to 0 and 3 only, and is silent later. 3 hears no CHECKPOINT for a
+    /// while, so 9 is ahead of its window.
+    /// </summary>
+    /// <param name="crash">
+    /// When 3 dies: not at all, before its window moves, or during the flush in which it moves, right after the record
+    /// that says so.
+    /// </param>
     [Theory]
     [InlineData("none")]
     [InlineData("before")]
@@ -15,17 +23,25 @@ public sealed class OwedVoteTests
         var cluster = new ClusterUnderTest();
         cluster.Loses = (from, to, input) =>
             (input.Kind == InputKind.Checkpoint && to == 3)
-            || (input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit && input.Vote.Sequence.Value == 9 && from == 2 && to == 1)
+            || (
+                input.Kind == InputKind.Vote
+                && input.Vote.Phase == VotePhase.Commit
+                && input.Vote.Sequence.Value == 9
+                && from == 2
+                && to == 1
+            )
             || input.Kind == InputKind.Status;
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 7; i++) cluster.Submit(Make.Request(i));
+        for (var i = 1; i <= 7; i++)
+            cluster.Submit(Make.Request(i));
         cluster.Submit(Make.Request(8), to: 0); // the client asks the primary, and f + 1 replicas answer
         cluster.Settle();
         Assert.Equal((9L, 0L), (cluster[3].Replica.LastExecuted.Value, cluster[3].Replica.StableCheckpoint.Value));
         Assert.Equal((8L, 8L), (cluster[1].Replica.LastExecuted.Value, cluster[1].Replica.StableCheckpoint.Value));
         cluster.Cut.Add(2);
 
-        if (crash == "before") cluster.Restart(3);
+        if (crash == "before")
+            cluster.Restart(3);
         if (crash == "within")
         {
             cluster.Loses = static (from, _, input) => from == 3 && input.Kind != InputKind.Status;
@@ -35,15 +51,25 @@ public sealed class OwedVoteTests
 
         cluster.Loses = static (_, _, _) => false; // all is healed
         int[] correct = [0, 1, 3];
-        var works = cluster.Pass(TimeSpan.FromMinutes(30), () => correct.All(i => cluster[i].Replica.LastExecuted.Value == 9), TimeSpan.FromMilliseconds(250));
+        var works = cluster.Pass(
+            TimeSpan.FromMinutes(30),
+            () => correct.All(i => cluster[i].Replica.LastExecuted.Value == 9),
+            TimeSpan.FromMilliseconds(250)
+        );
         Assert.True(works, $"nobody asks for anything, and for half an hour: {cluster}");
 
         cluster.Submit(Make.Request(9));
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(30), () => correct.All(i => cluster[i].Replica.LastExecuted.Value == 10)), cluster.ToString());
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(30), () => correct.All(i => cluster[i].Replica.LastExecuted.Value == 10)),
+            cluster.ToString()
+        );
         Assert.All(correct, i => Assert.Equal(View.Initial, cluster[i].Replica.View)); // the primary did nothing wrong
     }
 
-    /// <summary>The same for a recovering replica. Once it takes part, it votes for what it executed before, even if it crashed meanwhile.</summary>
+    /// <summary>
+    /// The same for a recovering replica. Once it takes part, it votes for what it executed before, even if it crashed
+    /// meanwhile.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -51,8 +77,12 @@ public sealed class OwedVoteTests
     {
         var recovering = Learners.Learner();
         Learners.Follow(recovering, 3);
-        if (crash) recovering = new ReplicaUnderTest(journal: recovering.Journal);
+        if (crash)
+            recovering = new ReplicaUnderTest(journal: recovering.Journal);
         Learners.Vouched(recovering, 0, 2);
-        Assert.Equal([1, 2, 3], recovering.Votes.Where(static v => v.Phase == VotePhase.Commit).Select(static v => v.Sequence.Value));
+        Assert.Equal(
+            [1, 2, 3],
+            recovering.Votes.Where(static v => v.Phase == VotePhase.Commit).Select(static v => v.Sequence.Value)
+        );
     }
 }

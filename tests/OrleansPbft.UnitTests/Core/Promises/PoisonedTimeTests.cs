@@ -2,12 +2,14 @@ using static OrleansPbft.Core.Tests.Claims;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A view change takes the Q entry of one correct replica as proof that a batch was timely. So no correct replica may accept a
-/// far timestamp where nothing has committed.</summary>
+/// <summary>
+/// A view change takes the Q entry of one correct replica as proof that a batch was timely. So no correct replica may
+/// accept a far timestamp where nothing has committed.
+/// </summary>
 public sealed class PoisonedTimeTests
 {
-    private static readonly Batch Bait = Make.Batch(new(WireLimits.TimestampMax - 1), Make.Ping());
-    private static readonly Batch Poison = Make.Batch(new(WireLimits.TimestampMax), Make.Ping());
+    private static readonly Batch Bait = Make.Batch(new(WireLimits.MaxTimestamp - 1), Make.Ping());
+    private static readonly Batch Poison = Make.Batch(new(WireLimits.MaxTimestamp), Make.Ping());
 
     /// <summary>n = 4; 0 lies. No message between correct replicas is lost or late, and all clocks are right.</summary>
     [Theory]
@@ -27,12 +29,16 @@ public sealed class PoisonedTimeTests
             cluster.Settle();
         }
 
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[3].Replica.LastExecuted.Value == k), $"{cluster}");
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[3].Replica.LastExecuted.Value == k),
+            $"{cluster}"
+        );
         Assert.Equal(k, cluster[3].Replica.StableCheckpoint.Value);
         cluster.Cut.Add(0);
 
         // Up to its fetched state, 3 once accepted any time. It restarts while that state is being written.
-        if (baits) cluster.Give(3, Input.Of(Make.PrePrepare(k, Bait)));
+        if (baits)
+            cluster.Give(3, Input.Of(Make.PrePrepare(k, Bait)));
         cluster[3].Journal.RemoveAll(static record => record.Kind == JournalRecordKind.StateFetched);
         cluster.Restart(3);
 
@@ -43,7 +49,9 @@ public sealed class PoisonedTimeTests
         AssertGoesOn(cluster, Make.Request(k), correct: [1, 2, 3]);
     }
 
-    /// <summary>n = 7; 0 and 1 lie. Nobody restarts, and all clocks are right. Messages to 5 and 6 are lost or late for a while.</summary>
+    /// <summary>
+    /// n = 7; 0 and 1 lie. Nobody restarts, and all clocks are right. Messages to 5 and 6 are lost or late for a while.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -52,18 +60,34 @@ public sealed class PoisonedTimeTests
         // View 1 does not begin. 0 to 4 execute four batches in view 2. 5 stays in view 0, and fetches that state.
         var cluster = new ClusterUnderTest(7);
         cluster.Loses = static (from, to, input) =>
-            to == 6 || (to == 5 && (from < 2 || input.Kind is not (InputKind.StableCheckpoint or InputKind.Chunks))) || (to == 1 && input.Kind == InputKind.ViewChange)
+            to == 6
+            || (to == 5 && (from < 2 || input.Kind is not (InputKind.StableCheckpoint or InputKind.Chunks)))
+            || (to == 1 && input.Kind == InputKind.ViewChange)
             || (to == 0 && input.Kind == InputKind.Request);
         cluster.Submit(Make.Ping());
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[2].Replica is { View.Number: 2, LastExecuted.Value: 1 }), $"{cluster}");
-        for (var n = 2; n <= 4; n++) cluster.Submit(Make.Request(n - 1));
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[5].Replica is { View.Number: 0, LastExecuted.Value: 4 }), $"{cluster}");
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(20), () =>
+                cluster[2].Replica is { View.Number: 2, LastExecuted.Value: 1 }
+            ),
+            $"{cluster}"
+        );
+        for (var n = 2; n <= 4; n++)
+            cluster.Submit(Make.Request(n - 1));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(2), () =>
+                cluster[5].Replica is { View.Number: 0, LastExecuted.Value: 4 }
+            ),
+            $"{cluster}"
+        );
         cluster.Cut.UnionWith([0, 1]);
 
-        // 5 is offered the bait at 4, and then hears that view 0 is over. With its VIEW-CHANGE, 1 makes a valid NEW-VIEW, in which it wants the bait.
-        if (baits) cluster.Give(5, Input.Of(Make.PrePrepare(4, Bait)));
+        // 5 is offered the bait at 4, and then hears that view 0 is over. With its VIEW-CHANGE, 1 makes a valid
+        // NEW-VIEW, in which it wants the bait.
+        if (baits)
+            cluster.Give(5, Input.Of(Make.PrePrepare(4, Bait)));
         ViewChange Said(int i) => cluster.BroadcastBy<ViewChange>(i).First(static one => one.View.Number == 1);
-        for (var i = 2; i <= 4; i++) cluster.Give(5, Input.Of(Said(i)));
+        for (var i = 2; i <= 4; i++)
+            cluster.Give(5, Input.Of(Said(i)));
         LogEntry bait = new(new(4), Bait.Digest, View.Initial);
         ViewChange OfByzantine(int i) => baits ? Lie(i, 1, bait, Held(0)) : Of(i, view: 1);
         cluster.Give(6, Input.Of(Claims.NewView(new(7), OfByzantine(0), OfByzantine(1), Said(2), Said(3), Said(5))));
@@ -72,26 +96,34 @@ public sealed class PoisonedTimeTests
         cluster.Give(6, Input.Of(Make.PrePrepare(4, Bait, sender: 1, view: 1)));
         cluster.Give(6, Input.Of(Make.PrePrepare(5, Poison, sender: 1, view: 1)));
 
-        // All correct replicas meet in view 2. One of them waits in vain for a request, and the Byzantine replicas join in.
+        // All correct replicas meet in view 2. One of them waits in vain for a request, and the Byzantine replicas join
+        // in.
         cluster.Loses = static (_, to, input) => to == 2 && input.Kind == InputKind.Request;
         cluster.Pass(TimeSpan.FromSeconds(3));
         Claim(cluster, faulty: [0, 1], view: 3, new(new(5), Poison.Digest, new(1)), StateOf(cluster, 2));
         cluster.Submit(Make.Request(4), to: 4);
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[3].Replica is { View.Number: 3, IsActive: true }), $"{cluster}");
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[3].Replica is { View.Number: 3, IsActive: true }),
+            $"{cluster}"
+        );
 
         AssertGoesOn(cluster, Make.Request(5), correct: [2, 3, 4, 5, 6]);
     }
 
-    /// <summary>n = 7; 0 and 6 lie. Like the test above, but the primary of the late view is correct. It must not date
-    /// its own proposal after the re-proposal, because its entry in Q would be the one that the Byzantine replicas need.</summary>
+    /// <summary>
+    /// n = 7; 0 and 6 lie. Like the test above, but the primary of the late view is correct. It must not date its own
+    /// proposal after the re-proposal, because its entry in Q would be the one that the Byzantine replicas need.
+    /// </summary>
     [Fact]
     public void A_correct_primary_does_not_continue_an_invented_time()
     {
         var cluster = new ClusterUnderTest(7);
         cluster.Cut.UnionWith([0, 2, 3, 4, 5, 6]);
         LogEntry bait = new(new(1), Bait.Digest, View.Initial);
-        foreach (var i in new[] { 0, 5, 6 }) cluster.Give(1, Input.Of(Lie(i, view: 1, bait, Held(0))));
-        foreach (var i in new[] { 2, 3 }) cluster.Give(1, Input.Of(Of(i, view: 1)));
+        foreach (var i in new[] { 0, 5, 6 })
+            cluster.Give(1, Input.Of(Lie(i, view: 1, bait, Held(0))));
+        foreach (var i in new[] { 2, 3 })
+            cluster.Give(1, Input.Of(Of(i, view: 1)));
         cluster.Give(1, Input.Of(new FetchedBatch(new(1), Bait, new(5))));
         Assert.True(cluster[1].Replica is { IsActive: true, View.Number: 1 }, $"{cluster}");
 
@@ -101,12 +133,17 @@ public sealed class PoisonedTimeTests
         Assert.Equal(cluster.Now, Assert.Single(cluster.BroadcastBy<PrePrepare>(1)).Batch.Timestamp);
     }
 
-    /// <summary>n = 4. The clock of 0 is a year ahead for one proposal, and 3 begins to lie after it was corrected. The
-    /// threat model counts 0 as faulty until a stable checkpoint has passed that proposal. The first row shows why.</summary>
+    /// <summary>
+    /// n = 4. The clock of 0 is a year ahead for one proposal, and 3 begins to lie after it was corrected. The threat
+    /// model counts 0 as faulty until a stable checkpoint has passed that proposal. The first row shows why.
+    /// </summary>
     [Theory]
     [InlineData(false, 365)]
     [InlineData(true, 0)]
-    public void A_wrong_clock_helps_a_later_Byzantine_replica_only_until_the_next_stable_checkpoint(bool isPassed, int daysAhead)
+    public void A_wrong_clock_helps_a_later_Byzantine_replica_only_until_the_next_stable_checkpoint(
+        bool isPassed,
+        int daysAhead
+    )
     {
         var cluster = new ClusterUnderTest();
         cluster.LeaderOf(0).Step(cluster.Now, LeaderInput.WallClock(cluster.Now.Plus(TimeSpan.FromDays(365))), new());
@@ -116,13 +153,15 @@ public sealed class PoisonedTimeTests
         if (isPassed)
         {
             Assert.True(cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[1].Replica.LastExecuted.Value > 0));
-            for (var n = 1; cluster[0].Replica.StableCheckpoint.Value == 0; n++) cluster.Submit(Make.Request(n));
+            for (var n = 1; cluster[0].Replica.StableCheckpoint.Value == 0; n++)
+                cluster.Submit(Make.Request(n));
         }
 
         var (view, executed) = (cluster[1].Replica.View.Next, cluster[1].Replica.LastExecuted);
         cluster.Cut.Add(3);
         Claim(cluster, faulty: [3], view.Number, new(new(1), refused.Digest, View.Initial), Held(0));
-        if (isPassed) cluster.Give(1, Input.Resign);
+        if (isPassed)
+            cluster.Give(1, Input.Resign);
         cluster.Submit(Make.Ping(client: 2));
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[1].Replica.LastExecuted > executed));
 
@@ -130,7 +169,8 @@ public sealed class PoisonedTimeTests
         Assert.Equal(daysAhead, Math.Round(cluster[1].State.LastTimestamp.Since(cluster.Now).TotalDays));
     }
 
-    private static CheckpointId StateOf(ClusterUnderTest cluster, int replica) => new(cluster[replica].Replica.LastExecuted, cluster[replica].State.ComputeDigest());
+    private static CheckpointId StateOf(ClusterUnderTest cluster, int replica) =>
+        new(cluster[replica].Replica.LastExecuted, cluster[replica].State.ComputeDigest());
 
     private static ViewChange Lie(int byzantine, long view, LogEntry entry, CheckpointId held) =>
         new(new(view), Certificate(held), [entry], [entry], new(byzantine), Make.Bytes($"lie {byzantine} {view}"));
@@ -139,25 +179,41 @@ public sealed class PoisonedTimeTests
     {
         foreach (var to in Enumerable.Range(0, cluster.Members.Length).Except(faulty))
         {
-            foreach (var byzantine in faulty) cluster.Give(to, Input.Of(Lie(byzantine, view, entry, held)));
+            foreach (var byzantine in faulty)
+                cluster.Give(to, Input.Of(Lie(byzantine, view, entry, held)));
         }
     }
 
-    /// <summary>The Byzantine replicas are silent from now on. Only what the real decoder refuses is lost. After half an hour, all correct replicas restart.</summary>
+    /// <summary>
+    /// The Byzantine replicas are silent from now on. Only what the real decoder refuses is lost. After half an hour,
+    /// all correct replicas restart.
+    /// </summary>
     private static void AssertGoesOn(ClusterUnderTest cluster, Request request, int[] correct)
     {
         var limits = new WireLimits(cluster[0].Options);
-        cluster.Loses = (_, _, input) => input.Kind == InputKind.PrePrepare && BatchEncoding.TryRead(input.PrePrepare.Batch.Encoding, limits, out _, out _) != RejectReason.None;
+        cluster.Loses = (_, _, input) =>
+            input.Kind == InputKind.PrePrepare
+            && BatchEncoding.TryRead(input.PrePrepare.Batch.Encoding, limits, out _, out _) != RejectReason.None;
         cluster.Pass(TimeSpan.FromSeconds(5));
         for (var round = 0; round < 360; round++)
         {
-            foreach (var i in round == 180 ? correct : []) cluster.Restart(i);
+            foreach (var i in round == 180 ? correct : [])
+                cluster.Restart(i);
             cluster.Forget();
             cluster.Submit(request);
             cluster.Pass(TimeSpan.FromSeconds(10), step: TimeSpan.FromMilliseconds(250));
-            if (correct.All(i => cluster.RepliesOf(i).Any(reply => reply.Request == request.Id && reply.Status == ReplyStatus.Executed))) return;
+            if (
+                correct.All(i =>
+                    cluster
+                        .RepliesOf(i)
+                        .Any(reply => reply.Request == request.Id && reply.Status == ReplyStatus.Executed)
+                )
+            )
+                return;
         }
 
-        Assert.Fail($"Nothing for an hour. The agreed time is {cluster[correct[0]].State.LastTimestamp.Microseconds}: {cluster}");
+        Assert.Fail(
+            $"Nothing for an hour. The agreed time is {cluster[correct[0]].State.LastTimestamp.Microseconds}: {cluster}"
+        );
     }
 }

@@ -1,22 +1,30 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A NEW-VIEW is its primary's vote for all re-proposals. So its primary must have them in Q before anybody hears it. One that was far behind
-/// began without their batches, and so did one that crashed. n = 4; nobody lies.</summary>
+/// <summary>
+/// A NEW-VIEW is its primary's vote for all re-proposals. So its primary must have them in Q before anybody hears it.
+/// One that was far behind began without their batches, and so did one that crashed. n = 4; nobody lies.
+/// </summary>
 public sealed class PrimaryFarBehindTests
 {
-    /// <param name="missed">From which request on 1, the correct primary of view 1, is cut off. It never hears of 17, which commits nowhere.</param>
-    /// <param name="crashes">True if 1 fetches 17, dies in the middle of the flush that its NEW-VIEW needs, and starts again.</param>
+    /// <param name="missed">
+    /// From which request on 1, the correct primary of view 1, is cut off. It never hears of 17, which commits nowhere.
+    /// </param>
+    /// <param name="crashes">
+    /// True if 1 fetches 17, dies in the middle of the flush that its NEW-VIEW needs, and starts again.
+    /// </param>
     [Theory]
     [InlineData(5, false)] // control: 17 is in what 1 keeps, so it waits for the batch
     [InlineData(1, false)]
     [InlineData(5, true)]
     public void Later_views_can_decide_even_if_the_primary_of_a_view_lacked_a_batch(int missed, bool crashes)
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { SilenceTimeout = TimeSpan.FromHours(1) }); // so view 1 waits for its primary
+        // So view 1 waits for its primary.
+        var cluster = new ClusterUnderTest(configure: static o => o with { SilenceTimeout = TimeSpan.FromHours(1) });
         int[] correct = [0, 1, 2];
         for (var n = 1; n <= 16; n++)
         {
-            if (n == missed) cluster.Cut.Add(1);
+            if (n == missed)
+                cluster.Cut.Add(1);
             cluster.Submit(n == 1 ? Make.Ping() : Make.Request(n - 1));
         }
 
@@ -27,39 +35,65 @@ public sealed class PrimaryFarBehindTests
         static bool IsCommit(in Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
         cluster.Loses = static (_, _, input) => IsCommit(input);
         cluster.Submit(Make.Request(16));
-        Assert.True(cluster.Pass(TimeSpan.FromSeconds(10), () => cluster[0].Replica.View.Number == 1 && cluster[2].Replica.View.Number == 1), $"{cluster}");
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(10), () =>
+                cluster[0].Replica.View.Number == 1 && cluster[2].Replica.View.Number == 1
+            ),
+            $"{cluster}"
+        );
 
         // 2. 1 is back.
         cluster.Cut.Clear();
         if (crashes)
         {
-            cluster.Loses = static (from, _, input) => from == 3 || input.Kind is not (InputKind.Suspect or InputKind.ViewChange or InputKind.FetchBatch or InputKind.Batch);
-            Assert.True(cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].Replica is { IsActive: true, View.Number: 1 }), $"{cluster}");
+            cluster.Loses = static (from, _, input) =>
+                from == 3
+                || input.Kind
+                    is not (InputKind.Suspect or InputKind.ViewChange or InputKind.FetchBatch or InputKind.Batch);
+            Assert.True(
+                cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].Replica is { IsActive: true, View.Number: 1 }),
+                $"{cluster}"
+            );
         }
 
-        // 3. 1 hears only VIEW-CHANGEs and SUSPECTs, and the STATUS of 0 and 3. Its NEW-VIEW reaches 0 and 3. The PREPARE of 3 reaches 0 only.
-        cluster.Loses = static (from, to, input) => input.Kind switch
-        {
-            InputKind.Suspect or InputKind.ViewChange => from == 3,
-            InputKind.Status => (from, to) is not ((0, 1) or (3, 1)),
-            InputKind.NewView => from != 1 || to == 2,
-            InputKind.Vote => IsCommit(input) || (from, to) is not (3, 0),
-            _ => true,
-        };
-        if (crashes) cluster.Restart(1, records: cluster[1].Journal.FindLastIndex(static r => r.Kind == JournalRecordKind.ViewEntered) + 1);
-        Assert.True(cluster.Pass(TimeSpan.FromMinutes(1), () => correct.All(i => cluster[i].Replica.View.Number >= 2)), $"{cluster}");
+        // 3. 1 hears only VIEW-CHANGEs and SUSPECTs, and the STATUS of 0 and 3. Its NEW-VIEW reaches 0 and 3. The
+        // PREPARE of 3 reaches 0 only.
+        cluster.Loses = static (from, to, input) =>
+            input.Kind switch
+            {
+                InputKind.Suspect or InputKind.ViewChange => from == 3,
+                InputKind.Status => (from, to) is not ((0, 1) or (3, 1)),
+                InputKind.NewView => from != 1 || to == 2,
+                InputKind.Vote => IsCommit(input) || (from, to) is not (3, 0),
+                _ => true,
+            };
+        if (crashes)
+            cluster.Restart(
+                1,
+                records: cluster[1].Journal.FindLastIndex(static r => r.Kind == JournalRecordKind.ViewEntered) + 1
+            );
+        Assert.True(
+            cluster.Pass(TimeSpan.FromMinutes(1), () => correct.All(i => cluster[i].Replica.View.Number >= 2)),
+            $"{cluster}"
+        );
         var wasPrepared = cluster.Events(0, ProtocolEventKind.Prepared).Any(static one => one.View.Number == 1);
 
         // 4. All is healed. 3 is down for good.
         cluster.Loses = static (_, _, _) => false;
         cluster.Cut.Add(3);
         var steps = 0;
-        var works = cluster.Pass(TimeSpan.FromHours(1), () =>
-        {
-            if (steps++ % 4 == 0) cluster.Submit(Make.Request(16)); // the client asks all of them, every second
-            if (steps % 100 == 0) cluster.ForgetAll();
-            return correct.All(i => cluster[i].Replica.LastExecuted.Value >= 17);
-        }, step: TimeSpan.FromMilliseconds(250));
+        var works = cluster.Pass(
+            TimeSpan.FromHours(1),
+            () =>
+            {
+                if (steps++ % 4 == 0)
+                    cluster.Submit(Make.Request(16)); // the client asks all of them, every second
+                if (steps % 100 == 0)
+                    cluster.ForgetAll();
+                return correct.All(i => cluster[i].Replica.LastExecuted.Value >= 17);
+            },
+            step: TimeSpan.FromMilliseconds(250)
+        );
         Assert.True(works, $"nothing for an hour (prepared at 0 in view 1: {wasPrepared}): {cluster}");
     }
 }

@@ -1,16 +1,28 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Promise 2, "I can prove what I said": after a crash at any moment, a replica can rebuild from its own journal whatever it answered or signed.</summary>
+/// <summary>
+/// Promise 2, "I can prove what I said": after a crash at any moment, a replica can rebuild from its own journal
+/// whatever it answered or signed.
+/// </summary>
 public sealed class ProofTests
 {
-    /// <summary>If a replica executed a batch without having accepted its proposal, the journal did not get the contents of the batch.</summary>
+    /// <summary>
+    /// If a replica executed a batch without having accepted its proposal, the journal did not get the contents of the
+    /// batch.
+    /// </summary>
     [Fact]
     public void A_checkpoint_survives_a_crash_though_a_request_was_unauthenticated()
     {
         var backup = new ReplicaUnderTest(self: 1).WithFirstBatch();
         var proposal = Make.PrePrepare(2, Make.Request(1));
-        backup.Step(new PrePrepare(proposal.View, proposal.Sequence, proposal.Batch, proposal.Sender, proposal.Envelope) { IsUnauthenticated = true });
-        foreach (var i in new[] { 0, 2, 3 }) backup.Step(Make.Commit(proposal, i));
+        backup.Step(
+            new PrePrepare(proposal.View, proposal.Sequence, proposal.Batch, proposal.Sender, proposal.Envelope)
+            {
+                IsUnauthenticated = true,
+            }
+        );
+        foreach (var i in new[] { 0, 2, 3 })
+            backup.Step(Make.Commit(proposal, i));
         backup.Execute(Make.PrePrepare(3, Make.Request(2)));
         backup.Execute(Make.PrePrepare(4, Make.Request(3)));
         Assert.Single(backup.Broadcast<Checkpoint>());
@@ -18,13 +30,16 @@ public sealed class ProofTests
         Assert.Equal(4, again.Replica.LastExecuted.Value);
     }
 
-    /// <summary>A batch that is executed ahead of the window gets no vote yet, so no record of a vote has its contents. No other batch may get
-    /// that vote later, because others may need it.</summary>
+    /// <summary>
+    /// A batch that is executed ahead of the window gets no vote yet, so no record of a vote has its contents. No other
+    /// batch may get that vote later, because others may need it.
+    /// </summary>
     [Fact]
     public void A_batch_executed_ahead_of_the_window_keeps_its_place_after_a_crash()
     {
         var backup = new ReplicaUnderTest(self: 3).WithFirstBatch();
-        for (var n = 2; n <= 8; n++) backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        for (var n = 2; n <= 8; n++)
+            backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         var eight = backup.State.ComputeDigest();
         var ahead = Make.PrePrepare(9, Make.Request(8));
         backup.Execute(ahead);
@@ -45,18 +60,29 @@ public sealed class ProofTests
     [InlineData(true)]
     public void The_cluster_continues_after_a_replica_with_an_unauthenticated_request_crashes(bool isUnauthenticated)
     {
-        // 0 is the Byzantine replica and the primary. 1 cannot authenticate the request at n = 2. 3 hears no COMMIT at n = 4.
+        // 0 is the Byzantine replica and the primary. 1 cannot authenticate the request at n = 2. 3 hears no COMMIT at
+        // n = 4.
         var cluster = new ClusterUnderTest();
         PrePrepare? hidden = null;
         cluster.Loses = (from, to, input) =>
         {
-            if (isUnauthenticated && to == 1 && input.Kind == InputKind.PrePrepare && input.PrePrepare.Sequence.Value == 2)
+            if (
+                isUnauthenticated
+                && to == 1
+                && input.Kind == InputKind.PrePrepare
+                && input.PrePrepare.Sequence.Value == 2
+            )
             {
                 hidden = input.PrePrepare;
                 return true;
             }
 
-            return (to == 3 && input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit && input.Vote.Sequence.Value == 4)
+            return (
+                    to == 3
+                    && input.Kind == InputKind.Vote
+                    && input.Vote.Phase == VotePhase.Commit
+                    && input.Vote.Sequence.Value == 4
+                )
                 || (input.Kind == InputKind.Checkpoint && (to == 3 || (from == 0 && to == 1)))
                 || input.Kind == InputKind.Status;
         };
@@ -66,23 +92,38 @@ public sealed class ProofTests
             cluster.Submit(Make.Request(i));
             if (i == 1 && hidden is { } h)
             {
-                var unauthenticated = new PrePrepare(h.View, h.Sequence, h.Batch, h.Sender, h.Envelope) { IsUnauthenticated = true };
+                var unauthenticated = new PrePrepare(h.View, h.Sequence, h.Batch, h.Sender, h.Envelope)
+                {
+                    IsUnauthenticated = true,
+                };
                 cluster[1].Step(unauthenticated); // q COMMITs are there, so it executes
             }
         }
 
-        Assert.Equal("4 4 3", $"{cluster[1].Replica.LastExecuted.Value} {cluster[2].Replica.LastExecuted.Value} {cluster[3].Replica.LastExecuted.Value}");
-        Assert.Equal("0 4 0", $"{cluster[1].Replica.StableCheckpoint.Value} {cluster[2].Replica.StableCheckpoint.Value} {cluster[3].Replica.StableCheckpoint.Value}");
+        Assert.Equal(
+            "4 4 3",
+            $"{cluster[1].Replica.LastExecuted.Value} {cluster[2].Replica.LastExecuted.Value} {cluster[3].Replica.LastExecuted.Value}"
+        );
+        Assert.Equal(
+            "0 4 0",
+            $"{cluster[1].Replica.StableCheckpoint.Value} {cluster[2].Replica.StableCheckpoint.Value} {cluster[3].Replica.StableCheckpoint.Value}"
+        );
         cluster.Cut.Add(0); // silent from here on
         cluster.Restart(1);
         cluster.Loses = static (_, _, _) => false; // all is healed
         cluster.Submit(Make.Request(4));
         int[] correct = [1, 2, 3];
-        var works = cluster.Pass(TimeSpan.FromMinutes(30), () => correct.All(i => cluster[i].Replica.LastExecuted.Value >= 5), step: TimeSpan.FromMilliseconds(250));
+        var works = cluster.Pass(
+            TimeSpan.FromMinutes(30),
+            () => correct.All(i => cluster[i].Replica.LastExecuted.Value >= 5),
+            step: TimeSpan.FromMilliseconds(250)
+        );
         Assert.True(works, cluster.ToString());
     }
 
-    /// <summary>A replica once sent a CHECKPOINT that relied on a fetched state before any journal had that state.</summary>
+    /// <summary>
+    /// A replica once sent a CHECKPOINT that relied on a fetched state before any journal had that state.
+    /// </summary>
     [Theory]
     [InlineData(6)]
     [InlineData(7)]
@@ -90,7 +131,8 @@ public sealed class ProofTests
     {
         var behind = new ReplicaUnderTest(replicas - 1, replicas);
         VotesTests.Fetch(behind, checkpoint: 8);
-        for (var n = 9; n <= 12; n++) behind.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        for (var n = 9; n <= 12; n++)
+            behind.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         var signed = Assert.Single(behind.Broadcast<Checkpoint>());
 
         var again = new ReplicaUnderTest(replicas - 1, replicas, journal: behind.Journal);
@@ -98,7 +140,10 @@ public sealed class ProofTests
         Assert.Equal((12, signed.Digest), (again.Replica.LastExecuted.Value, again.State.ComputeDigest()));
     }
 
-    /// <summary>A faulty primary proposes to each of the others one request that it cannot authenticate. All three lose power while they write their snapshots of the stable checkpoint.</summary>
+    /// <summary>
+    /// A faulty primary proposes to each of the others one request that it cannot authenticate. All three lose power
+    /// while they write their snapshots of the stable checkpoint.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -108,7 +153,13 @@ public sealed class ProofTests
         PrePrepare? hidden = null;
         cluster.Loses = (_, to, input) =>
         {
-            if (!isUnauthenticated || input.Kind != InputKind.PrePrepare || to == 0 || input.PrePrepare.Sequence.Value != to + 1) return false;
+            if (
+                !isUnauthenticated
+                || input.Kind != InputKind.PrePrepare
+                || to == 0
+                || input.PrePrepare.Sequence.Value != to + 1
+            )
+                return false;
             hidden = input.PrePrepare;
             return true;
         };
@@ -117,33 +168,50 @@ public sealed class ProofTests
         {
             hidden = null;
             cluster.Submit(Make.Request(i));
-            if (hidden is { } h) cluster[i].Step(new PrePrepare(h.View, h.Sequence, h.Batch, h.Sender, h.Envelope) { IsUnauthenticated = true });
+            if (hidden is { } h)
+                cluster[i]
+                    .Step(
+                        new PrePrepare(h.View, h.Sequence, h.Batch, h.Sender, h.Envelope) { IsUnauthenticated = true }
+                    );
         }
 
         foreach (var i in new[] { 1, 2, 3 })
         {
-            Assert.Equal((i, 4L, 4L), (i, cluster[i].Replica.LastExecuted.Value, cluster[i].Replica.StableCheckpoint.Value));
-            cluster[i].Journal.RemoveAll(static record => record.Kind == JournalRecordKind.StableState); // not written yet
+            Assert.Equal(
+                (i, 4L, 4L),
+                (i, cluster[i].Replica.LastExecuted.Value, cluster[i].Replica.StableCheckpoint.Value)
+            );
+            // Not written yet.
+            cluster[i].Journal.RemoveAll(static record => record.Kind == JournalRecordKind.StableState);
         }
 
         cluster.Cut.Add(0);
         cluster.Loses = static (_, _, _) => true;
-        foreach (var i in new[] { 1, 2, 3 }) cluster.Restart(i);
+        foreach (var i in new[] { 1, 2, 3 })
+            cluster.Restart(i);
         cluster.Loses = static (_, _, _) => false;
         cluster.Submit(Make.Request(4));
         int[] correct = [1, 2, 3];
-        var works = cluster.Pass(TimeSpan.FromMinutes(30), () => correct.All(i => cluster[i].Replica.LastExecuted.Value >= 5), step: TimeSpan.FromMilliseconds(250));
+        var works = cluster.Pass(
+            TimeSpan.FromMinutes(30),
+            () => correct.All(i => cluster[i].Replica.LastExecuted.Value >= 5),
+            step: TimeSpan.FromMilliseconds(250)
+        );
         Assert.True(works, cluster.ToString());
     }
 
-    /// <summary>Writing a large state takes a while. Until the journal keeps it, the replica says nothing that a crash could take back. It still votes.</summary>
+    /// <summary>
+    /// Writing a large state takes a while. Until the journal keeps it, the replica says nothing that a crash could
+    /// take back. It still votes.
+    /// </summary>
     [Fact]
     public void A_replica_relies_on_a_fetched_state_only_when_its_journal_keeps_it()
     {
         var behind = new ReplicaUnderTest(self: 3) { KeepsStates = false };
         VotesTests.Fetch(behind, checkpoint: 4);
 
-        for (var n = 5; n <= 8; n++) behind.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        for (var n = 5; n <= 8; n++)
+            behind.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
         Assert.Empty(behind.Replies);
         Assert.Empty(behind.Broadcast<Checkpoint>());
         Assert.Equal([VotePhase.Prepare, VotePhase.Commit], behind.Votes.Select(static vote => vote.Phase));
@@ -152,7 +220,9 @@ public sealed class ProofTests
         behind.Step(Make.Read(1));
         Assert.Empty(behind.ReadReplies);
         behind.Tick(TimeSpan.FromSeconds(1));
-        Assert.DoesNotContain(behind.Effects, static effect => effect is { Kind: EffectKind.Broadcast or EffectKind.Send, IsVote: false, Message: Checkpoint });
+        Assert.DoesNotContain(behind.Effects, static effect =>
+            effect is { Kind: EffectKind.Broadcast or EffectKind.Send, IsVote: false, Message: Checkpoint }
+        );
 
         behind.Step(Input.StateSaved(new(3)));
         Assert.Empty(behind.Broadcast<Checkpoint>()); // an older one
@@ -162,17 +232,25 @@ public sealed class ProofTests
         Assert.Single(behind.Replies);
     }
 
-    /// <summary>Meanwhile, requests that were executed in that state still wait for their answers. That is not the primary's fault, however long the disk takes.</summary>
+    /// <summary>
+    /// Meanwhile, requests that were executed in that state still wait for their answers. That is not the primary's
+    /// fault, however long the disk takes.
+    /// </summary>
     [Fact]
     public void A_replica_that_waits_for_its_journal_blames_nobody()
     {
-        var behind = new ReplicaUnderTest(self: 3, configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) }) { KeepsStates = false };
+        var behind = new ReplicaUnderTest(self: 3, configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) })
+        {
+            KeepsStates = false,
+        };
         behind.Step(Make.Request(3));
         VotesTests.Fetch(behind, checkpoint: 4);
 
         for (var n = 5; n <= 12; n++)
         {
-            behind.Execute(Make.PrePrepare(n, n == 5 ? Make.Ping(client: 2) : Make.Request(n - 5, session: 5, client: 2)));
+            behind.Execute(
+                Make.PrePrepare(n, n == 5 ? Make.Ping(client: 2) : Make.Request(n - 5, session: 5, client: 2))
+            );
             behind.Tick(behind.Options.RequestTimeout * 2);
             Assert.Empty(behind.Broadcast<Suspect>());
         }
@@ -181,7 +259,9 @@ public sealed class ProofTests
         Assert.Contains(behind.Replies, static reply => reply.Request == Make.Id(3));
     }
 
-    /// <summary>The peers may need that certificate to move on. If f Byzantine replicas fall silent, there is no other.</summary>
+    /// <summary>
+    /// The peers may need that certificate to move on. If f Byzantine replicas fall silent, there is no other.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -190,13 +270,22 @@ public sealed class ProofTests
         var behind = new ReplicaUnderTest(self: 3) { KeepsStates = false };
         VotesTests.Fetch(behind, checkpoint: 8);
 
-        var again = new ReplicaUnderTest(self: 3, journal: behind.Journal.Where(record => isSaved || record.Kind != JournalRecordKind.StateFetched));
+        var again = new ReplicaUnderTest(
+            self: 3,
+            journal: behind.Journal.Where(record => isSaved || record.Kind != JournalRecordKind.StateFetched)
+        );
         again.Step(new Status(View.Initial, true, new(4), new(7), new(1)));
 
-        Assert.Equal(new(new(8), behind.State.ComputeDigest()), Assert.Single(again.Sent<StableCheckpoint>(1)).Certificate.Id);
+        Assert.Equal(
+            new(new(8), behind.State.ComputeDigest()),
+            Assert.Single(again.Sent<StableCheckpoint>(1)).Certificate.Id
+        );
     }
 
-    /// <summary>A replica's memory was damaged when it signed a checkpoint. A restart repairs it, and must not bring that CHECKPOINT back.</summary>
+    /// <summary>
+    /// A replica's memory was damaged when it signed a checkpoint. A restart repairs it, and must not bring that
+    /// CHECKPOINT back.
+    /// </summary>
     [Fact]
     public void The_latest_version_of_a_checkpoint_counts_after_a_crash()
     {
@@ -215,8 +304,10 @@ public sealed class ProofTests
         Assert.Equal(right, again.Broadcast<ViewChange>().Last().Certificate.Id);
     }
 
-    /// <summary>A replica's memory rotted before the checkpoint at 4, and nobody noticed. Once it has fetched the state at 8, it knows
-    /// nothing any more of the one at 4.</summary>
+    /// <summary>
+    /// A replica's memory rotted before the checkpoint at 4, and nobody noticed. Once it has fetched the state at 8, it
+    /// knows nothing any more of the one at 4.
+    /// </summary>
     [Fact]
     public void A_replica_sends_no_checkpoints_from_before_a_transfer()
     {
@@ -229,6 +320,8 @@ public sealed class ProofTests
         said.AddRange(behind.Step(new Status(View.Initial, true, default, default, new(1))));
         said.AddRange(behind.Tick(TimeSpan.FromSeconds(1)));
 
-        Assert.DoesNotContain(said, static effect => effect is { Kind: EffectKind.Broadcast or EffectKind.Send, IsVote: false, Message: Checkpoint });
+        Assert.DoesNotContain(said, static effect =>
+            effect is { Kind: EffectKind.Broadcast or EffectKind.Send, IsVote: false, Message: Checkpoint }
+        );
     }
 }

@@ -1,15 +1,21 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Requests that clients send to a backup, and that it forwards, must not use up what it may fetch from the primary. n = 4; 0 lies,
-/// and no message of a correct replica is lost or late.</summary>
+/// <summary>
+/// Requests that clients send to a backup, and that it forwards, must not use up what it may fetch from the primary. n
+/// = 4; 0 lies, and no message of a correct replica is lost or late.
+/// </summary>
 public sealed class RefusedDonorTests
 {
     private const int K = 128;
     private const int Burst = RequestPool.ForwardBurst;
 
-    /// <summary>3 lacks the state at which view 1 begins, as in <see cref="DonorOrderTests"/>, and fetches it. The Byzantine replica gives nothing,
-    /// and sees when it is asked.</summary>
-    /// <param name="isFlooded">True if faulty clients send 3 as many requests as it may forward, just before it asks again.</param>
+    /// <summary>
+    /// 3 lacks the state at which view 1 begins, as in <see cref="DonorOrderTests"/>, and fetches it. The Byzantine
+    /// replica gives nothing, and sees when it is asked.
+    /// </summary>
+    /// <param name="isFlooded">
+    /// True if faulty clients send 3 as many requests as it may forward, just before it asks again.
+    /// </param>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -32,10 +38,12 @@ public sealed class RefusedDonorTests
             return from == 0 && to != 0 && input.Kind != InputKind.ViewChange;
         };
         cluster.Delay = static (from, to) => TimeSpan.FromMilliseconds(from >= 0 && from != to ? 5 : 0);
-        if (isFlooded) Flood(3, 0);
+        if (isFlooded)
+            Flood(3, 0);
         foreach (var to in new[] { 2, 3 })
         {
-            foreach (var what in new[] { "this", "that" }) cluster.Give(to, Input.Of(Make.PrePrepare(next + 1, Make.Request(next, operations: what))));
+            foreach (var what in new[] { "this", "that" })
+                cluster.Give(to, Input.Of(Make.PrePrepare(next + 1, Make.Request(next, operations: what))));
         }
 
         var request = Make.Request(next);
@@ -44,12 +52,14 @@ public sealed class RefusedDonorTests
             cluster.ForgetAll();
             if (cluster.Now.Microseconds / 5_000 % 200 == 0)
             {
-                for (var i = 0; i < 4; i++) cluster.Submit(request, i); // the client asks again
+                for (var i = 0; i < 4; i++)
+                    cluster.Submit(request, i); // the client asks again
             }
 
             for (var to = 2; isFlooded && to < 4; to++)
             {
-                if (cluster.Now < flood[to]) continue;
+                if (cluster.Now < flood[to])
+                    continue;
                 flood[to] = Instant.Never;
                 Flood(to, asked[to]);
             }
@@ -62,7 +72,8 @@ public sealed class RefusedDonorTests
 
         void Flood(int to, int times)
         {
-            for (var i = 0; i < Burst; i++) cluster.Submit(Make.Ping(client: 100 + i, session: times), to);
+            for (var i = 0; i < Burst; i++)
+                cluster.Submit(Make.Ping(client: 100 + i, session: times), to);
         }
     }
 }

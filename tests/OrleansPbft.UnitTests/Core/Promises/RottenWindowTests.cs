@@ -1,10 +1,15 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The journal once had a digest that only this replica ever computed, as if q replicas had certified it.</summary>
+/// <summary>
+/// The journal once had a digest that only this replica ever computed, as if q replicas had certified it.
+/// </summary>
 public sealed class RottenWindowTests
 {
-    /// <summary>The replica's memory rotted before its checkpoint at 4. Nobody noticed, because it was cut off. It comes back, is too far behind, and begins to
-    /// fetch the state at 12. It dies before the journal keeps that state. The journal is sound, but it was refused.</summary>
+    /// <summary>
+    /// The replica's memory rotted before its checkpoint at 4. Nobody noticed, because it was cut off. It comes back,
+    /// is too far behind, and begins to fetch the state at 12. It dies before the journal keeps that state. The journal
+    /// is sound, but it was refused.
+    /// </summary>
     [Fact]
     public void A_replica_with_a_damaged_state_restarts_after_a_crash_during_its_transfer()
     {
@@ -18,6 +23,9 @@ public sealed class RottenWindowTests
 
         var again = new ReplicaUnderTest(self: 6, replicas: 7, journal: replica.Journal);
 
-        Assert.Equal((4, 12, ReplicaCondition.Behind), (again.Replica.LastExecuted.Value, again.Replica.StableCheckpoint.Value, again.Replica.Condition));
+        Assert.Equal(
+            (4, 12, ReplicaCondition.Behind),
+            (again.Replica.LastExecuted.Value, again.Replica.StableCheckpoint.Value, again.Replica.Condition)
+        );
     }
 }

@@ -1,10 +1,14 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>3 lies. 2 was away and fetches the state. Nothing commits at 1 without the vote of 2. 2 votes meanwhile if the others
-/// send it the proposals, however far these are beyond the stable checkpoint.</summary>
+/// <summary>
+/// 3 lies. 2 was away and fetches the state. Nothing commits at 1 without the vote of 2. 2 votes meanwhile if the
+/// others send it the proposals, however far these are beyond the stable checkpoint.
+/// </summary>
 public sealed class VoteOfTransferringTests
 {
-    /// <param name="ahead">How far 1 is past the stable checkpoint when 3 begins to say COMMIT to 0 only. Up to 15, all is well (control).</param>
+    /// <param name="ahead">
+    /// How far 1 is past the stable checkpoint when 3 begins to say COMMIT to 0 only. Up to 15, all is well (control).
+    /// </param>
     /// <param name="away">For how many more seconds 2 is away then.</param>
     [Theory]
     [InlineData(10, 0)]
@@ -13,12 +17,20 @@ public sealed class VoteOfTransferringTests
     public void Requests_are_executed_while_a_replica_fetches_the_state(int ahead, int away)
     {
         const int Stable = 128;
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 }); // the defaults
+        // The defaults.
+        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 });
         cluster.Cut.Add(2);
         cluster.Submit(Make.Ping());
         var next = 1;
-        for (; next < Stable; next++) cluster.Submit(Make.Request(next, operations: [.. Enumerable.Range(0, 3).Select(part => $"{next} {part}".PadRight(40_000))]));
-        for (var i = 0; i < ahead; i++) cluster.Submit(Make.Request(next++));
+        for (; next < Stable; next++)
+            cluster.Submit(
+                Make.Request(
+                    next,
+                    operations: [.. Enumerable.Range(0, 3).Select(part => $"{next} {part}".PadRight(40_000))]
+                )
+            );
+        for (var i = 0; i < ahead; i++)
+            cluster.Submit(Make.Request(next++));
         cluster.AssertAllAt(Stable + ahead, 0, 1, 3);
         Assert.Equal(Stable, cluster[1].Replica.StableCheckpoint.Value);
 
@@ -27,13 +39,19 @@ public sealed class VoteOfTransferringTests
         Chunks? little = null;
         cluster.Loses = (from, to, input) =>
         {
-            if (from != 3) return to == 2 && input.Kind == InputKind.Chunks;
-            if (!isSilent) return to == 1 && input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
-            if (input is { Kind: InputKind.Chunks, Chunks.Items: [var first, _, ..] }) little = input.Chunks with { Items = [first] };
+            if (from != 3)
+                return to == 2 && input.Kind == InputKind.Chunks;
+            if (!isSilent)
+                return to == 1 && input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
+            if (input is { Kind: InputKind.Chunks, Chunks.Items: [var first, _, ..] })
+                little = input.Chunks with { Items = [first] };
             return input.Kind != InputKind.Chunks || input.Chunks.Items.Length > 1;
         };
         cluster.Submit(Make.Request(next++));
-        Assert.Equal((Stable + ahead + 1, Stable + ahead), (cluster[0].Replica.LastExecuted.Value, cluster[1].Replica.LastExecuted.Value));
+        Assert.Equal(
+            (Stable + ahead + 1, Stable + ahead),
+            (cluster[0].Replica.LastExecuted.Value, cluster[1].Replica.LastExecuted.Value)
+        );
 
         // From now on 3 only gives 2 one chunk a second. The chunks of 0 and 1 never reach 2.
         isSilent = true;
@@ -45,15 +63,22 @@ public sealed class VoteOfTransferringTests
         var request = Make.Request(next);
         while (cluster.Now < healed.Plus(TimeSpan.FromMinutes(30)) && !IsAnswered())
         {
-            for (var i = 0; i < 4; i++) cluster.Submit(request, i); // the client asks again
-            if (little is { } chunk) cluster.Send(3, 2, chunk);
+            for (var i = 0; i < 4; i++)
+                cluster.Submit(request, i); // the client asks again
+            if (little is { } chunk)
+                cluster.Send(3, 2, chunk);
             little = null;
             cluster.Pass(TimeSpan.FromSeconds(0.9));
             cluster.ForgetAll();
         }
 
-        Assert.True(cluster.Now.Since(healed) < TimeSpan.FromMinutes(1), $"Nobody got an answer for {cluster.Now.Since(healed)}: {cluster}");
+        Assert.True(
+            cluster.Now.Since(healed) < TimeSpan.FromMinutes(1),
+            $"Nobody got an answer for {cluster.Now.Since(healed)}: {cluster}"
+        );
 
-        bool IsAnswered() => Enumerable.Range(0, 3).Count(i => cluster[i].State.Answer(request, View.Initial, new(i)) is not null) >= 2; // f + 1 correct replicas
+        // f + 1 correct replicas.
+        bool IsAnswered() =>
+            Enumerable.Range(0, 3).Count(i => cluster[i].State.Answer(request, View.Initial, new(i)) is not null) >= 2;
     }
 }

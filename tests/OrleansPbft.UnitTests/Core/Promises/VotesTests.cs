@@ -3,11 +3,16 @@ using static OrleansPbft.Core.Tests.TransferTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Promise 1, "I stand by my votes": whatever a replica voted for above its stable checkpoint is in its next VIEW-CHANGE.</summary>
+/// <summary>
+/// Promise 1, "I stand by my votes": whatever a replica voted for above its stable checkpoint is in its next
+/// VIEW-CHANGE.
+/// </summary>
 public sealed class VotesTests
 {
-    /// <summary>A replica fetched a state past the starting checkpoint of a NEW-VIEW. Its window stayed behind that checkpoint, and its next VIEW-CHANGE left out its
-    /// votes beyond that window.</summary>
+    /// <summary>
+    /// A replica fetched a state past the starting checkpoint of a NEW-VIEW. Its window stayed behind that checkpoint,
+    /// and its next VIEW-CHANGE left out its votes beyond that window.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(6)]
@@ -20,12 +25,21 @@ public sealed class VotesTests
         Fetch(behind, checkpoint: 8);
 
         CheckpointId held = new(new(4), d4);
-        behind.Step(ViewChangeTests.NewView(behind, 1, [.. Enumerable.Range(0, q).Select(i => Of(i, "12:null@0", "12:null@0", 4, view: 1, held: held))]));
+        behind.Step(
+            ViewChangeTests.NewView(
+                behind,
+                1,
+                [.. Enumerable.Range(0, q).Select(i => Of(i, "12:null@0", "12:null@0", 4, view: 1, held: held))]
+            )
+        );
         Assert.Equal(12, behind.Votes.Max(static vote => vote.Sequence.Value));
 
         ViewChangeTests.Leave(behind, [.. Enumerable.Range(0, q - 1)]);
         var said = behind.Broadcast<ViewChange>().Last();
-        Assert.True(said.PrePreparedAt(new(12)).Length > 0, $"it voted at 12, and says {said}, h = {said.StableCheckpoint}");
+        Assert.True(
+            said.PrePreparedAt(new(12)).Length > 0,
+            $"it voted at 12, and says {said}, h = {said.StableCheckpoint}"
+        );
     }
 
     /// <summary>The same after a crash in the middle of the flush of a NEW-VIEW.</summary>
@@ -34,49 +48,87 @@ public sealed class VotesTests
     {
         CheckpointId held = new(new(4), D("x"));
         var behind = new ReplicaUnderTest(self: 3);
-        behind.Step(ViewChangeTests.NewView(behind, 1, [.. Enumerable.Range(0, 3).Select(i => Of(i, "12:null@0", "12:null@0", 4, view: 1, held: held))]));
+        behind.Step(
+            ViewChangeTests.NewView(
+                behind,
+                1,
+                [.. Enumerable.Range(0, 3).Select(i => Of(i, "12:null@0", "12:null@0", 4, view: 1, held: held))]
+            )
+        );
         var entered = behind.Journal.FindIndex(static r => r.Kind == JournalRecordKind.ViewEntered);
         var again = new ReplicaUnderTest(self: 3, journal: behind.Journal.Take(entered + 1));
         Assert.Equal(12, again.Votes.Max(static vote => vote.Sequence.Value));
         ViewChangeTests.Leave(again, 0, 2);
         var said = again.Broadcast<ViewChange>().Last();
-        Assert.True(said.PrePreparedAt(new(12)).Length > 0, $"it voted at 12, and says {said}, h = {said.StableCheckpoint}");
+        Assert.True(
+            said.PrePreparedAt(new(12)).Length > 0,
+            $"it voted at 12, and says {said}, h = {said.StableCheckpoint}"
+        );
     }
 
-    /// <summary>The consequence: replica 2 lies, and two correct replicas executed different batches at n = 9, after the client was answered.</summary>
+    /// <summary>
+    /// The consequence: replica 2 lies, and two correct replicas executed different batches at n = 9, after the client
+    /// was answered.
+    /// </summary>
     [Fact]
     public void A_Byzantine_replica_cannot_fork_the_replicas_by_withdrawing_a_checkpoint()
     {
-        ReplicaUnderTest a = new(0), b = new(1), x = new(3);
-        PrePrepare[] p = [null!, Make.PrePrepare(1, Make.Ping()), .. Enumerable.Range(2, 9).Select(static n => Make.PrePrepare(n, Make.Request(n - 1)))];
+        ReplicaUnderTest a = new(0),
+            b = new(1),
+            x = new(3);
+        PrePrepare[] p =
+        [
+            null!,
+            Make.PrePrepare(1, Make.Ping()),
+            .. Enumerable.Range(2, 9).Select(static n => Make.PrePrepare(n, Make.Request(n - 1))),
+        ];
 
         // View 0: a and b execute 1 ... 4, and the checkpoint at 4 is stable there. x hears nothing.
         for (var n = 1; n <= 10; n++)
         {
             a.Step(p[n]);
             b.Step(p[n]);
-            foreach (var i in new[] { 1, 2 }) a.Step(Make.Prepare(p[n], i));
-            if (n <= 8) b.Step(Make.Prepare(p[n], 2)); // 9 and 10 do not prepare at b
-            if (n <= 8) foreach (var i in new[] { 1, 2 }) a.Step(Make.Commit(p[n], i));
-            if (n <= 4) foreach (var i in new[] { 0, 2 }) b.Step(Make.Commit(p[n], i));
-            if (n != 4) continue;
+            foreach (var i in new[] { 1, 2 })
+                a.Step(Make.Prepare(p[n], i));
+            if (n <= 8)
+                b.Step(Make.Prepare(p[n], 2)); // 9 and 10 do not prepare at b
+            if (n <= 8)
+                foreach (var i in new[] { 1, 2 })
+                    a.Step(Make.Commit(p[n], i));
+            if (n <= 4)
+                foreach (var i in new[] { 0, 2 })
+                    b.Step(Make.Commit(p[n], i));
+            if (n != 4)
+                continue;
             var four = a.State.ComputeDigest();
-            foreach (var i in new[] { 1, 2 }) a.Step(new Checkpoint(new(4), four, new(i)));
-            foreach (var i in new[] { 0, 2 }) b.Step(new Checkpoint(new(4), four, new(i)));
+            foreach (var i in new[] { 1, 2 })
+                a.Step(new Checkpoint(new(4), four, new(i)));
+            foreach (var i in new[] { 0, 2 })
+                b.Step(new Checkpoint(new(4), four, new(i)));
         }
 
-        Assert.Equal((8, 4, 4, 4), (a.Replica.LastExecuted.Value, a.Replica.StableCheckpoint.Value, b.Replica.LastExecuted.Value, b.Replica.StableCheckpoint.Value));
+        Assert.Equal(
+            (8, 4, 4, 4),
+            (
+                a.Replica.LastExecuted.Value,
+                a.Replica.StableCheckpoint.Value,
+                b.Replica.LastExecuted.Value,
+                b.Replica.StableCheckpoint.Value
+            )
+        );
         var d4 = b.State.ComputeDigest();
         var d8 = a.State.ComputeDigest();
 
-        // a and the Byzantine replica sign the state at 8, and then the Byzantine replica takes its CHECKPOINT back. x once fetched that state, and left its window behind.
+        // a and the Byzantine replica sign the state at 8, and then the Byzantine replica takes its CHECKPOINT back. x
+        // once fetched that state, and left its window behind.
         x.StepAll(new Checkpoint(new(8), d8, new(0)), new Checkpoint(new(8), d8, new(2)));
         x.Tick(TimeSpan.FromMilliseconds(300));
         Assert.Empty(Fetches(x));
         x.Step(new Checkpoint(new(8), D("taken back"), new(2)));
 
         // View 1: b begins it with the VIEW-CHANGEs of a, b and the Byzantine replica.
-        foreach (var one in new[] { a, b, x }) ViewChangeTests.Leave(one, one == b ? [0, 2] : [1, 2]);
+        foreach (var one in new[] { a, b, x })
+            ViewChangeTests.Leave(one, one == b ? [0, 2] : [1, 2]);
         var said = a.Broadcast<ViewChange>().Last();
         b.Step(said);
         b.Step(Of(2, view: 1, held: new(new(4), d4)));
@@ -90,16 +142,22 @@ public sealed class VotesTests
         var asked = new Queue<Effect>(x.Effects);
         while (asked.TryDequeue(out var effect))
         {
-            if (effect is not { Kind: EffectKind.Send, IsVote: false, Message: FetchBatch or FetchChunks, To.Index: 0 or 1 }) continue;
+            if (
+                effect
+                is not { Kind: EffectKind.Send, IsVote: false, Message: FetchBatch or FetchChunks, To.Index: 0 or 1 }
+            )
+                continue;
             var peer = effect.To.Index == 0 ? a : b;
             peer.Step(effect.Message);
-            foreach (var next in x.StepAll([.. peer.Sent<IPeerMessage>(3)])) asked.Enqueue(next);
+            foreach (var next in x.StepAll([.. peer.Sent<IPeerMessage>(3)]))
+                asked.Enqueue(next);
             votes.AddRange(x.Votes);
         }
 
         foreach (var n in Enumerable.Range(5, 4))
         {
-            foreach (var i in new[] { 0, 1, 2 }) x.Step(new Vote(VotePhase.Commit, new(1), new(n), p[n].Digest, new(i)));
+            foreach (var i in new[] { 0, 1, 2 })
+                x.Step(new Vote(VotePhase.Commit, new(1), new(n), p[n].Digest, new(i)));
         }
 
         Assert.Equal((8, 4), (x.Replica.LastExecuted.Value, x.Replica.StableCheckpoint.Value));
@@ -123,14 +181,23 @@ public sealed class VotesTests
         Assert.Equal((10, 10), (a.Replica.LastExecuted.Value, x.Replica.LastExecuted.Value));
 
         // View 2: the Byzantine replica begins it with the VIEW-CHANGEs of b, x and itself, by the rules.
-        foreach (var one in new[] { b, x }) ViewChangeTests.Leave(one, one == b ? [0, 2] : [1, 2]);
+        foreach (var one in new[] { b, x })
+            ViewChangeTests.Leave(one, one == b ? [0, 2] : [1, 2]);
         var lie = Of(2, view: 2, held: new(new(8), d8)); // a, x and it have signed that state
-        var second = Claims.NewView(b.Options.Cluster, b.Broadcast<ViewChange>().Last(), lie, x.Broadcast<ViewChange>().Last());
+        var second = Claims.NewView(
+            b.Options.Cluster,
+            b.Broadcast<ViewChange>().Last(),
+            lie,
+            x.Broadcast<ViewChange>().Last()
+        );
         Assert.Equal((8, 10), (second.Decision.Start.Sequence.Value, second.Decision.Last.Value));
-        foreach (var n in new[] { 9, 10 }) Assert.Equal(p[n].Digest, second.Decision.ReproposalAt(new(n)));
+        foreach (var n in new[] { 9, 10 })
+            Assert.Equal(p[n].Digest, second.Decision.ReproposalAt(new(n)));
     }
 
-    /// <summary>A replica may accept a proposal while its state is wrong, and say COMMIT for it once it is repaired.</summary>
+    /// <summary>
+    /// A replica may accept a proposal while its state is wrong, and say COMMIT for it once it is repaired.
+    /// </summary>
     [Fact]
     public void A_repaired_replica_remembers_what_it_committed_to()
     {
@@ -160,7 +227,9 @@ public sealed class VotesTests
         Assert.Equal(next.Digest, again.Broadcast<ViewChange>().Last().PreparedAt(new(5))?.Digest);
     }
 
-    /// <summary>If a replica could not prove where its window begins, and f Byzantine replicas were silent, no view could begin.</summary>
+    /// <summary>
+    /// If a replica could not prove where its window begins, and f Byzantine replicas were silent, no view could begin.
+    /// </summary>
     [Fact]
     public void A_view_change_proves_the_start_of_its_window_even_if_the_replica_lacks_that_state()
     {
@@ -197,10 +266,17 @@ public sealed class VotesTests
     {
         var cluster = behind.Options.Cluster;
         ReplicaUnderTest[] donors = [.. Enumerable.Range(0, 3).Select(i => Donor(i, cluster.Replicas, checkpoint))];
-        behind.StepAll(Enumerable.Range(0, cluster.Quorum).Select(i => new Checkpoint(new(checkpoint), donors[0].State.ComputeDigest(), new(i))));
+        behind.StepAll(
+            Enumerable
+                .Range(0, cluster.Quorum)
+                .Select(i => new Checkpoint(new(checkpoint), donors[0].State.ComputeDigest(), new(i)))
+        );
         behind.Tick(TimeSpan.FromMilliseconds(300));
         ServeTo(behind, donors, Fetches(behind).ToArray(), cluster.Replicas - 1);
-        Assert.Equal((checkpoint, checkpoint), (behind.Replica.LastExecuted.Value, behind.Replica.StableCheckpoint.Value));
+        Assert.Equal(
+            (checkpoint, checkpoint),
+            (behind.Replica.LastExecuted.Value, behind.Replica.StableCheckpoint.Value)
+        );
     }
 
     internal static ReplicaUnderTest Donor(int self, int replicas, int last)
@@ -209,28 +285,40 @@ public sealed class VotesTests
         for (var n = 1; n <= last; n++)
         {
             donor.Execute(n == 1 ? Make.PrePrepare(1, Make.Ping()) : Make.PrePrepare(n, Make.Request(n - 1)));
-            if (n % 4 != 0) continue;
+            if (n % 4 != 0)
+                continue;
             var digest = donor.State.ComputeDigest();
-            for (var i = 0; i < replicas; i++) donor.Step(new Checkpoint(new(n), digest, new(i)));
+            for (var i = 0; i < replicas; i++)
+                donor.Step(new Checkpoint(new(n), digest, new(i)));
         }
 
         return donor;
     }
 
-    internal static void ServeTo(ReplicaUnderTest behind, ReplicaUnderTest[] donors, IEnumerable<(int To, FetchChunks Fetch)> first, int self)
+    internal static void ServeTo(
+        ReplicaUnderTest behind,
+        ReplicaUnderTest[] donors,
+        IEnumerable<(int To, FetchChunks Fetch)> first,
+        int self
+    )
     {
         var asked = new Queue<(int To, FetchChunks Fetch)>(first);
         for (var i = 0; asked.TryDequeue(out var ask); i++)
         {
             Assert.True(i < 1000, "The transfer never ends.");
-            var donor = donors.Where(donor => donor != behind).ElementAt(ask.To % (donors.Length - (donors.Contains(behind) ? 1 : 0))); // all have the same state
+            // All have the same state.
+            var donor = donors
+                .Where(donor => donor != behind)
+                .ElementAt(ask.To % (donors.Length - (donors.Contains(behind) ? 1 : 0)));
             donor.Now = donor.Now.Plus(donor.Options.StatusInterval);
             donor.Step(ask.Fetch);
             foreach (var chunks in donor.Sent<Chunks>(self).ToArray())
             {
                 behind.Step(chunks with { Sender = new(ask.To) });
-                if (behind.Events(ProtocolEventKind.TransferCompleted).Any()) return; // the others are late
-                foreach (var next in Fetches(behind)) asked.Enqueue(next);
+                if (behind.Events(ProtocolEventKind.TransferCompleted).Any())
+                    return; // the others are late
+                foreach (var next in Fetches(behind))
+                    asked.Enqueue(next);
             }
         }
     }

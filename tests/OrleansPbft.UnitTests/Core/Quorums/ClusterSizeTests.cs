@@ -6,7 +6,7 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>Safety and liveness depend on these thresholds. They are checked for every possible n.</summary>
 public sealed class ClusterSizeTests
 {
-    public static TheoryData<int> Sizes => [1, .. Enumerable.Range(4, ClusterSize.ReplicasMax - 3)];
+    public static TheoryData<int> Sizes => [1, .. Enumerable.Range(4, ClusterSize.MaxReplicas - 3)];
 
     [Theory, MemberData(nameof(Sizes))]
     public void F_is_the_most_faults_that_n_replicas_survive(int n)
@@ -24,7 +24,8 @@ public sealed class ClusterSizeTests
         var cluster = new ClusterSize(n);
         var first = ReplicaSet.FirstN(cluster.Quorum);
         var last = ReplicaSet.Empty;
-        for (var i = n - cluster.Quorum; i < n; i++) last = last.With(new(i));
+        for (var i = n - cluster.Quorum; i < n; i++)
+            last = last.With(new(i));
 
         var shared = new ReplicaSet(first.Bits & last.Bits);
 
@@ -87,16 +88,18 @@ public sealed class ClusterSizeTests
     [InlineData(65)]
     [InlineData(100)]
     [InlineData(int.MaxValue)]
-    public void Invalid_cluster_sizes_are_refused(int n) => Assert.Throws<ArgumentOutOfRangeException>(() => new ClusterSize(n));
+    public void Invalid_cluster_sizes_are_refused(int n) =>
+        Assert.Throws<ArgumentOutOfRangeException>(() => new ClusterSize(n));
 
     /// <summary>Any two sets of q replicas, not only the two that share the fewest.</summary>
     [Fact]
     public void Any_two_quorums_share_a_correct_replica()
     {
-        var input = from n in Gen.Choose(4, ClusterSize.ReplicasMax)
-                    from one in Gen.Shuffle(Enumerable.Range(0, n))
-                    from other in Gen.Shuffle(Enumerable.Range(0, n))
-                    select (Cluster: new ClusterSize(n), one, other);
+        var input =
+            from n in Gen.Choose(4, ClusterSize.MaxReplicas)
+            from one in Gen.Shuffle(Enumerable.Range(0, n))
+            from other in Gen.Shuffle(Enumerable.Range(0, n))
+            select (Cluster: new ClusterSize(n), one, other);
 
         PropertyCheck.Holds(input, i =>
         {

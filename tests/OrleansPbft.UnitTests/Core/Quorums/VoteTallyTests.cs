@@ -14,7 +14,10 @@ public sealed class VoteTallyTests
         from digest in Gen.Elements(Digests)
         select (new ReplicaId(voter), digest);
 
-    /// <summary>The first vote of a replica stays. The same vote again is a repetition, and a different one is evidence. Neither changes a count.</summary>
+    /// <summary>
+    /// The first vote of a replica stays. The same vote again is a repetition, and a different one is evidence. Neither
+    /// changes a count.
+    /// </summary>
     [Fact]
     public void A_tally_counts_the_first_vote_of_each_replica()
     {
@@ -25,9 +28,9 @@ public sealed class VoteTallyTests
             foreach (var (voter, digest) in votes)
             {
                 var expected =
-                    first.TryAdd(voter, digest) ? VoteOutcome.Counted :
-                    first[voter] == digest ? VoteOutcome.Duplicate :
-                    VoteOutcome.Equivocation;
+                    first.TryAdd(voter, digest) ? VoteOutcome.Counted
+                    : first[voter] == digest ? VoteOutcome.Duplicate
+                    : VoteOutcome.Equivocation;
 
                 Assert.Equal(expected, tally.Count(voter, digest));
                 Assert.Equal(first.Count, tally.Voters.Count);
@@ -35,7 +38,10 @@ public sealed class VoteTallyTests
 
             foreach (var digest in Digests)
             {
-                Assert.Equal(first.Where(v => v.Value == digest).Select(v => v.Key.Index).Order(), tally.For(digest).ToIndexes());
+                Assert.Equal(
+                    first.Where(v => v.Value == digest).Select(v => v.Key.Index).Order(),
+                    tally.For(digest).ToIndexes()
+                );
             }
 
             Assert.All(first, vote => Assert.Equal(vote.Value, tally.VoteOf(vote.Key)));
@@ -45,9 +51,10 @@ public sealed class VoteTallyTests
     [Fact]
     public void A_digest_is_agreed_on_exactly_when_enough_replicas_voted_for_it()
     {
-        var input = from n in Gen.Choose(4, 16)
-                    from votes in Gen.ArrayOf(AnyVote(n))
-                    select (Cluster: new ClusterSize(n), votes);
+        var input =
+            from n in Gen.Choose(4, 16)
+            from votes in Gen.ArrayOf(AnyVote(n))
+            select (Cluster: new ClusterSize(n), votes);
         var (agreed, undecided) = (0, 0);
 
         PropertyCheck.Holds(
@@ -55,13 +62,18 @@ public sealed class VoteTallyTests
             i =>
             {
                 var tally = Count(i.Cluster, i.votes);
-                var enough = Digests.Where(d => i.votes.DistinctBy(v => v.Voter).Count(v => v.Digest == d) >= i.Cluster.Quorum).ToArray();
+                var enough = Digests
+                    .Where(d => i.votes.DistinctBy(v => v.Voter).Count(v => v.Digest == d) >= i.Cluster.Quorum)
+                    .ToArray();
 
                 Assert.Equal(enough is [var only] ? only : null, tally.Agreed(i.Cluster.Quorum));
-                if (enough.Length > 0) agreed++;
-                else undecided++;
+                if (enough.Length > 0)
+                    agreed++;
+                else
+                    undecided++;
             },
-            tests: 2000);
+            tests: 2000
+        );
 
         Assert.True(agreed > 0 && undecided > 0);
     }
@@ -69,10 +81,11 @@ public sealed class VoteTallyTests
     [Fact]
     public void The_order_of_arrival_does_not_matter()
     {
-        var input = from votes in Gen.ArrayOf(AnyVote(10))
-                    let once = votes.DistinctBy(static v => v.Voter).ToArray()
-                    from shuffled in Gen.Shuffle(once.Concat(once)) // each twice, because repetitions count once
-                    select (once, shuffled);
+        var input =
+            from votes in Gen.ArrayOf(AnyVote(10))
+            let once = votes.DistinctBy(static v => v.Voter).ToArray()
+            from shuffled in Gen.Shuffle(once.Concat(once)) // each twice, because repetitions count once
+            select (once, shuffled);
 
         PropertyCheck.Holds(input, i =>
         {
@@ -83,8 +96,11 @@ public sealed class VoteTallyTests
         });
     }
 
-    /// <summary>This is safety itself. Correct replicas send the same vote to all, and up to f faulty ones send different votes to two observers. If both observers see a quorum,
-    /// it is for the same digest. With f + 1 faulty replicas this fails, which shows that the threshold matters.</summary>
+    /// <summary>
+    /// This is safety itself. Correct replicas send the same vote to all, and up to f faulty ones send different votes
+    /// to two observers. If both observers see a quorum, it is for the same digest. With f + 1 faulty replicas this
+    /// fails, which shows that the threshold matters.
+    /// </summary>
     [Fact]
     public void Two_observers_never_agree_on_different_digests_while_at_most_f_vote_twice()
     {
@@ -96,22 +112,33 @@ public sealed class VoteTallyTests
             safe,
             i =>
             {
-                var (one, other) = (Count(i.Cluster, i.AtOne).Agreed(i.Cluster.Quorum), Count(i.Cluster, i.AtOther).Agreed(i.Cluster.Quorum));
-                if (one is null || other is null) return;
+                var (one, other) = (
+                    Count(i.Cluster, i.AtOne).Agreed(i.Cluster.Quorum),
+                    Count(i.Cluster, i.AtOther).Agreed(i.Cluster.Quorum)
+                );
+                if (one is null || other is null)
+                    return;
                 Assert.Equal(one, other);
                 bothAgreed++;
             },
-            tests: 2000);
+            tests: 2000
+        );
         PropertyCheck.Holds(
             unsafeOnes,
             i =>
             {
-                var (one, other) = (Count(i.Cluster, i.AtOne).Agreed(i.Cluster.Quorum), Count(i.Cluster, i.AtOther).Agreed(i.Cluster.Quorum));
-                if (one is not null && other is not null && one != other) split++;
+                var (one, other) = (
+                    Count(i.Cluster, i.AtOne).Agreed(i.Cluster.Quorum),
+                    Count(i.Cluster, i.AtOther).Agreed(i.Cluster.Quorum)
+                );
+                if (one is not null && other is not null && one != other)
+                    split++;
             },
-            tests: 2000);
+            tests: 2000
+        );
 
-        if (!PropertyCheck.IsThorough(usual: 2000)) return;
+        if (!PropertyCheck.IsThorough(usual: 2000))
+            return;
         Assert.True(bothAgreed > 100, $"{bothAgreed} of 2000 cases had two quorums.");
         Assert.True(split > 0, "f + 1 faulty replicas never split the observers.");
     }
@@ -126,8 +153,15 @@ public sealed class VoteTallyTests
         Assert.Equal(VoteOutcome.Counted, tally.Count(new(0), Digests[1]));
     }
 
-    /// <summary>The votes of n replicas that two observers receive. The last replicas are faulty, and the correct ones mostly vote for one digest.</summary>
-    private static Gen<(ClusterSize Cluster, (ReplicaId Voter, Digest Digest)[] AtOne, (ReplicaId Voter, Digest Digest)[] AtOther)> Observers(int extraFaulty) =>
+    /// <summary>
+    /// The votes of n replicas that two observers receive. The last replicas are faulty, and the correct ones mostly
+    /// vote for one digest.
+    /// </summary>
+    private static Gen<(
+        ClusterSize Cluster,
+        (ReplicaId Voter, Digest Digest)[] AtOne,
+        (ReplicaId Voter, Digest Digest)[] AtOther
+    )> Observers(int extraFaulty) =>
         from n in Gen.Choose(4, 10)
         let cluster = new ClusterSize(n)
         let correct = n - cluster.MaxFaulty - extraFaulty
@@ -136,12 +170,14 @@ public sealed class VoteTallyTests
         from toOther in Gen.ArrayOf(Gen.Elements(Digests[0], Digests[1]), n - correct)
         select (cluster, Votes(votes.Concat(toOne)), Votes(votes.Concat(toOther)));
 
-    private static (ReplicaId Voter, Digest Digest)[] Votes(IEnumerable<Digest> digests) => [.. digests.Select(static (d, i) => (new ReplicaId(i), d))];
+    private static (ReplicaId Voter, Digest Digest)[] Votes(IEnumerable<Digest> digests) =>
+        [.. digests.Select(static (d, i) => (new ReplicaId(i), d))];
 
     private static VoteTally Count(ClusterSize cluster, IEnumerable<(ReplicaId Voter, Digest Digest)> votes)
     {
         var tally = new VoteTally(cluster.Replicas);
-        foreach (var (voter, digest) in votes) tally.Count(voter, digest);
+        foreach (var (voter, digest) in votes)
+            tally.Count(voter, digest);
         return tally;
     }
 }

@@ -26,7 +26,8 @@ public sealed class QuorumReadTests
     [Fact]
     public void Repeated_answers_of_one_replica_count_once()
     {
-        for (var i = 0; i < 5; i++) Assert.Equal(ReadStep.Wait, Answer(_read, 0, "a"));
+        for (var i = 0; i < 5; i++)
+            Assert.Equal(ReadStep.Wait, Answer(_read, 0, "a"));
         Assert.Equal(ReadStep.Wait, Answer(_read, 1, "a"));
     }
 
@@ -57,7 +58,7 @@ public sealed class QuorumReadTests
     [Fact]
     public void A_Byzantine_replica_with_an_absurd_sequence_is_left_out_as_soon_as_q_others_answer()
     {
-        Answer(_read, 3, "lie", executed: WireLimits.NumberMax, prepared: WireLimits.NumberMax);
+        Answer(_read, 3, "lie", executed: WireLimits.MaxNumber, prepared: WireLimits.MaxNumber);
         Answer(_read, 0, "a");
         Assert.Equal(ReadStep.Wait, Answer(_read, 1, "a"));
 
@@ -147,7 +148,8 @@ public sealed class QuorumReadTests
     [Fact]
     public void A_read_that_the_service_rejects_as_a_query_is_ordered()
     {
-        foreach (var replica in new[] { 0, 1 }) Answer(_read, replica, "not read-only", status: OperationStatus.Rejected);
+        foreach (var replica in new[] { 0, 1 })
+            Answer(_read, replica, "not read-only", status: OperationStatus.Rejected);
 
         Assert.Equal(ReadStep.Order, Answer(_read, 2, "not read-only", status: OperationStatus.Rejected));
     }
@@ -155,7 +157,8 @@ public sealed class QuorumReadTests
     [Fact]
     public void A_failure_of_the_service_counts_as_an_answer()
     {
-        foreach (var replica in new[] { 0, 1 }) Answer(_read, replica, "", status: OperationStatus.Failed);
+        foreach (var replica in new[] { 0, 1 })
+            Answer(_read, replica, "", status: OperationStatus.Failed);
 
         Assert.Equal(ReadStep.Accept, Answer(_read, 2, "", status: OperationStatus.Failed));
     }
@@ -193,18 +196,44 @@ public sealed class QuorumReadTests
     internal static QuorumRead New(int replicas = 4) => new(new(replicas), Make.Client(), 7, Make.Noon, Patience);
 
     internal static ReadReply Reply(
-        int replica, string text, long executed = 5, long? prepared = null, OperationStatus status = OperationStatus.Done, long view = 0, long number = 7, int client = 1)
+        int replica,
+        string text,
+        long executed = 5,
+        long? prepared = null,
+        OperationStatus status = OperationStatus.Done,
+        long view = 0,
+        long number = 7,
+        int client = 1
+    )
     {
         byte[] results = [1, 0, 0, 0, (byte)status, (byte)text.Length, 0, 0, 0, .. Encoding.ASCII.GetBytes(text)];
-        return new(new(view), Make.Client(client), number, new(executed), new(prepared ?? executed), ReadStatus.Answered, results, new(replica));
+        return new(
+            new(view),
+            Make.Client(client),
+            number,
+            new(executed),
+            new(prepared ?? executed),
+            ReadStatus.Answered,
+            results,
+            new(replica)
+        );
     }
 
     private static ReadStep Answer(
-        QuorumRead read, int replica, string text, long executed = 5, long? prepared = null, OperationStatus status = OperationStatus.Done, long view = 0) =>
-        read.OnReply(Make.Noon, Reply(replica, text, executed, prepared, status, view));
+        QuorumRead read,
+        int replica,
+        string text,
+        long executed = 5,
+        long? prepared = null,
+        OperationStatus status = OperationStatus.Done,
+        long view = 0
+    ) => read.OnReply(Make.Noon, Reply(replica, text, executed, prepared, status, view));
 
     private static ReadStep Busy(QuorumRead read, int replica, TimeSpan after) =>
-        read.OnReply(Make.Noon, new(default, Make.Client(), 7, new(5), new(5), ReadStatus.Busy, RetryHint.Encode(after), new(replica)));
+        read.OnReply(
+            Make.Noon,
+            new(default, Make.Client(), 7, new(5), new(5), ReadStatus.Busy, RetryHint.Encode(after), new(replica))
+        );
 
     internal static string Text(QuorumRead read)
     {

@@ -14,10 +14,15 @@ public sealed class ReplicaReadsTests
         replica.Step(Make.Read(5, client: 9));
 
         var reply = Assert.Single(replica.ReadReplies);
-        Assert.Equal((Make.Client(9), 5, new SequenceNumber(2), new SequenceNumber(2)), (reply.Client, reply.Number, reply.Executed, reply.Prepared));
+        Assert.Equal(
+            (Make.Client(9), 5, new SequenceNumber(2), new SequenceNumber(2)),
+            (reply.Client, reply.Number, reply.Executed, reply.Prepared)
+        );
         Assert.Equal((ReadStatus.Answered, new ReplicaId(1)), (reply.Status, reply.Sender));
         Assert.Equal(["Done put"], Results(reply));
-        Assert.DoesNotContain(replica.Effects, static effect => effect.Kind is EffectKind.Order or EffectKind.Relay or EffectKind.Persist);
+        Assert.DoesNotContain(replica.Effects, static effect =>
+            effect.Kind is EffectKind.Order or EffectKind.Relay or EffectKind.Persist
+        );
         Assert.Equal(0, replica.Replica.Pending);
     }
 
@@ -61,7 +66,12 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void A_read_is_answered_at_once_from_an_older_state_if_there_is_no_room_to_wait()
     {
-        var replica = new ReplicaUnderTest(configure: static options => options with { PendingMax = 4 }).WithFirstBatch();
+        var replica = new ReplicaUnderTest(configure: static options =>
+            options with
+            {
+                MaxPendingRequests = 4,
+            }
+        ).WithFirstBatch();
         Prepare(replica, Make.PrePrepare(2, Make.Request(1)));
         for (var i = 1; i <= 4; i++)
         {
@@ -81,13 +91,15 @@ public sealed class ReplicaReadsTests
     public void The_highest_prepared_number_survives_a_checkpoint()
     {
         var replica = new ReplicaUnderTest().WithFirstBatch();
-        for (var n = 2; n <= 4; n++) replica.Execute(Make.PrePrepare(n, Make.Request(n)));
+        for (var n = 2; n <= 4; n++)
+            replica.Execute(Make.PrePrepare(n, Make.Request(n)));
         var ahead = Make.PrePrepare(7, Make.Request(9));
         Prepare(replica, ahead);
 
         // A stable checkpoint drops the slots below it, and the last executed number stays below 7.
         var own = replica.State.ComputeDigest();
-        foreach (var peer in new[] { 0, 2, 3 }) replica.Step(Input.Of(new Checkpoint(new(4), own, new(peer))));
+        foreach (var peer in new[] { 0, 2, 3 })
+            replica.Step(Input.Of(new Checkpoint(new(4), own, new(peer))));
 
         Assert.Equal(new SequenceNumber(4), replica.Replica.StableCheckpoint);
         Assert.Equal(new SequenceNumber(7), replica.Replica.HighestPrepared);
@@ -100,7 +112,8 @@ public sealed class ReplicaReadsTests
         var second = Make.PrePrepare(2, Make.Request(1));
         var records = new List<JournalRecord>();
         records.AddRange(Records(before.Step(second)));
-        foreach (var peer in new[] { 2, 3 }) records.AddRange(Records(before.Step(Make.Prepare(second, peer))));
+        foreach (var peer in new[] { 2, 3 })
+            records.AddRange(Records(before.Step(Make.Prepare(second, peer))));
         Assert.Contains(records, static record => record.Kind == JournalRecordKind.Prepared);
 
         var after = new ReplicaUnderTest();
@@ -120,14 +133,17 @@ public sealed class ReplicaReadsTests
 
         replica.Step(Make.Read(1, 1, "last", "throw", "put", "huge", "last"));
 
-        Assert.Equal(["Done nothing", "Failed ", "Rejected no such query", "ResultTooLarge ", "Done nothing"], Results(Assert.Single(replica.ReadReplies)));
+        Assert.Equal(
+            ["Done nothing", "Failed ", "Rejected no such query", "ResultTooLarge ", "Done nothing"],
+            Results(Assert.Single(replica.ReadReplies))
+        );
         Assert.Equal(before, replica.State.ComputeDigest());
     }
 
     [Fact]
     public void Reads_outside_the_limits_are_ignored()
     {
-        var replica = new ReplicaUnderTest(configure: static options => options with { OperationsMax = 2 });
+        var replica = new ReplicaUnderTest(configure: static options => options with { MaxOperationsPerRequest = 2 });
 
         replica.Step(Make.Read(0));
         Assert.Equal([IgnoreReason.OutOfLimits], replica.Ignored);
@@ -141,7 +157,7 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void Too_many_reads_of_one_client_are_refused_with_a_hint()
     {
-        var replica = new ReplicaUnderTest(configure: static options => options with { PendingMax = 8 });
+        var replica = new ReplicaUnderTest(configure: static options => options with { MaxPendingRequests = 8 });
         var statuses = new List<ReadStatus>();
         for (var i = 1; i <= 20; i++)
         {
@@ -149,10 +165,13 @@ public sealed class ReplicaReadsTests
             statuses.Add(Assert.Single(replica.ReadReplies).Status);
         }
 
-        Assert.Equal(4, statuses.Count(static status => status == ReadStatus.Answered)); // half the room; its share of the rest is already used
+        // Half the room; its share of the rest is already used.
+        Assert.Equal(4, statuses.Count(static status => status == ReadStatus.Answered));
         var refusal = Assert.Single(replica.ReadReplies);
         Assert.Equal(replica.Options.BusyRetryAfter, RetryHint.Decode(refusal.Results.Span, TimeSpan.Zero));
-        Assert.Contains(replica.Effects, static effect => effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.RefusedBusy });
+        Assert.Contains(replica.Effects, static effect =>
+            effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.RefusedBusy }
+        );
 
         replica.Step(Make.Read(1, client: 2));
         Assert.Equal(ReadStatus.Answered, Assert.Single(replica.ReadReplies).Status);
@@ -164,22 +183,31 @@ public sealed class ReplicaReadsTests
     [Fact]
     public void Large_answers_use_up_the_room_of_their_client()
     {
-        var replica = new ReplicaUnderTest(configure: static options => options with { PendingMax = 100 }).WithFirstBatch();
+        var replica = new ReplicaUnderTest(configure: static options =>
+            options with
+            {
+                MaxPendingRequests = 100,
+            }
+        ).WithFirstBatch();
         replica.Execute(Make.PrePrepare(2, Make.Request(1, operations: ["say 60000"])));
 
-        for (var i = 1; i <= 2; i++) replica.Step(Make.Read(i, 1, "say 60000"));
+        for (var i = 1; i <= 2; i++)
+            replica.Step(Make.Read(i, 1, "say 60000"));
 
         Assert.Equal(ReadStatus.Busy, Assert.Single(replica.ReadReplies).Status);
         replica.Step(Make.Read(1, client: 2));
         Assert.Equal(ReadStatus.Answered, Assert.Single(replica.ReadReplies).Status);
     }
 
-    /// <summary>A read may contain a thousand expensive operations. When it was counted as one, a few such reads kept a replica from all other work.</summary>
+    /// <summary>
+    /// A read may contain a thousand expensive operations. When it was counted as one, a few such reads kept a replica
+    /// from all other work.
+    /// </summary>
     [Fact]
     public void Reads_are_charged_for_their_operations()
     {
         var replica = new ReplicaUnderTest().WithFirstBatch();
-        var operations = Enumerable.Repeat("last", replica.Options.OperationsMax).ToArray();
+        var operations = Enumerable.Repeat("last", replica.Options.MaxOperationsPerRequest).ToArray();
         var done = 0;
         for (var i = 1; i <= 100; i++)
         {
@@ -187,10 +215,13 @@ public sealed class ReplicaReadsTests
             done += replica.ReadReplies.Count(static reply => reply.Status == ReadStatus.Answered) * operations.Length;
         }
 
-        Assert.InRange(done, operations.Length, replica.Options.PendingMax / 2);
+        Assert.InRange(done, operations.Length, replica.Options.MaxPendingRequests / 2);
     }
 
-    /// <summary>The service creates each result before its size is checked, so a read with many too large results is stopped early.</summary>
+    /// <summary>
+    /// The service creates each result before its size is checked, so a read with many too large results is stopped
+    /// early.
+    /// </summary>
     [Fact]
     public void A_read_with_too_many_large_results_is_stopped_early()
     {
@@ -199,7 +230,9 @@ public sealed class ReplicaReadsTests
         replica.Step(Make.Read(1, 9, [.. Enumerable.Repeat("huge", 1000), "last"]));
 
         Assert.Equal(4, replica.Service.Queries);
-        Assert.All(Results(Assert.Single(replica.ReadReplies)), static result => Assert.Equal("ResultTooLarge ", result));
+        Assert.All(Results(Assert.Single(replica.ReadReplies)), static result =>
+            Assert.Equal("ResultTooLarge ", result)
+        );
     }
 
     /// <summary>Many reads may wait for one batch, and are then answered in one step.</summary>
@@ -209,7 +242,8 @@ public sealed class ReplicaReadsTests
         var replica = new ReplicaUnderTest().WithFirstBatch();
         var second = Make.PrePrepare(2, Make.Request(1));
         Prepare(replica, second);
-        for (var i = 1; i <= 100; i++) replica.Step(Make.Read(i, 9, "say 100000"));
+        for (var i = 1; i <= 100; i++)
+            replica.Step(Make.Read(i, 9, "say 100000"));
 
         Commit(replica, second);
 
@@ -218,7 +252,10 @@ public sealed class ReplicaReadsTests
         Assert.InRange(answers.Count(static answer => answer.Status == ReadStatus.Answered), 1, 30);
     }
 
-    /// <summary>A faulty primary lets one batch far ahead be prepared, and orders everything else correctly. Reads must not wait for that batch.</summary>
+    /// <summary>
+    /// A faulty primary lets one batch far ahead be prepared, and orders everything else correctly. Reads must not wait
+    /// for that batch.
+    /// </summary>
     [Fact]
     public void A_read_does_not_wait_for_a_batch_prepared_beyond_a_gap()
     {
@@ -239,12 +276,14 @@ public sealed class ReplicaReadsTests
     public void A_diverged_replica_answers_no_reads()
     {
         var replica = new ReplicaUnderTest().WithFirstBatch();
-        for (var n = 2; n <= 3; n++) replica.Execute(Make.PrePrepare(n, Make.Request(n)));
+        for (var n = 2; n <= 3; n++)
+            replica.Execute(Make.PrePrepare(n, Make.Request(n)));
         var fourth = Make.PrePrepare(4, Make.Request(4));
         Prepare(replica, fourth);
         replica.Step(Make.Read(1)); // this read waits
         replica.Service.Corrupt();
-        foreach (var peer in new[] { 0, 2, 3 }) replica.Step(Input.Of(new Checkpoint(new(4), Make.Digest("right"), new(peer))));
+        foreach (var peer in new[] { 0, 2, 3 })
+            replica.Step(Input.Of(new Checkpoint(new(4), Make.Digest("right"), new(peer))));
 
         Commit(replica, fourth);
         Assert.Equal(ReplicaCondition.Diverged, replica.Replica.Snapshot().Condition);
@@ -258,7 +297,9 @@ public sealed class ReplicaReadsTests
     {
         var replica = new ReplicaUnderTest();
 
-        replica.Step(Input.Of(new ReadReply(default, Make.Client(), 1, new(9), new(9), ReadStatus.Answered, default, new(0))));
+        replica.Step(
+            Input.Of(new ReadReply(default, Make.Client(), 1, new(9), new(9), ReadStatus.Answered, default, new(0)))
+        );
 
         Assert.Equal([IgnoreReason.WrongRole], replica.Ignored);
     }
@@ -266,7 +307,8 @@ public sealed class ReplicaReadsTests
     private static void Prepare(ReplicaUnderTest replica, PrePrepare proposal)
     {
         replica.Step(proposal);
-        foreach (var peer in new[] { 2, 3 }) replica.Step(Make.Prepare(proposal, peer));
+        foreach (var peer in new[] { 2, 3 })
+            replica.Step(Make.Prepare(proposal, peer));
     }
 
     private static void Commit(ReplicaUnderTest replica, PrePrepare proposal)
@@ -275,7 +317,8 @@ public sealed class ReplicaReadsTests
         foreach (var peer in new[] { 0, 2, 3 })
         {
             replica.Step(Make.Commit(proposal, peer));
-            if (replica.ReadReplies.Any()) return;
+            if (replica.ReadReplies.Any())
+                return;
         }
     }
 

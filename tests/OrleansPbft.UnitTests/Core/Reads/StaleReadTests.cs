@@ -3,10 +3,15 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>No read is answered from a state that is older than one that any replica executed before the read began. This tests the argument of
-/// <see cref="QuorumRead"/>.</summary>
-/// <remarks>The model follows the rules of a correct cluster. A correct replica executes s only if the correct replicas that prepared it, together with all faulty ones, are at
-/// least q. It reports everything that it prepared. The state after s has the value "s".</remarks>
+/// <summary>
+/// No read is answered from a state that is older than one that any replica executed before the read began. This tests
+/// the argument of <see cref="QuorumRead"/>.
+/// </summary>
+/// <remarks>
+/// The model follows the rules of a correct cluster. A correct replica executes s only if the correct replicas that
+/// prepared it, together with all faulty ones, are at least q. It reports everything that it prepared. The state after
+/// s has the value "s".
+/// </remarks>
 public sealed class StaleReadTests
 {
     [Fact]
@@ -25,26 +30,36 @@ public sealed class StaleReadTests
                     foreach (var replica in order)
                     {
                         var reply = replica < 3 ? Truth(replica, correct[replica]) : lie;
-                        if (reply is not null) read.OnReply(Make.Noon, reply);
+                        if (reply is not null)
+                            read.OnReply(Make.Noon, reply);
                     }
 
-                    if (read.Accepted is null) continue;
+                    if (read.Accepted is null)
+                        continue;
                     accepted++;
-                    if (!long.TryParse(QuorumReadTests.Text(read), out var value) || value < frontier) stale++;
+                    if (!long.TryParse(QuorumReadTests.Text(read), out var value) || value < frontier)
+                        stale++;
                 }
             }
         }
 
         Assert.Equal(0, stale);
-        Assert.True(accepted > (PropertyCheck.IsThorough() ? 800 * Orders.Length : 0), $"Only {accepted} reads were accepted: nothing was shown.");
+        Assert.True(
+            accepted > (PropertyCheck.IsThorough() ? 800 * Orders.Length : 0),
+            $"Only {accepted} reads were accepted: nothing was shown."
+        );
     }
 
     /// <summary>Shows that the model can find stale reads: without the rule's limit, it does.</summary>
     [Fact]
     public void F_plus_1_equal_answers_alone_would_be_stale()
     {
-        var stale = StatesOfThree().Count(correct =>
-            correct.GroupBy(static state => state.Executed).Any(group => group.Count() >= 2 && group.Key < Frontier(correct)));
+        var stale = StatesOfThree()
+            .Count(correct =>
+                correct
+                    .GroupBy(static state => state.Executed)
+                    .Any(group => group.Count() >= 2 && group.Key < Frontier(correct))
+            );
 
         Assert.True(stale > 0);
     }
@@ -59,9 +74,11 @@ public sealed class StaleReadTests
             from choices in Gen.ArrayOf(Gen.Choose(0, 1_000_000), 1_500)
             select (n, faulty, choices),
             input => accepted += new Cluster(input.n, input.faulty, input.choices).Run(),
-            tests: 400);
+            tests: 400
+        );
 
-        if (!PropertyCheck.IsThorough(usual: 400)) return;
+        if (!PropertyCheck.IsThorough(usual: 400))
+            return;
         Assert.True(accepted > 2_000, $"Only {accepted} reads were accepted: nothing was shown.");
     }
 
@@ -77,58 +94,80 @@ public sealed class StaleReadTests
                 var cluster = new Cluster(input.n, (input.n - 1) / 3, input.choices);
                 cluster.Rest(5);
                 var read = QuorumReadTests.New(input.n);
-                foreach (var reply in cluster.Replies()) read.OnReply(Make.Noon, reply);
+                foreach (var reply in cluster.Replies())
+                    read.OnReply(Make.Noon, reply);
                 Assert.Equal("5", QuorumReadTests.Text(read));
-            });
+            }
+        );
     }
 
     private static readonly int[][] Orders =
     [
         .. from a in Enumerable.Range(0, 4)
-           from b in Enumerable.Range(0, 4)
-           from c in Enumerable.Range(0, 4)
-           from d in Enumerable.Range(0, 4)
-           where new[] { a, b, c, d }.Distinct().Count() == 4
-           select new[] { a, b, c, d },
+        from b in Enumerable.Range(0, 4)
+        from c in Enumerable.Range(0, 4)
+        from d in Enumerable.Range(0, 4)
+        where new[] { a, b, c, d }.Distinct().Count() == 4
+        select new[] { a, b, c, d },
     ];
 
     /// <summary>All possible states of three correct replicas with up to 2 executed and 3 prepared.</summary>
     private static IEnumerable<State[]> StatesOfThree()
     {
-        State[] each = [.. from e in Enumerable.Range(0, 3) from p in Enumerable.Range(e, 4 - e) select new State(e, p)];
+        State[] each =
+        [
+            .. from e in Enumerable.Range(0, 3) from p in Enumerable.Range(e, 4 - e) select new State(e, p),
+        ];
         return from a in each
-               from b in each
-               from c in each
-               let states = new[] { a, b, c }
-               where IsPossible(states, new(4))
-               select states;
+            from b in each
+            from c in each
+            let states = new[] { a, b, c }
+            where IsPossible(states, new(4))
+            select states;
     }
 
-    /// <summary>Silence, and every lie about the progress, each with all plausible values and one impossible value.</summary>
+    /// <summary>
+    /// Silence, and every lie about the progress, each with all plausible values and one impossible value.
+    /// </summary>
     private static ReadReply?[] Lies() =>
-    [
-        null,
-        .. from e in Enumerable.Range(0, 4)
-           from p in Enumerable.Range(0, 4)
-           from value in new[] { "0", "1", "2", "lie" }
-           select QuorumReadTests.Reply(3, value, e, p),
-    ];
+        [
+            null,
+            .. from e in Enumerable.Range(0, 4)
+            from p in Enumerable.Range(0, 4)
+            from value in new[] { "0", "1", "2", "lie" }
+            select QuorumReadTests.Reply(3, value, e, p),
+        ];
 
     private static bool IsPossible(State[] correct, ClusterSize cluster) =>
-        correct.All(state => CanExecute(state.Executed, correct.Select(static other => other.Prepared), cluster, cluster.MaxFaulty));
+        correct.All(state =>
+            CanExecute(state.Executed, correct.Select(static other => other.Prepared), cluster, cluster.MaxFaulty)
+        );
 
-    private static bool CanExecute(long sequence, IEnumerable<long> preparedByCorrect, ClusterSize cluster, int faulty) =>
-        sequence == 0 || preparedByCorrect.Count(prepared => prepared >= sequence) >= cluster.Quorum - faulty;
+    private static bool CanExecute(
+        long sequence,
+        IEnumerable<long> preparedByCorrect,
+        ClusterSize cluster,
+        int faulty
+    ) => sequence == 0 || preparedByCorrect.Count(prepared => prepared >= sequence) >= cluster.Quorum - faulty;
 
-    /// <summary>The highest number that any correct replica has executed. A client can know that this is done.</summary>
+    /// <summary>
+    /// The highest number that any correct replica has executed. A client can know that this is done.
+    /// </summary>
     private static long Frontier(IEnumerable<State> correct) => correct.Max(static state => state.Executed);
 
     private static ReadReply Truth(int replica, State state) =>
-        QuorumReadTests.Reply(replica, state.Executed.ToString(System.Globalization.CultureInfo.InvariantCulture), state.Executed, state.Prepared);
+        QuorumReadTests.Reply(
+            replica,
+            state.Executed.ToString(System.Globalization.CultureInfo.InvariantCulture),
+            state.Executed,
+            state.Prepared
+        );
 
     private readonly record struct State(long Executed, long Prepared);
 
-    /// <summary>A cluster whose correct replicas prepare and execute within the rules, while one read follows another.</summary>
+    /// <summary>
+    /// A cluster whose correct replicas prepare and execute within the rules, while one read follows another.
+    /// </summary>
     private sealed class Cluster
     {
         private readonly ClusterSize _size;
@@ -157,11 +196,18 @@ public sealed class StaleReadTests
                 for (var i = 0; i < 4 * _size.Replicas && read.Accepted is null; i++)
                 {
                     var replica = Choose(_size.Replicas);
-                    read.OnReply(Make.Noon, replica < _states.Length ? Truth(replica, _states[replica] with { Prepared = named[replica] }) : Lie(replica));
-                    if (Choose(3) == 0) Move();
+                    read.OnReply(
+                        Make.Noon,
+                        replica < _states.Length
+                            ? Truth(replica, _states[replica] with { Prepared = named[replica] })
+                            : Lie(replica)
+                    );
+                    if (Choose(3) == 0)
+                        Move();
                 }
 
-                if (read.Accepted is null) continue;
+                if (read.Accepted is null)
+                    continue;
                 accepted++;
                 var value = long.Parse(QuorumReadTests.Text(read), System.Globalization.CultureInfo.InvariantCulture);
                 Assert.InRange(value, frontier, Frontier(_states));
@@ -175,7 +221,8 @@ public sealed class StaleReadTests
 
         /// <summary>One answer from each replica, in a random order.</summary>
         public ReadReply[] Replies() =>
-            Enumerable.Range(0, _size.Replicas)
+            Enumerable
+                .Range(0, _size.Replicas)
                 .OrderBy(_ => Choose(1000))
                 .Select(i => i < _states.Length ? Truth(i, _states[i]) : Lie(i))
                 .ToArray();
@@ -202,11 +249,13 @@ public sealed class StaleReadTests
             }
         }
 
-        private ReadReply Lie(int replica) => QuorumReadTests.Reply(
-            replica,
-            Choose(3) == 0 ? "-1" : Choose(8).ToString(System.Globalization.CultureInfo.InvariantCulture),
-            Choose(3) == 0 ? WireLimits.NumberMax : Choose(12),
-            Choose(3) == 0 ? WireLimits.NumberMax : Choose(12));
+        private ReadReply Lie(int replica) =>
+            QuorumReadTests.Reply(
+                replica,
+                Choose(3) == 0 ? "-1" : Choose(8).ToString(System.Globalization.CultureInfo.InvariantCulture),
+                Choose(3) == 0 ? WireLimits.MaxNumber : Choose(12),
+                Choose(3) == 0 ? WireLimits.MaxNumber : Choose(12)
+            );
 
         private int Choose(int below) => _next < _choices.Length ? _choices[_next++] % below : 0;
     }

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A client follows NotPrimary from the replica that it asked. A lie costs no more than silence would (ADR 0042).</summary>
+/// <summary>
+/// A client follows NotPrimary from the replica that it asked. A lie costs no more than silence would (ADR 0042).
+/// </summary>
 public sealed class RedirectTests
 {
     private readonly List<ClientEffect> _effects = [];
@@ -30,7 +32,8 @@ public sealed class RedirectTests
     [Fact]
     public void Equal_hints_are_no_answer()
     {
-        for (var sender = 0; sender < 4; sender++) Hint(sender, view: 0);
+        for (var sender = 0; sender < 4; sender++)
+            Hint(sender, view: 0);
 
         Assert.Equal((1, false), (_session.InFlight, _session.IsLost));
     }
@@ -70,7 +73,8 @@ public sealed class RedirectTests
     [Fact]
     public void The_next_session_knows_the_primary()
     {
-        foreach (var sender in (int[])[0, 1]) Hint(sender, view: 2);
+        foreach (var sender in (int[])[0, 1])
+            Hint(sender, view: 2);
         _effects.Clear();
 
         new ClientSession(Make.Client(), new() { Cluster = new(4) }, Make.Session(2), _session).Begin(_now, _effects);
@@ -82,8 +86,14 @@ public sealed class RedirectTests
     private int[] Hint(int sender, long view)
     {
         _effects.Clear();
-        _session.OnReply(_now, Reply.Refuse(Make.Request(1), new(view), ReplyStatus.NotPrimary, default, new(sender)), _effects);
-        return _effects.Exists(effect => effect.Kind == ClientEffectKind.WakeAt && effect.At <= _now) ? Tick(milliseconds: 0) : Sent();
+        _session.OnReply(
+            _now,
+            Reply.Refuse(Make.Request(1), new(view), ReplyStatus.NotPrimary, default, new(sender)),
+            _effects
+        );
+        return _effects.Exists(effect => effect.Kind == ClientEffectKind.WakeAt && effect.At <= _now)
+            ? Tick(milliseconds: 0)
+            : Sent();
     }
 
     private int[] Tick(int milliseconds)
@@ -93,5 +103,10 @@ public sealed class RedirectTests
         return Sent();
     }
 
-    private int[] Sent() => [.. _effects.Where(static effect => effect.Kind == ClientEffectKind.Send).SelectMany(static effect => effect.To.ToIndexes())];
+    private int[] Sent() =>
+        [
+            .. _effects
+                .Where(static effect => effect.Kind == ClientEffectKind.Send)
+                .SelectMany(static effect => effect.To.ToIndexes()),
+        ];
 }

@@ -2,7 +2,9 @@ using static OrleansPbft.Core.Tests.Claims;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A backup forwards requests at a limited rate, and tells their clients who the primary is (ADR 0042).</summary>
+/// <summary>
+/// A backup forwards requests at a limited rate, and tells their clients who the primary is (ADR 0042).
+/// </summary>
 public sealed class RequestPoolTests
 {
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);
@@ -17,7 +19,11 @@ public sealed class RequestPoolTests
     {
         var envelope = new byte[bytes];
 
-        var atOnce = Enumerable.Range(1, 4 * rate).Sum(client => Forwarded(_backup.Step(new Request(Make.Id(1, client: client), [new byte[1]], envelope))).Length);
+        var atOnce = Enumerable
+            .Range(1, 4 * rate)
+            .Sum(client =>
+                Forwarded(_backup.Step(new Request(Make.Id(1, client: client), [new byte[1]], envelope))).Length
+            );
 
         Assert.InRange(atOnce, burst, burst + 1);
         Assert.InRange(Forwarded(_backup.Tick(1000 * Ms)).Length, rate - 1, rate + 1);
@@ -28,15 +34,19 @@ public sealed class RequestPoolTests
     {
         var primary = new ReplicaUnderTest(self: 0);
 
-        Assert.All(Enumerable.Range(1, 500), client => Assert.Single(primary.Step(Make.Ping(client)), static effect => effect.Kind == EffectKind.Order));
+        Assert.All(Enumerable.Range(1, 500), client =>
+            Assert.Single(primary.Step(Make.Ping(client)), static effect => effect.Kind == EffectKind.Order)
+        );
         Assert.Empty(primary.AllReplies);
     }
 
     [Fact]
     public void Clients_take_turns_however_many_sessions_they_use()
     {
-        for (var session = 1; session <= 1000; session++) _backup.Step(Make.Request(1, session));
-        for (var number = 1; number <= 3; number++) _backup.Step(Make.Request(number, client: 2));
+        for (var session = 1; session <= 1000; session++)
+            _backup.Step(Make.Request(1, session));
+        for (var number = 1; number <= 3; number++)
+            _backup.Step(Make.Request(number, client: 2));
 
         var next = Forwarded(_backup.Tick(100 * Ms));
 
@@ -74,6 +84,18 @@ public sealed class RequestPoolTests
     }
 
     [Fact]
+    public void Only_the_client_itself_is_sent_a_cached_reply()
+    {
+        _backup.Execute(Make.PrePrepare(1, Make.Request(1)));
+
+        _backup.Step(Input.Of(Make.Request(1), new(2)));
+        Assert.Empty(_backup.AllReplies);
+
+        _backup.Step(Make.Request(1));
+        Assert.Equal(ReplyStatus.Executed, Assert.Single(_backup.AllReplies).Status);
+    }
+
+    [Fact]
     public void Requests_wait_during_a_view_change_and_then_go_to_the_new_primary()
     {
         _backup.Step(Make.Request(1));
@@ -85,7 +107,10 @@ public sealed class RequestPoolTests
         _backup.Step(NewView(_backup.Options.Cluster, Of(0, view: 1), Of(1, view: 1), Of(2, view: 1)));
 
         Assert.Equal([Make.Id(1), Make.Id(2)], Forwarded(_backup.Effects, to: 1));
-        Assert.Equal([(ReplyStatus.NotPrimary, 1L), (ReplyStatus.NotPrimary, 1L)], _backup.AllReplies.Select(static hint => (hint.Status, hint.View.Number)));
+        Assert.Equal(
+            [(ReplyStatus.NotPrimary, 1L), (ReplyStatus.NotPrimary, 1L)],
+            _backup.AllReplies.Select(static hint => (hint.Status, hint.View.Number))
+        );
     }
 
     [Fact]
@@ -97,11 +122,24 @@ public sealed class RequestPoolTests
         _backup.Step(proposal);
         LogEntry entry = new(new(1), proposal.Digest, View.Initial);
 
-        _backup.Step(NewView(_backup.Options.Cluster, [.. Enumerable.Range(0, 3).Select(i => Of(i, view: 1) with { Prepared = [entry], PrePrepared = [entry] })]));
+        _backup.Step(
+            NewView(
+                _backup.Options.Cluster,
+                [
+                    .. Enumerable
+                        .Range(0, 3)
+                        .Select(i => Of(i, view: 1) with { Prepared = [entry], PrePrepared = [entry] }),
+                ]
+            )
+        );
 
         Assert.Equal([Make.Id(2)], Forwarded(_backup.Effects, to: 1));
     }
 
     private static RequestId[] Forwarded(Effect[] effects, int to = 0) =>
-        [.. effects.Where(effect => effect.Kind == EffectKind.Relay && effect.To.Index == to).Select(static effect => effect.Request!.Id)];
+        [
+            .. effects
+                .Where(effect => effect.Kind == EffectKind.Relay && effect.To.Index == to)
+                .Select(static effect => effect.Request!.Id),
+        ];
 }

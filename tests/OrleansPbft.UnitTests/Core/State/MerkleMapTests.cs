@@ -13,15 +13,20 @@ public sealed class MerkleMapTests
     {
         var map = new MerkleMap();
         Assert.Equal(Digest.Zero, map.Root);
-        for (var i = 0; i < 100; i++) Set(map, i, i);
+        for (var i = 0; i < 100; i++)
+            Set(map, i, i);
         Assert.NotEqual(Digest.Zero, map.Root);
 
-        for (var i = 0; i < 100; i++) Assert.True(map.Remove(Digest.Of(Key(i))));
+        for (var i = 0; i < 100; i++)
+            Assert.True(map.Remove(Digest.Of(Key(i))));
 
         Assert.Equal((Digest.Zero, 0), (map.Root, map.Count));
     }
 
-    /// <summary>Equal content has equal roots, whatever the history: 200 random histories are compared with a map that was filled in order.</summary>
+    /// <summary>
+    /// Equal content has equal roots, whatever the history: 200 random histories are compared with a map that was
+    /// filled in order.
+    /// </summary>
     [Fact]
     public void The_root_depends_only_on_the_content()
     {
@@ -44,44 +49,53 @@ public sealed class MerkleMapTests
                     Set(map, key, model[key]);
                 }
 
-                if (random.Next(20) == 0) _ = map.Root; // hashing in between must not matter
+                if (random.Next(20) == 0)
+                    _ = map.Root; // hashing in between must not matter
             }
 
             var fresh = new MerkleMap();
-            foreach (var (key, value) in model) Set(fresh, key, value);
+            foreach (var (key, value) in model)
+                Set(fresh, key, value);
             Assert.Equal((fresh.Root, model.Count), (map.Root, map.Count));
         }
     }
 
-    /// <summary>Keys that differ only in their last digits, as an attacker would choose them. Buckets split and join as deep as digests go.</summary>
+    /// <summary>
+    /// Keys that differ only in their last digits, as an attacker would choose them. Buckets split and join as deep as
+    /// digests go.
+    /// </summary>
     [Fact]
     public void Keys_with_a_long_common_prefix_are_kept_apart()
     {
-        var step = from key in Gen.Choose(0, 299)
-                   from value in Gen.Choose(-2, 3)
-                   select (key, value);
+        var step = from key in Gen.Choose(0, 299) from value in Gen.Choose(-2, 3) select (key, value);
 
-        PropertyCheck.HoldsForSteps(Gen.ArrayOf(step), runs =>
-        {
-            var map = new MerkleMap();
-            var model = new Dictionary<int, int>();
-            foreach (var (key, value) in runs.SelectMany(static run => run))
+        PropertyCheck.HoldsForSteps(
+            Gen.ArrayOf(step),
+            runs =>
             {
-                if (value < 0)
+                var map = new MerkleMap();
+                var model = new Dictionary<int, int>();
+                foreach (var (key, value) in runs.SelectMany(static run => run))
                 {
-                    Assert.Equal(model.Remove(key), map.Remove(Deep(key)));
-                    continue;
+                    if (value < 0)
+                    {
+                        Assert.Equal(model.Remove(key), map.Remove(Deep(key)));
+                        continue;
+                    }
+
+                    model[key] = value;
+                    map.Set(Leaf.Of(Deep(key), value));
+                    if (value == 0)
+                        _ = map.Root;
                 }
 
-                model[key] = value;
-                map.Set(Leaf.Of(Deep(key), value));
-                if (value == 0) _ = map.Root;
-            }
-
-            var fresh = new MerkleMap();
-            foreach (var (key, value) in model.OrderByDescending(static e => e.Key)) fresh.Set(Leaf.Of(Deep(key), value));
-            Assert.Equal((fresh.Root, model.Count), (map.Root, map.Count));
-        }, tests: 50);
+                var fresh = new MerkleMap();
+                foreach (var (key, value) in model.OrderByDescending(static e => e.Key))
+                    fresh.Set(Leaf.Of(Deep(key), value));
+                Assert.Equal((fresh.Root, model.Count), (map.Root, map.Count));
+            },
+            tests: 50
+        );
 
         static Digest Deep(int key)
         {
@@ -98,7 +112,8 @@ public sealed class MerkleMapTests
         for (var size = 0; size <= 40; size++)
         {
             var map = new MerkleMap();
-            for (var i = 0; i < size; i++) Set(map, i, 0);
+            for (var i = 0; i < size; i++)
+                Set(map, i, 0);
             Assert.True(roots.Add(map.Root));
             for (var i = 0; i < size; i++)
             {
@@ -109,7 +124,9 @@ public sealed class MerkleMapTests
         }
     }
 
-    /// <summary>A value that looks like another entry, or a key that looks like a digest, has no special effect.</summary>
+    /// <summary>
+    /// A value that looks like another entry, or a key that looks like a digest, has no special effect.
+    /// </summary>
     [Fact]
     public void Keys_and_values_cannot_be_mistaken_for_each_other()
     {
@@ -128,7 +145,8 @@ public sealed class MerkleMapTests
     {
         PropertyCheck.NeedsLargeInput();
         var map = new MerkleMap();
-        for (var i = 0; i < 100_000; i++) Set(map, i, 0);
+        for (var i = 0; i < 100_000; i++)
+            Set(map, i, 0);
         var before = map.Root;
         var hashed = map.HashesComputed;
 
@@ -143,13 +161,15 @@ public sealed class MerkleMapTests
     public void Changes_between_two_roots_hash_each_node_only_once()
     {
         var map = new MerkleMap();
-        for (var i = 0; i < 1000; i++) Set(map, i, 0);
+        for (var i = 0; i < 1000; i++)
+            Set(map, i, 0);
         _ = map.Root;
         var hashed = map.HashesComputed;
 
         for (var round = 1; round <= 10; round++)
         {
-            for (var i = 0; i < 1000; i++) Set(map, i, round);
+            for (var i = 0; i < 1000; i++)
+                Set(map, i, round);
         }
 
         _ = map.Root;
@@ -160,7 +180,8 @@ public sealed class MerkleMapTests
     public void Setting_the_same_value_again_does_not_change_the_root()
     {
         var map = new MerkleMap();
-        for (var i = 0; i < 1000; i++) Set(map, i, 0);
+        for (var i = 0; i < 1000; i++)
+            Set(map, i, 0);
         var root = map.Root;
 
         var hashed = map.HashesComputed;
@@ -172,7 +193,10 @@ public sealed class MerkleMapTests
         Assert.Equal(hashed, map.HashesComputed); // unchanged entries were not even marked
     }
 
-    /// <summary>Forks of forks are changed independently. None sees the changes of another, and each is equal to a map that was filled alone.</summary>
+    /// <summary>
+    /// Forks of forks are changed independently. None sees the changes of another, and each is equal to a map that was
+    /// filled alone.
+    /// </summary>
     [Fact]
     public void A_fork_and_its_original_change_independently()
     {
@@ -184,36 +208,45 @@ public sealed class MerkleMapTests
             {
                 var (map, model) = maps[random.Next(maps.Count)];
                 var key = random.Next(400);
-                if (step % 250 == 249) maps.Add((map.Fork(), new(model)));
-                else if (random.Next(3) == 0) Assert.Equal(model.Remove(key), map.Remove(Digest.Of(Key(key))));
-                else Set(map, key, model[key] = random.Next(5));
+                if (step % 250 == 249)
+                    maps.Add((map.Fork(), new(model)));
+                else if (random.Next(3) == 0)
+                    Assert.Equal(model.Remove(key), map.Remove(Digest.Of(Key(key))));
+                else
+                    Set(map, key, model[key] = random.Next(5));
             }
 
             foreach (var (map, model) in maps)
             {
                 var fresh = new MerkleMap();
-                foreach (var (key, value) in model) Set(fresh, key, value);
+                foreach (var (key, value) in model)
+                    Set(fresh, key, value);
                 Assert.Equal((fresh.Root, fresh.Count), (map.Root, map.Count));
             }
         }
     }
 
-    /// <summary>Each place of a map has the digest of the leaves below it, whether or not a node begins there.</summary>
+    /// <summary>
+    /// Each place of a map has the digest of the leaves below it, whether or not a node begins there.
+    /// </summary>
     [Fact]
     public void The_digest_at_a_place_depends_only_on_the_leaves_below_it()
     {
         var map = new MerkleMap();
-        for (var i = 0; i < 500; i++) Set(map, i, i % 7);
+        for (var i = 0; i < 500; i++)
+            Set(map, i, i % 7);
         foreach (var leaf in PropertyCheck.Cases(map.LeavesAt(0, default)))
         {
             for (var depth = 0; depth < 6; depth++)
             {
                 var place = leaf.KeyDigest.Prefix(depth);
                 var alone = new MerkleMap();
-                foreach (var other in map.LeavesAt(depth, place)) alone.Set(other);
+                foreach (var other in map.LeavesAt(depth, place))
+                    alone.Set(other);
                 Assert.Contains(leaf, map.LeavesAt(depth, place));
                 Assert.Equal(alone.DigestAt(depth, place), map.DigestAt(depth, place));
-                if (map.NodeAt(depth, place) is { } node) Assert.Equal((alone.Count, (long)alone.Count), (node.Count, node.EncodedBytes));
+                if (map.NodeAt(depth, place) is { } node)
+                    Assert.Equal((alone.Count, (long)alone.Count), (node.Count, node.EncodedBytes));
             }
         }
 
@@ -221,7 +254,9 @@ public sealed class MerkleMapTests
         Assert.Equal(Digest.Zero, map.DigestAt(6, Digest.Of("nothing is here"u8).Prefix(6)));
     }
 
-    /// <summary>A part of one map replaces the same part of another. Then these parts are equal, and nothing else has changed.</summary>
+    /// <summary>
+    /// A part of one map replaces the same part of another. Then these parts are equal, and nothing else has changed.
+    /// </summary>
     [Fact]
     public void Replacing_a_place_changes_that_place_alone()
     {
@@ -229,8 +264,10 @@ public sealed class MerkleMapTests
         {
             var random = new Random(seed);
             var (one, other) = (new MerkleMap(), new MerkleMap());
-            for (var i = random.Next(300); i > 0; i--) Set(one, random.Next(300), random.Next(3));
-            for (var i = random.Next(300); i > 0; i--) Set(other, random.Next(300), random.Next(3));
+            for (var i = random.Next(300); i > 0; i--)
+                Set(one, random.Next(300), random.Next(3));
+            for (var i = random.Next(300); i > 0; i--)
+                Set(other, random.Next(300), random.Next(3));
             var depth = random.Next(4);
             var place = Digest.Of([(byte)seed]).Prefix(depth);
             var elsewhere = one.LeavesAt(0, default).Where(leaf => leaf.KeyDigest.Prefix(depth) != place).ToArray();

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A digest hashes only what changed since the last one. When the last one was computed makes no difference.</summary>
+/// <summary>
+/// A digest hashes only what changed since the last one. When the last one was computed makes no difference.
+/// </summary>
 public sealed class ReplicatedStateTests
 {
     [Fact]
@@ -13,8 +15,10 @@ public sealed class ReplicatedStateTests
         Assert.Equal(state.Digest, state.Digest);
     }
 
-    /// <summary>One state computes its digest at random moments, as for a status page, and another only at the end. Meanwhile sessions are removed, windows move and results are
-    /// dropped. Each of these invalidates what a digest had cached.</summary>
+    /// <summary>
+    /// One state computes its digest at random moments, as for a status page, and another only at the end. Meanwhile
+    /// sessions are removed, windows move and results are dropped. Each of these invalidates what a digest had cached.
+    /// </summary>
     [Fact]
     public void The_digest_does_not_depend_on_when_earlier_digests_were_computed()
     {
@@ -28,12 +32,23 @@ public sealed class ReplicatedStateTests
             {
                 var client = 1 + random.Next(4);
                 var time = Make.Noon.Plus(TimeSpan.FromSeconds(5 * step));
-                var session = SessionId.Create(Make.Noon.Plus(TimeSpan.FromSeconds(100 * ((step / 20) + 1 - (random.Next(8) / 6)))), random: 0);
-                var batch = Make.Batch(time, new Request(new(Make.Client(client), session, 1 + random.Next(9)), [new byte[random.Next(200)]], default));
+                var session = SessionId.Create(
+                    Make.Noon.Plus(TimeSpan.FromSeconds(100 * ((step / 20) + 1 - (random.Next(8) / 6)))),
+                    random: 0
+                );
+                var batch = Make.Batch(
+                    time,
+                    new Request(
+                        new(Make.Client(client), session, 1 + random.Next(9)),
+                        [new byte[random.Next(200)]],
+                        default
+                    )
+                );
                 asked.Execute(batch);
                 left.Execute(batch);
                 outcomes.UnionWith(left.Outcomes);
-                if (random.Next(3) == 0) _ = asked.Digest;
+                if (random.Next(3) == 0)
+                    _ = asked.Digest;
             }
 
             Assert.Equal(left.Digest, asked.Digest);
@@ -41,17 +56,25 @@ public sealed class ReplicatedStateTests
 
         ReplyStatus[] seen =
         [
-            ReplyStatus.Executed, ReplyStatus.SessionExpired, ReplyStatus.Busy, ReplyStatus.SessionUnknown, ReplyStatus.BelowWindow, ReplyStatus.AboveWindow, ReplyStatus.ResultDropped,
+            ReplyStatus.Executed,
+            ReplyStatus.SessionExpired,
+            ReplyStatus.Busy,
+            ReplyStatus.SessionUnknown,
+            ReplyStatus.BelowWindow,
+            ReplyStatus.AboveWindow,
+            ReplyStatus.ResultDropped,
         ];
         Assert.Superset(new HashSet<ReplyStatus>(seen), outcomes);
     }
 
-    /// <summary>A state that dropped results to save room differs from one that kept them, even if an earlier root covered them.</summary>
+    /// <summary>
+    /// A state that dropped results to save room differs from one that kept them, even if an earlier root covered them.
+    /// </summary>
     [Fact]
     public void Dropped_results_show_in_the_root()
     {
-        var roomy = new SessionTable(new() { Cluster = new(4), SessionReplyBytesMax = 400 });
-        var cramped = new SessionTable(new() { Cluster = new(4), SessionReplyBytesMax = 399 });
+        var roomy = new SessionTable(new() { Cluster = new(4), MaxSessionReplyBytes = 400 });
+        var cramped = new SessionTable(new() { Cluster = new(4), MaxSessionReplyBytes = 399 });
         var roots = new List<(Digest Roomy, Digest Cramped)>();
         Change(table => table.TryOpen(Make.Id(1)));
         Change(table => table.Record(table.Find(Make.Id(1))!, new(number: 1, new(2), request: default, new byte[200])));
@@ -69,16 +92,29 @@ public sealed class ReplicatedStateTests
         }
     }
 
-    /// <summary>A state with room for three sessions, four requests for each session, and few bytes of results.</summary>
+    /// <summary>
+    /// A state with room for three sessions, four requests for each session, and few bytes of results.
+    /// </summary>
     private sealed class StateUnderTest
     {
         private readonly Outbox _outbox = new();
         private readonly ReplicatedState _state = new(
-            new() { Cluster = new(4), SessionsMax = 3, SessionWindow = 4, ResultBytesMax = 1024, SessionReplyBytesMax = 256 }, new(42), new RecordingService());
+            new()
+            {
+                Cluster = new(4),
+                MaxSessions = 3,
+                SessionWindow = 4,
+                MaxResultBytes = 1024,
+                MaxSessionReplyBytes = 256,
+            },
+            new(42),
+            new RecordingService()
+        );
 
         public Digest Digest => _state.ComputeDigest();
 
-        public IEnumerable<ReplyStatus> Outcomes => [.. _outbox.Effects.ToArray().Select(static effect => effect.ReplyMessage.Status)];
+        public IEnumerable<ReplyStatus> Outcomes =>
+            [.. _outbox.Effects.ToArray().Select(static effect => effect.ReplyMessage.Status)];
 
         public void Execute(Batch batch)
         {

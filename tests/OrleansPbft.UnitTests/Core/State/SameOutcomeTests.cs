@@ -4,14 +4,18 @@ using System.Text;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The effect of an operation depends only on the agreed order and state, not on anything that differs between replicas.</summary>
+/// <summary>
+/// The effect of an operation depends only on the agreed order and state, not on anything that differs between
+/// replicas.
+/// </summary>
 public sealed class SameOutcomeTests
 {
     /// <summary>Reads leave nothing behind that could influence the next operation, such as a larger buffer.</summary>
     [Fact]
     public void A_replica_that_answered_reads_gets_the_same_results_as_the_others()
     {
-        ReplicatedState one = NewState(), other = NewState();
+        ReplicatedState one = NewState(),
+            other = NewState();
         Execute(one, Make.Ping());
         Execute(other, Make.Ping());
 
@@ -23,21 +27,30 @@ public sealed class SameOutcomeTests
         Assert.Equal(one.ComputeDigest(), other.ComputeDigest());
     }
 
-    /// <summary>Earlier operations leave nothing behind either. A replica that restarted or fetched a state has not seen them.</summary>
+    /// <summary>
+    /// Earlier operations leave nothing behind either. A replica that restarted or fetched a state has not seen them.
+    /// </summary>
     [Fact]
     public void A_replica_that_restarted_gets_the_same_results_as_the_others()
     {
-        ReplicatedState stayed = NewState(), restarted = NewState();
+        ReplicatedState stayed = NewState(),
+            restarted = NewState();
         Execute(stayed, Make.Ping());
         Execute(stayed, Make.Request(1, operations: "say 33000"));
         Execute(stayed, Make.Request(2, operations: "say 40000"));
         Assert.True(restarted.RestoreSnapshot(stayed.TakeSnapshot()));
 
-        Assert.Equal(Execute(stayed, Make.Request(3, operations: "say 60000")), Execute(restarted, Make.Request(3, operations: "say 60000")));
+        Assert.Equal(
+            Execute(stayed, Make.Request(3, operations: "say 60000")),
+            Execute(restarted, Make.Request(3, operations: "say 60000"))
+        );
         Assert.Equal(stayed.ComputeDigest(), restarted.ComputeDigest());
     }
 
-    /// <summary>A correct client once read at two of four correct replicas and then wrote. That split the replicas into two pairs without a common checkpoint.</summary>
+    /// <summary>
+    /// A correct client once read at two of four correct replicas and then wrote. That split the replicas into two
+    /// pairs without a common checkpoint.
+    /// </summary>
     [Fact]
     public void Reads_at_some_replicas_do_not_make_their_states_differ()
     {
@@ -51,7 +64,9 @@ public sealed class SameOutcomeTests
 
         cluster.Submit(Make.Request(1, operations: ["say 60000"]), Make.Request(2), Make.Request(3));
 
-        Assert.All(cluster.Members, static member => Assert.Equal(("say 60000", 4L), (member.Service.Applied[0], member.Replica.StableCheckpoint.Value)));
+        Assert.All(cluster.Members, static member =>
+            Assert.Equal(("say 60000", 4L), (member.Service.Applied[0], member.Replica.StableCheckpoint.Value))
+        );
     }
 
     /// <summary>A service may ask for more room than it uses. Only the bytes that it writes must fit.</summary>
@@ -65,27 +80,33 @@ public sealed class SameOutcomeTests
     [InlineData(1016, 60_000, "ResultTooLarge")]
     public void Only_the_bytes_written_decide_whether_a_result_fits(int bytes, int room, string status)
     {
-        var state = NewState(new Writer(result =>
-        {
-            for (var written = 0; written < bytes;)
+        var state = NewState(
+            new Writer(result =>
             {
-                var now = Math.Min(bytes - written, result.GetSpan(room).Length);
-                result.Advance(now);
-                written += now;
-            }
-        }), resultBytesMax: 1024);
+                for (var written = 0; written < bytes; )
+                {
+                    var now = Math.Min(bytes - written, result.GetSpan(room).Length);
+                    result.Advance(now);
+                    written += now;
+                }
+            }),
+            maxResultBytes: 1024
+        );
 
         Assert.Equal((status, status == "Done" ? bytes : 0), Execute(state, Make.Request(1)));
     }
 
-    /// <summary>If a service asks for more room than any result may have, it is refused and nothing is allocated, however much memory this machine has.</summary>
+    /// <summary>
+    /// If a service asks for more room than any result may have, it is refused and nothing is allocated, however much
+    /// memory this machine has.
+    /// </summary>
     [Theory]
     [InlineData(int.MaxValue)]
     [InlineData(1 << 30)]
     [InlineData(1 << 20)]
     public void A_service_that_asks_for_far_too_much_room_is_refused(int room)
     {
-        var state = NewState(new Writer(result => result.GetSpan(room)[0] = 1), resultBytesMax: 1024);
+        var state = NewState(new Writer(result => result.GetSpan(room)[0] = 1), maxResultBytes: 1024);
         Execute(state, Make.Ping());
         var before = GC.GetAllocatedBytesForCurrentThread();
 
@@ -95,17 +116,23 @@ public sealed class SameOutcomeTests
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 1 << 19);
     }
 
-    /// <summary>If a service claims to have written more than it did, the rest of the result is zeroes, not bytes of earlier operations or reads.</summary>
+    /// <summary>
+    /// If a service claims to have written more than it did, the rest of the result is zeroes, not bytes of earlier
+    /// operations or reads.
+    /// </summary>
     [Fact]
     public void A_service_finds_no_bytes_of_earlier_results_in_its_buffer()
     {
         var fills = true;
-        var state = NewState(new Writer(result =>
-        {
-            var room = result.GetSpan(100);
-            if (fills) room.Fill(7);
-            result.Advance(100);
-        }));
+        var state = NewState(
+            new Writer(result =>
+            {
+                var room = result.GetSpan(100);
+                if (fills)
+                    room.Fill(7);
+                result.Advance(100);
+            })
+        );
         Execute(state, Make.Ping());
         Execute(state, Make.Request(1));
         fills = false;
@@ -119,17 +146,22 @@ public sealed class SameOutcomeTests
     [Fact]
     public void A_service_cannot_write_more_than_the_room_it_asked_for()
     {
-        var state = NewState(new Writer(static result =>
-        {
-            result.GetSpan(2000);
-            result.Advance(2001);
-        }));
+        var state = NewState(
+            new Writer(static result =>
+            {
+                result.GetSpan(2000);
+                result.Advance(2001);
+            })
+        );
         Execute(state, Make.Ping());
 
         Assert.Equal(("Failed", 0), Execute(state, Make.Request(1)));
     }
 
-    /// <summary>The host's culture writes a minus sign differently. The service must not notice, and the host must get its culture back.</summary>
+    /// <summary>
+    /// The host's culture writes a minus sign differently. The service must not notice, and the host must get its
+    /// culture back.
+    /// </summary>
     [Fact]
     public void The_culture_of_the_host_does_not_change_a_result()
     {
@@ -152,27 +184,43 @@ public sealed class SameOutcomeTests
         }
     }
 
-    /// <summary>Other replicas may have had enough memory or stack. A replica that runs out must stop, not answer that the operation failed.</summary>
+    /// <summary>
+    /// Other replicas may have had enough memory or stack. A replica that runs out must stop, not answer that the
+    /// operation failed.
+    /// </summary>
     [Fact]
     public void An_operation_that_runs_out_of_memory_or_stack_gives_no_result()
     {
-        var state = NewState(new Writer(static _ => throw new InvalidOperationException("The index could not be made.", new InsufficientExecutionStackException())));
+        var state = NewState(
+            new Writer(static _ =>
+                throw new InvalidOperationException(
+                    "The index could not be made.",
+                    new InsufficientExecutionStackException()
+                )
+            )
+        );
 
         Assert.Throws<InvalidOperationException>(() => Execute(state, Make.Request(1)));
         Assert.True(OperationResults.TryRead(state.Query(Make.Read(1), out _), out var read));
         Assert.Equal(OperationStatus.Failed, read[0].Status); // a read must not stop a replica
     }
 
-    /// <summary>A service creates each result before its size is checked. A request of 14 KB with a thousand too large results cost every replica 155 ms.</summary>
+    /// <summary>
+    /// A service creates each result before its size is checked. A request of 14 KB with a thousand too large results
+    /// cost every replica 155 ms.
+    /// </summary>
     [Fact]
     public void Operations_after_four_results_that_do_not_fit_are_not_run()
     {
         var runs = 0;
-        var state = NewState(new Writer(result =>
-        {
-            runs++;
-            result.Write(new byte[2000]);
-        }), resultBytesMax: 1024);
+        var state = NewState(
+            new Writer(result =>
+            {
+                runs++;
+                result.Write(new byte[2000]);
+            }),
+            maxResultBytes: 1024
+        );
 
         var results = Results(state, Make.Request(1, operations: [.. Enumerable.Repeat("x", 16)]));
 
@@ -181,8 +229,17 @@ public sealed class SameOutcomeTests
         Assert.Equal(5, runs);
     }
 
-    private static ReplicatedState NewState(IStateMachine? service = null, int resultBytesMax = 128 << 10) =>
-        new(new() { Cluster = new(4), OperationsMax = 16, ResultBytesMax = resultBytesMax }, new(42), service ?? new RecordingService());
+    private static ReplicatedState NewState(IStateMachine? service = null, int maxResultBytes = 128 << 10) =>
+        new(
+            new()
+            {
+                Cluster = new(4),
+                MaxOperationsPerRequest = 16,
+                MaxResultBytes = maxResultBytes,
+            },
+            new(42),
+            service ?? new RecordingService()
+        );
 
     private static (string Status, int Bytes) Execute(ReplicatedState state, Request request) =>
         Results(state, request) is [var result, ..] ? (result.Status.ToString(), result.Data.Length) : default;
@@ -201,7 +258,8 @@ public sealed class SameOutcomeTests
 
         public StateTree State { get; } = new();
 
-        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) => write(result);
+        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
+            write(result);
 
         public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => write(result);
 

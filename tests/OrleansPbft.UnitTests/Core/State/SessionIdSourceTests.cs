@@ -54,9 +54,9 @@ public sealed class SessionIdSourceTests
     {
         Assert.Null(TimeHint.Decode(Refusal(ReplyStatus.Executed, TimeHint.Encode(At(0), Options))));
         Assert.Null(TimeHint.Decode(Refusal(ReplyStatus.Busy, TimeHint.Encode(At(0), Options))));
-        Assert.All(
-            [new byte[7], BitConverter.GetBytes(-1L), BitConverter.GetBytes(long.MaxValue)],
-            static bytes => Assert.Null(TimeHint.Decode(Refusal(ReplyStatus.SessionExpired, bytes))));
+        Assert.All([new byte[7], BitConverter.GetBytes(-1L), BitConverter.GetBytes(long.MaxValue)], static bytes =>
+            Assert.Null(TimeHint.Decode(Refusal(ReplyStatus.SessionExpired, bytes)))
+        );
     }
 
     /// <summary>Other clients have kept the cluster busy, so it has removed sessions as early as it may.</summary>
@@ -66,25 +66,38 @@ public sealed class SessionIdSourceTests
     [InlineData(-119, ReplyStatus.Executed)]
     [InlineData(-419, ReplyStatus.SessionExpired)]
     [InlineData(-420, ReplyStatus.SessionUnknown)]
-    internal void A_clock_may_be_eight_minutes_ahead_or_seven_behind_and_the_second_session_always_works(int ahead, ReplyStatus first)
+    internal void A_clock_may_be_eight_minutes_ahead_or_seven_behind_and_the_second_session_always_works(
+        int ahead,
+        ReplyStatus first
+    )
     {
-        var state = new ReplicatedState(Options with { SessionsMax = 16 }, new(42), new RecordingService());
+        var state = new ReplicatedState(Options with { MaxSessions = 16 }, new(42), new RecordingService());
         Execute(SessionId.Create(At(-300), random: 0), now: -400);
 
         var reply = Execute(_ids.Next(At(ahead), random: 1), now: 0);
         _ids.Learn(reply, At(ahead));
 
-        Assert.Equal((first, ReplyStatus.Executed), (reply.Status, Execute(_ids.Next(At(ahead), random: 2), now: 0).Status));
+        Assert.Equal(
+            (first, ReplyStatus.Executed),
+            (reply.Status, Execute(_ids.Next(At(ahead), random: 2), now: 0).Status)
+        );
 
         Reply Execute(SessionId session, int now)
         {
             var outbox = new Outbox();
-            state.Execute(state.LastExecuted.Next, Make.Batch(At(now), new Request(new(Make.Client(), session, 1), [new byte[1]], default)), View.Initial, new(0), outbox);
+            state.Execute(
+                state.LastExecuted.Next,
+                Make.Batch(At(now), new Request(new(Make.Client(), session, 1), [new byte[1]], default)),
+                View.Initial,
+                new(0),
+                outbox
+            );
             return outbox.Effects[0].ReplyMessage;
         }
     }
 
     private static Instant At(double seconds) => Make.Noon.Plus(TimeSpan.FromSeconds(seconds));
 
-    private static Reply Refusal(ReplyStatus status, byte[] hint) => Reply.Refuse(Make.Request(1), View.Initial, status, hint, new(0));
+    private static Reply Refusal(ReplyStatus status, byte[] hint) =>
+        Reply.Refuse(Make.Request(1), View.Initial, status, hint, new(0));
 }

@@ -2,12 +2,22 @@ using static OrleansPbft.Core.ReplyStatus;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A request is executed at most once. No session is removed before its expiry, and nothing executes in it afterwards (ADR 0044).</summary>
+/// <summary>
+/// A request is executed at most once. No session is removed before its expiry, and nothing executes in it afterwards
+/// (ADR 0044).
+/// </summary>
 /// <remarks>Times are in seconds after noon. The table has room for 64 sessions, so 2 count as nearly empty.</remarks>
 public sealed class SessionTableTests
 {
-    private static readonly ProtocolOptions Options =
-        new() { Cluster = new(4), SessionsMax = 64, SessionWindow = 4, OperationsMax = 1, ResultBytesMax = 1024, SessionReplyBytesMax = 1024 };
+    private static readonly ProtocolOptions Options = new()
+    {
+        Cluster = new(4),
+        MaxSessions = 64,
+        SessionWindow = 4,
+        MaxOperationsPerRequest = 1,
+        MaxResultBytes = 1024,
+        MaxSessionReplyBytes = 1024,
+    };
 
     private readonly RecordingService _service = new();
     private ReplicatedState _state;
@@ -38,7 +48,10 @@ public sealed class SessionTableTests
     {
         Assert.Equal([Executed], Run(119.999, Ask(expiry: 120)));
 
-        Assert.Equal([Executed, SessionExpired, SessionExpired], Run(120, Ask(expiry: 120), Ask(expiry: 120, number: 2), Ask(expiry: 120, client: 2)));
+        Assert.Equal(
+            [Executed, SessionExpired, SessionExpired],
+            Run(120, Ask(expiry: 120), Ask(expiry: 120, number: 2), Ask(expiry: 120, client: 2))
+        );
         Assert.Equal([SessionExpired], Run(100, Ask(expiry: 120, number: 2))); // the next primary's clock is behind
         Assert.Single(_service.Applied);
     }
@@ -49,7 +62,8 @@ public sealed class SessionTableTests
         Run(0, Ask(expiry: 120), Ask(expiry: 600, client: 2), Ask(expiry: 600, client: 3));
         Assert.Equal([Executed], Run(419, Ask(expiry: 120)));
 
-        Assert.Equal([SessionUnknown, SessionExpired], Run(420, Ask(expiry: 120), Ask(expiry: 121))); // the second one cannot have been removed
+        // The second one cannot have been removed.
+        Assert.Equal([SessionUnknown, SessionExpired], Run(420, Ask(expiry: 120), Ask(expiry: 121)));
         Assert.Equal((2, 3), (_state.Sessions, _service.Applied.Count));
     }
 
@@ -60,16 +74,30 @@ public sealed class SessionTableTests
 
         Assert.Equal(
             [SessionUnknown, Executed, Executed, SessionExpired, SessionExpired],
-            Run(86_400, Ask(expiry: 100), Ask(expiry: 110), Ask(expiry: 120), Ask(expiry: 120, number: 2), Ask(expiry: 200)));
+            Run(
+                86_400,
+                Ask(expiry: 100),
+                Ask(expiry: 110),
+                Ask(expiry: 120),
+                Ask(expiry: 120, number: 2),
+                Ask(expiry: 200)
+            )
+        );
         Assert.Equal(3, _service.Applied.Count);
     }
 
     [Fact]
     public void A_client_may_have_a_quarter_of_the_sessions_alive()
     {
-        Assert.Equal([.. Enumerable.Repeat(Executed, 16), Busy], Run(0, [.. Enumerable.Range(100, 17).Select(static expiry => Ask(expiry))]));
+        Assert.Equal(
+            [.. Enumerable.Repeat(Executed, 16), Busy],
+            Run(0, [.. Enumerable.Range(100, 17).Select(static expiry => Ask(expiry))])
+        );
         Assert.Null(Answer(Ask(expiry: 116)));
-        Assert.Equal([Executed, Executed, Busy], Run(99, Ask(expiry: 100, number: 2), Ask(expiry: 116, client: 2), Ask(expiry: 116)));
+        Assert.Equal(
+            [Executed, Executed, Busy],
+            Run(99, Ask(expiry: 100, number: 2), Ask(expiry: 116, client: 2), Ask(expiry: 116))
+        );
 
         Assert.Equal([Executed, Busy], Run(100, Ask(expiry: 116), Ask(expiry: 117)));
     }
@@ -89,9 +117,14 @@ public sealed class SessionTableTests
     [Fact]
     public void When_results_exceed_those_of_1024_full_sessions_the_oldest_large_ones_are_dropped()
     {
-        _state = new(Options with { SessionsMax = 4096 }, new(42), _service);
+        _state = new(Options with { MaxSessions = 4096 }, new(42), _service);
         var small = Ask(expiry: 99);
-        Request[] large = [.. Enumerable.Range(1, 1100).Select(static client => Ask(expiry: 100 + (client / 10), client, operation: "say 1000"))];
+        Request[] large =
+        [
+            .. Enumerable
+                .Range(1, 1100)
+                .Select(static client => Ask(expiry: 100 + (client / 10), client, operation: "say 1000")),
+        ];
         Run(0, [small, .. large[..1000]]);
         Assert.All(large[..1000], request => Assert.Equal(Executed, Answer(request)));
         var copy = Restored();
@@ -107,7 +140,10 @@ public sealed class SessionTableTests
         Assert.Equal(1101, _service.Applied.Count);
     }
 
-    /// <summary>One replica restores itself from a snapshot again and again. It must rebuild all that is not in the tree, such as the quotas.</summary>
+    /// <summary>
+    /// One replica restores itself from a snapshot again and again. It must rebuild all that is not in the tree, such
+    /// as the quotas.
+    /// </summary>
     [Fact]
     public void A_restored_table_decides_the_same_and_no_replay_executes_twice()
     {
@@ -121,7 +157,14 @@ public sealed class SessionTableTests
             for (var step = 0; step < 300; step++)
             {
                 now += random.Next(50) == 0 ? 400 : random.Next(4);
-                for (var i = 0; i < 3; i++) sent.Add(Ask((now / 10 * 10) + (10 * random.Next(-2, 64)), 1 + random.Next(1 + (seed % 6)), 1 + random.Next(5)));
+                for (var i = 0; i < 3; i++)
+                    sent.Add(
+                        Ask(
+                            (now / 10 * 10) + (10 * random.Next(-2, 64)),
+                            1 + random.Next(1 + (seed % 6)),
+                            1 + random.Next(5)
+                        )
+                    );
                 var batch = Make.Batch(At(now - random.Next(5)), [.. sent[^3..], sent[random.Next(sent.Count)]]);
 
                 ReplyStatus[] statuses = [.. Execute(_state, batch).Select(static reply => reply.Status)];
@@ -129,13 +172,17 @@ public sealed class SessionTableTests
                 Assert.Equal(statuses, Execute(copy, batch).Select(static reply => reply.Status));
                 Assert.Equal(_state.ComputeDigest(), copy.ComputeDigest());
                 seen.UnionWith(statuses);
-                if (random.Next(10) == 0) copy = Restored();
+                if (random.Next(10) == 0)
+                    copy = Restored();
             }
 
             Assert.Distinct(service.Applied);
         }
 
-        Assert.Superset(new HashSet<ReplyStatus> { Executed, SessionExpired, SessionUnknown, ExpiryTooFar, Busy, AboveWindow }, seen);
+        Assert.Superset(
+            new HashSet<ReplyStatus> { Executed, SessionExpired, SessionUnknown, ExpiryTooFar, Busy, AboveWindow },
+            seen
+        );
     }
 
     [Theory]
@@ -151,20 +198,27 @@ public sealed class SessionTableTests
         Assert.Equal((status, At(1000)), (reply.Status, TimeHint.Decode(reply)));
     }
 
-    /// <summary>Programs that share one key come and go, more of them than the table holds. Some pause for up to an hour.</summary>
+    /// <summary>
+    /// Programs that share one key come and go, more of them than the table holds. Some pause for up to an hour.
+    /// </summary>
     [Fact]
     public void Clients_that_come_go_and_pause_get_no_unknown_outcome_and_never_wait()
     {
-        _state = new(Options with { SessionsMax = 512 }, new(42), _service);
+        _state = new(Options with { MaxSessions = 512 }, new(42), _service);
         var random = new Random(1);
         List<(SessionIdSource Ids, SessionId Session, int Client, int Skew)> programs = [];
         var (calls, expired) = (0, 0);
         for (var now = 0; now < 3600; now += 2)
         {
             // One key with a right clock, and many whose clocks are up to five minutes wrong.
-            programs.Add(now % 4 == 0 ? (new(Options.MaxSessionLifetime), SessionId.None, 1, 0) : (new(Options.MaxSessionLifetime), SessionId.None, now, random.Next(-300, 301)));
+            programs.Add(
+                now % 4 == 0
+                    ? (new(Options.MaxSessionLifetime), SessionId.None, 1, 0)
+                    : (new(Options.MaxSessionLifetime), SessionId.None, now, random.Next(-300, 301))
+            );
             Call(programs.Count - 1, now);
-            if (now % 4 == 0) Call(random.Next(programs.Count), now);
+            if (now % 4 == 0)
+                Call(random.Next(programs.Count), now);
         }
 
         Assert.Equal(calls, _service.Applied.Count);
@@ -175,8 +229,10 @@ public sealed class SessionTableTests
             var (ids, session, client, skew) = programs[index];
             var wallTime = At(now + skew);
             var isNew = ids.IsAboutToExpire(session, wallTime);
-            if (isNew) session = ids.Next(wallTime, ++calls);
-            else calls++;
+            if (isNew)
+                session = ids.Next(wallTime, ++calls);
+            else
+                calls++;
             var reply = Send(isNew ? 1 : 2);
             if (reply.Status == SessionExpired)
             {
@@ -189,14 +245,22 @@ public sealed class SessionTableTests
             Assert.Equal(Executed, reply.Status);
             programs[index] = (ids, isNew ? session : SessionId.None, client, skew);
 
-            Reply Send(int number) => Execute(_state, Make.Batch(At(now), new Request(new(Make.Client(client), session, number), [new byte[1]], default)))[0];
+            Reply Send(int number) =>
+                Execute(
+                    _state,
+                    Make.Batch(At(now), new Request(new(Make.Client(client), session, number), [new byte[1]], default))
+                )[0];
         }
     }
 
     private static Instant At(double seconds) => Make.Noon.Plus(TimeSpan.FromSeconds(seconds));
 
     private static Request Ask(int expiry, int client = 1, int number = 1, string? operation = null) =>
-        new(new(Make.Client(client), SessionId.Create(At(expiry), random: 0), number), [Make.Bytes(operation ?? $"{client}/{expiry}/{number}")], default);
+        new(
+            new(Make.Client(client), SessionId.Create(At(expiry), random: 0), number),
+            [Make.Bytes(operation ?? $"{client}/{expiry}/{number}")],
+            default
+        );
 
     private static Reply[] Execute(ReplicatedState state, Batch batch)
     {
@@ -205,7 +269,8 @@ public sealed class SessionTableTests
         return [.. outbox.Effects.ToArray().Select(static effect => effect.ReplyMessage)];
     }
 
-    private ReplyStatus[] Run(double now, params Request[] requests) => [.. Execute(_state, Make.Batch(At(now), requests)).Select(static reply => reply.Status)];
+    private ReplyStatus[] Run(double now, params Request[] requests) =>
+        [.. Execute(_state, Make.Batch(At(now), requests)).Select(static reply => reply.Status)];
 
     /// <summary>What a replica answers without ordering the request.</summary>
     private ReplyStatus? Answer(Request request) => _state.Answer(request, View.Initial, new(0))?.Status;

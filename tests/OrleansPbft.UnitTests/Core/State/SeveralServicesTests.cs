@@ -2,7 +2,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>ADR 0027: several services run side by side. Each gets only its own operations, and has its own part of the state.</summary>
+/// <summary>
+/// ADR 0027: several services run side by side. Each gets only its own operations, and has its own part of the state.
+/// </summary>
 public sealed class SeveralServicesTests
 {
     private static readonly ProtocolOptions Options = new() { Cluster = new(4) };
@@ -15,14 +17,25 @@ public sealed class SeveralServicesTests
     {
         var state = Create(new KeyValueStore(), new Counter());
 
-        var results = Execute(state, To(0, KeyValueOperation.Put("k", "v"u8)), To(1, Counter.Add(5)), To(0, KeyValueOperation.Get("k")), To(1, Counter.Add(2)));
+        var results = Execute(
+            state,
+            To(0, KeyValueOperation.Put("k", "v"u8)),
+            To(1, Counter.Add(5)),
+            To(0, KeyValueOperation.Get("k")),
+            To(1, Counter.Add(2))
+        );
 
         Assert.All(results, static result => Assert.Equal(OperationStatus.Done, result.Status));
         Assert.True(KeyValueResult.TryRead(results[2].Data, out var read));
         Assert.Equal("v"u8, read.Value.Span);
         Assert.True(Counter.TryRead(results[3].Data.Span, out var sum));
         Assert.Equal(7, sum);
-        Assert.True(OperationResults.TryRead(state.Query(new(Make.Client(), 1, [To(1, Counter.Add(0))], Make.Bytes("read")), out _), out var asked));
+        Assert.True(
+            OperationResults.TryRead(
+                state.Query(new(Make.Client(), 1, [To(1, Counter.Add(0))], Make.Bytes("read")), out _),
+                out var asked
+            )
+        );
         Assert.Equal(results[3].Data.Span, asked[0].Data.Span);
     }
 
@@ -32,13 +45,27 @@ public sealed class SeveralServicesTests
         var state = Create(new KeyValueStore(), new Counter());
         var before = state.Services.Select(static service => service.Root).ToArray();
 
-        var results = Execute(state, KeyValueOperation.Put("k", "v"u8), Array.Empty<byte>(), To(2, Counter.Add(1)), new byte[] { 0xFF }, new byte[] { 0 });
+        var results = Execute(
+            state,
+            KeyValueOperation.Put("k", "v"u8),
+            Array.Empty<byte>(),
+            To(2, Counter.Add(1)),
+            new byte[] { 0xFF },
+            new byte[] { 0 }
+        );
 
-        Assert.All(results, static result => Assert.Equal("Rejected: The operation does not begin with the number of one of the cluster's 2 services.", $"{result}"));
+        Assert.All(results, static result =>
+            Assert.Equal(
+                "Rejected: The operation does not begin with the number of one of the cluster's 2 services.",
+                $"{result}"
+            )
+        );
         Assert.Equal(before, state.Services.Select(static service => service.Root));
     }
 
-    /// <summary>Operations and journals of a cluster with one service are the same as before there could be several.</summary>
+    /// <summary>
+    /// Operations and journals of a cluster with one service are the same as before there could be several.
+    /// </summary>
     [Fact]
     public void The_only_service_of_a_cluster_needs_no_address()
     {
@@ -68,7 +95,9 @@ public sealed class SeveralServicesTests
         Assert.Equal(empty, refusing.ComputeDigest()); // the store had taken its tree already, and gave it back
     }
 
-    /// <summary>A faulty primary may propose what a stranger asks, but no replica executes it. The list is part of the order.</summary>
+    /// <summary>
+    /// A faulty primary may propose what a stranger asks, but no replica executes it. The list is part of the order.
+    /// </summary>
     [Fact]
     public void What_a_client_asks_that_is_not_on_the_list_is_not_executed()
     {
@@ -77,7 +106,10 @@ public sealed class SeveralServicesTests
         var asked = Make.Batch(Make.Noon, Make.Ping(client: 2));
 
         Assert.Equal((ReplyStatus.NotListed, 0), Order(asked));
-        Execute(state, To(1, StateMachine<ClientCommand, ListedEntry[]>.Encode(new AllowClient($"{stranger}", "stranger"))));
+        Execute(
+            state,
+            To(1, StateMachine<ClientCommand, ListedEntry[]>.Encode(new AllowClient($"{stranger}", "stranger")))
+        );
         Assert.Equal((ReplyStatus.Executed, 2), Order(asked));
 
         (ReplyStatus, int) Order(Batch batch)
@@ -88,7 +120,8 @@ public sealed class SeveralServicesTests
         }
     }
 
-    private static ReadOnlyMemory<byte> To(int service, byte[] operation) => ServiceAddress.Add(operation, service, services: 3);
+    private static ReadOnlyMemory<byte> To(int service, byte[] operation) =>
+        ServiceAddress.Add(operation, service, services: 3);
 
     private static ReplicatedState Create(params IStateMachine[] services) => new(Options, new(42), services);
 
@@ -96,7 +129,13 @@ public sealed class SeveralServicesTests
     {
         _number++;
         _outbox.Clear();
-        state.Execute(state.LastExecuted.Next, Make.Batch(Make.Noon, new Request(Make.Id(_number), [.. operations], Make.Bytes("request"))), View.Initial, new(0), _outbox);
+        state.Execute(
+            state.LastExecuted.Next,
+            Make.Batch(Make.Noon, new Request(Make.Id(_number), [.. operations], Make.Bytes("request"))),
+            View.Initial,
+            new(0),
+            _outbox
+        );
         Assert.True(OperationResults.TryRead(_outbox.Effects[0].ReplyMessage.Results, out var results));
         return [.. results];
     }
@@ -110,9 +149,14 @@ public sealed class SeveralServicesTests
 
         public StateTree State => _counter.State;
 
-        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, System.Buffers.IBufferWriter<byte> result) => _counter.Apply(operation, context, result);
+        public void Apply(
+            ReadOnlySpan<byte> operation,
+            in OperationContext context,
+            System.Buffers.IBufferWriter<byte> result
+        ) => _counter.Apply(operation, context, result);
 
-        public void Query(ReadOnlySpan<byte> operation, System.Buffers.IBufferWriter<byte> result) => _counter.Query(operation, result);
+        public void Query(ReadOnlySpan<byte> operation, System.Buffers.IBufferWriter<byte> result) =>
+            _counter.Query(operation, result);
 
         public bool Restore(StateTree state) => state.Root == State.Root && _counter.Restore(state);
     }

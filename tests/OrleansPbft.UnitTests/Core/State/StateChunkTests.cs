@@ -4,17 +4,23 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Only exactly the requested chunk is accepted from a donor, and nothing that a donor sends does harm.</summary>
+/// <summary>
+/// Only exactly the requested chunk is accepted from a donor, and nothing that a donor sends does harm.
+/// </summary>
 public sealed class StateChunkTests
 {
-    /// <summary>Chunks of every kind: the header, inner nodes, the digests of buckets, and one or many entries.</summary>
-    private static readonly Lazy<(StateSnapshot Snapshot, List<(ChunkId Id, byte[] Bytes)> Chunks)> Donor = new(static () =>
-    {
-        var donor = new StateUnderTest();
-        donor.Execute(StateUnderTest.Load(new(5), 150, keys: 150));
-        var snapshot = donor.State.TakeSnapshot();
-        return (snapshot, snapshot.AllChunks(bytesMax: 600));
-    });
+    /// <summary>
+    /// Chunks of every kind: the header, inner nodes, the digests of buckets, and one or many entries.
+    /// </summary>
+    private static readonly Lazy<(StateSnapshot Snapshot, List<(ChunkId Id, byte[] Bytes)> Chunks)> Donor = new(
+        static () =>
+        {
+            var donor = new StateUnderTest();
+            donor.Execute(StateUnderTest.Load(new(5), 150, keys: 150));
+            var snapshot = donor.State.TakeSnapshot();
+            return (snapshot, snapshot.AllChunks(maxBytes: 600));
+        }
+    );
 
     [Fact]
     public void The_tests_cover_every_kind_of_chunk()
@@ -22,33 +28,46 @@ public sealed class StateChunkTests
         var (_, chunks) = Donor.Value;
 
         Assert.Equal([0, 1, 2], chunks.Skip(1).Select(static c => (int)c.Bytes[0]).Distinct().Order());
-        Assert.Equal([0, ChunkId.Sessions, ChunkId.Service], chunks.Select(static c => (int)c.Id.Tree).Distinct().Order());
+        Assert.Equal(
+            [0, ChunkId.Sessions, ChunkId.Service],
+            chunks.Select(static c => (int)c.Id.Tree).Distinct().Order()
+        );
         Assert.Contains(chunks, static c => c.Id.Depth == ChunkId.EntryDepth && c.Id.Tree == ChunkId.Sessions);
         Assert.Contains(chunks, static c => c.Id.Depth == ChunkId.EntryDepth && c.Id.Tree == ChunkId.Service);
-        Assert.Contains(chunks, static c => c.Id.Depth is > 0 and < ChunkId.EntryDepth && c.Bytes[0] == StateChunk.EntriesTag && c.Bytes.Length > 100);
+        Assert.Contains(chunks, static c =>
+            c.Id.Depth is > 0 and < ChunkId.EntryDepth && c.Bytes[0] == StateChunk.EntriesTag && c.Bytes.Length > 100
+        );
     }
 
     [Fact]
     public void Every_flipped_bit_of_a_chunk_is_refused()
     {
-        Assault(static (_, chunk) => PropertyCheck.Cases(Enumerable.Range(0, 8 * chunk.Length)).Where(bit => chunk.Length < 1200 || bit % 7 == 0).Select(bit =>
-        {
-            var flipped = chunk.ToArray();
-            flipped[bit / 8] ^= (byte)(1 << (bit % 8));
-            return flipped;
-        }));
+        Assault(
+            static (_, chunk) =>
+                PropertyCheck
+                    .Cases(Enumerable.Range(0, 8 * chunk.Length))
+                    .Where(bit => chunk.Length < 1200 || bit % 7 == 0)
+                    .Select(bit =>
+                    {
+                        var flipped = chunk.ToArray();
+                        flipped[bit / 8] ^= (byte)(1 << (bit % 8));
+                        return flipped;
+                    })
+        );
     }
 
     [Fact]
     public void Truncated_and_extended_chunks_are_refused()
     {
-        Assault(static (_, chunk) =>
-        [
-            .. PropertyCheck.Cases(Enumerable.Range(0, chunk.Length)).Select(length => chunk[..length]),
-            [.. chunk, 0],
-            [.. chunk, .. chunk],
-            [.. chunk, .. chunk[1..]],
-        ]);
+        Assault(
+            static (_, chunk) =>
+                [
+                    .. PropertyCheck.Cases(Enumerable.Range(0, chunk.Length)).Select(length => chunk[..length]),
+                    [.. chunk, 0],
+                    [.. chunk, .. chunk],
+                    [.. chunk, .. chunk[1..]],
+                ]
+        );
     }
 
     [Fact]
@@ -62,17 +81,27 @@ public sealed class StateChunkTests
     public void Arbitrary_bytes_are_refused()
     {
         var random = new Random(3);
-        Assault((_, _) => Enumerable.Range(0, 30).Select(i =>
-        {
-            var bytes = new byte[random.Next(1200)];
-            random.NextBytes(bytes);
-            if (bytes.Length > 0) bytes[0] = (byte)(i % 4);
-            if (bytes.Length > 5 && i % 3 == 0) bytes.AsSpan(1, 4).Fill(0xFF); // a length beyond all limits
-            return bytes;
-        }));
+        Assault(
+            (_, _) =>
+                Enumerable
+                    .Range(0, 30)
+                    .Select(i =>
+                    {
+                        var bytes = new byte[random.Next(1200)];
+                        random.NextBytes(bytes);
+                        if (bytes.Length > 0)
+                            bytes[0] = (byte)(i % 4);
+                        if (bytes.Length > 5 && i % 3 == 0)
+                            bytes.AsSpan(1, 4).Fill(0xFF); // a length beyond all limits
+                        return bytes;
+                    })
+        );
     }
 
-    /// <summary>The same entries in another order, twice, or one too few. The content may be equal, but these are not the canonical bytes.</summary>
+    /// <summary>
+    /// The same entries in another order, twice, or one too few. The content may be equal, but these are not the
+    /// canonical bytes.
+    /// </summary>
     [Fact]
     public void Entries_out_of_order_repeated_or_missing_are_refused()
     {
@@ -83,7 +112,8 @@ public sealed class StateChunkTests
         Assert.True(snapshot.TryRead(new(id.Tree, 0, default, isWhole: true), int.MaxValue, out var chunk));
 
         var entries = new List<StateEntry>();
-        for (var reader = new WireReader(chunk[1..]); reader.Remaining > 0;) entries.Add(StateEntry.Read(ref reader)!);
+        for (var reader = new WireReader(chunk[1..]); reader.Remaining > 0; )
+            entries.Add(StateEntry.Read(ref reader)!);
         Assert.Equal(chunk.ToArray(), Chunk(entries));
         Assert.Equal(ChunkOutcome.Bad, download.Offer(id, Chunk([.. entries.AsEnumerable().Reverse()])));
         Assert.Equal(ChunkOutcome.Bad, download.Offer(id, Chunk([entries[0], .. entries])));
@@ -91,7 +121,8 @@ public sealed class StateChunkTests
         Assert.Equal(ChunkOutcome.Bad, download.Offer(id, Chunk([])));
         Assert.Equal(ChunkOutcome.Accepted, download.Offer(id, chunk));
 
-        static byte[] Chunk(List<StateEntry> entries) => StateChunk.OfEntries(entries, entries.Sum(static e => (long)e.EncodedBytes));
+        static byte[] Chunk(List<StateEntry> entries) =>
+            StateChunk.OfEntries(entries, entries.Sum(static e => (long)e.EncodedBytes));
     }
 
     [Fact]
@@ -101,15 +132,21 @@ public sealed class StateChunkTests
         donor.Execute(Make.Batch(Make.Noon, Make.Ping()));
         for (var i = 0; i < 40; i++)
         {
-            donor.Execute(Make.Batch(Make.Noon, StateUnderTest.Write(i + 1, KeyValueOperation.Put($"large/{i}", new byte[i * 1000]))));
+            donor.Execute(
+                Make.Batch(
+                    Make.Noon,
+                    StateUnderTest.Write(i + 1, KeyValueOperation.Put($"large/{i}", new byte[i * 1000]))
+                )
+            );
         }
 
         var snapshot = donor.State.TakeSnapshot();
         var single = 0;
         foreach (var (id, bytes) in snapshot.AllChunks(8000))
         {
-            Assert.InRange(bytes.Length, 1, StateSnapshot.ChunkBytesMax(StateUnderTest.Options));
-            if (bytes.Length <= 8000) continue;
+            Assert.InRange(bytes.Length, 1, StateSnapshot.MaxChunkBytes(StateUnderTest.Options));
+            if (bytes.Length <= 8000)
+                continue;
             var reader = new WireReader(bytes.AsMemory(1));
             Assert.NotNull(StateEntry.Read(ref reader));
             Assert.Equal((0, id.Tree), (reader.Remaining, ChunkId.Service));
@@ -125,14 +162,19 @@ public sealed class StateChunkTests
         var (snapshot, chunks) = Donor.Value;
         foreach (var (id, _) in chunks.Where(static c => !c.Id.IsHeader))
         {
-            var elsewhere = id.Depth == 0 ? id.Child(0, false).Child(0, false).Child(0, false).Child(0, false).Child(0, false)
-                : new ChunkId(id.Tree, id.Depth, Digest.Of([id.Depth]).Prefix(id.Depth), isWhole: false);
-            if (chunks.Any(c => c.Id.Prefix == elsewhere.Prefix)) continue;
+            var elsewhere =
+                id.Depth == 0
+                    ? id.Child(0, false).Child(0, false).Child(0, false).Child(0, false).Child(0, false)
+                    : new ChunkId(id.Tree, id.Depth, Digest.Of([id.Depth]).Prefix(id.Depth), isWhole: false);
+            if (chunks.Any(c => c.Id.Prefix == elsewhere.Prefix))
+                continue;
             var found = snapshot.TryRead(elsewhere, 1000, out var chunk);
             Assert.True(!found || elsewhere.Depth < 3, $"{elsewhere}: {chunk.Length} bytes");
         }
 
-        Assert.False(snapshot.TryRead(new(ChunkId.Service, ChunkId.EntryDepth, Digest.Of("no such key"u8), false), 1000, out _));
+        Assert.False(
+            snapshot.TryRead(new(ChunkId.Service, ChunkId.EntryDepth, Digest.Of("no such key"u8), false), 1000, out _)
+        );
     }
 
     [Fact]
@@ -155,7 +197,10 @@ public sealed class StateChunkTests
         Assert.Equal(0, download.ChunksOutstanding);
         Assert.Equal(ChunkOutcome.Accepted, download.Offer(id, header)); // late, but still wanted
         Assert.Equal(ChunkOutcome.NotWanted, download.Offer(id, header));
-        Assert.Equal(ChunkOutcome.NotWanted, download.Offer(new(ChunkId.Service, ChunkId.EntryDepth, Digest.Of("x"u8), false), header));
+        Assert.Equal(
+            ChunkOutcome.NotWanted,
+            download.Offer(new(ChunkId.Service, ChunkId.EntryDepth, Digest.Of("x"u8), false), header)
+        );
         Assert.Equal((1, header.Length), (download.ChunksTaken, download.BytesTaken));
         download.GiveBack(id);
         Assert.True(download.TryNextWanted(out var next));
@@ -171,7 +216,10 @@ public sealed class StateChunkTests
         Assert.Equal(chunks.Count, chunks.Select(static c => c.Id).Distinct().Count());
     }
 
-    /// <summary>docs/reference/wire-format.md, word by word: the header chunk, the chunk of the tree, and all digests up to that of the checkpoint.</summary>
+    /// <summary>
+    /// docs/reference/wire-format.md, word by word: the header chunk, the chunk of the tree, and all digests up to that
+    /// of the checkpoint.
+    /// </summary>
     [Fact]
     public void Chunks_and_digests_follow_the_documented_wire_format()
     {
@@ -188,16 +236,41 @@ public sealed class StateChunkTests
         var request = Sha([.. U32(1), .. U32(put.Length), .. put]);
         var id = I64(Make.Session().Value);
         byte[] sessionFields = [.. id, .. new byte[15], 1, .. I64(1)];
-        Assert.Equal([2, .. sessionFields, .. U32(1), .. I64(1), .. I64(1), .. request, 1, .. U32(results.Length), .. results], session);
+        Assert.Equal(
+            [2, .. sessionFields, .. U32(1), .. I64(1), .. I64(1), .. request, 1, .. U32(results.Length), .. results],
+            session
+        );
 
-        byte[] sessionDigested = [.. "OrleansPbft/1 session\0"u8, .. id, 1, .. new byte[15], .. sessionFields.AsSpan(24), .. I64(1), .. I64(1), .. request, 1, .. Sha(results)];
+        byte[] sessionDigested =
+        [
+            .. "OrleansPbft/1 session\0"u8,
+            .. id,
+            1,
+            .. new byte[15],
+            .. sessionFields.AsSpan(24),
+            .. I64(1),
+            .. I64(1),
+            .. request,
+            1,
+            .. Sha(results),
+        ];
         var serviceRoot = Sha([0, .. Sha(key), .. Sha([.. I64(1), .. value])]);
         var sessionsRoot = Sha([0, .. Sha([.. new byte[15], 1, .. id]), .. Sha(sessionDigested)]);
         byte[] header =
         [
-            .. I64(Make.Noon.Microseconds), 2,
-            0, .. sessionsRoot, 8, 0, .. I64(0),
-            15, .. "KeyValueStore/1"u8, .. serviceRoot, 8, 0, .. I64(1),
+            .. I64(Make.Noon.Microseconds),
+            2,
+            0,
+            .. sessionsRoot,
+            8,
+            0,
+            .. I64(0),
+            15,
+            .. "KeyValueStore/1"u8,
+            .. serviceRoot,
+            8,
+            0,
+            .. I64(1),
         ];
         Assert.Equal(header, chunks.Single(static c => c.Id == ChunkId.Header).Bytes);
 
@@ -221,7 +294,8 @@ public sealed class StateChunkTests
     [Fact]
     public void Addresses_are_canonical()
     {
-        foreach (var (id, _) in Donor.Value.Chunks) Assert.Equal(id, Read(Encode(id)));
+        foreach (var (id, _) in Donor.Value.Chunks)
+            Assert.Equal(id, Read(Encode(id)));
 
         var valid = Encode(new(ChunkId.Service, 3, Digest.Of("x"u8).Prefix(3), isWhole: true));
         Assert.NotNull(Read(valid));
@@ -239,21 +313,37 @@ public sealed class StateChunkTests
     [Fact]
     public void An_address_is_written_exactly_as_it_was_read()
     {
-        var bytes = from head in Gen.ArrayOf(Gen.Choose(0, 66), 3)
-                    from digits in Gen.ArrayOf(Gen.Choose(0, 255), 32)
-                    from zeroes in Gen.Choose(0, 32)
-                    select (byte[])[(byte)head[0], (byte)(head[1] % 3), (byte)head[2], .. digits.Take(32 - zeroes).Select(static d => (byte)d), .. new byte[zeroes]];
+        var bytes =
+            from head in Gen.ArrayOf(Gen.Choose(0, 66), 3)
+            from digits in Gen.ArrayOf(Gen.Choose(0, 255), 32)
+            from zeroes in Gen.Choose(0, 32)
+            select (byte[])
+                [
+                    (byte)head[0],
+                    (byte)(head[1] % 3),
+                    (byte)head[2],
+                    .. digits.Take(32 - zeroes).Select(static d => (byte)d),
+                    .. new byte[zeroes],
+                ];
         var read = 0;
-        PropertyCheck.Holds(bytes, value =>
-        {
-            if (Read(value) is not { } id) return;
-            read++;
-            Assert.Equal(value, Encode(id));
-        }, tests: 3000);
+        PropertyCheck.Holds(
+            bytes,
+            value =>
+            {
+                if (Read(value) is not { } id)
+                    return;
+                read++;
+                Assert.Equal(value, Encode(id));
+            },
+            tests: 3000
+        );
         Assert.True(read > 100 || !PropertyCheck.IsThorough(usual: 3000));
     }
 
-    /// <summary>For each chunk that a download wants, offers every variant that <paramref name="attacks"/> creates, and then the chunk itself.</summary>
+    /// <summary>
+    /// For each chunk that a download wants, offers every variant that <paramref name="attacks"/> creates, and then the
+    /// chunk itself.
+    /// </summary>
     private static void Assault(Func<ChunkId, byte[], IEnumerable<byte[]>> attacks)
     {
         var (snapshot, chunks) = Donor.Value;
@@ -281,7 +371,8 @@ public sealed class StateChunkTests
     {
         while (download.TryNextWanted(out var id))
         {
-            if (which(id)) return id;
+            if (which(id))
+                return id;
         }
 
         throw new InvalidOperationException("No such chunk is wanted.");

@@ -12,16 +12,18 @@ public sealed class StateSnapshotBuilderTests
     [InlineData(3000, 2000)]
     [InlineData(3000, 64 << 10)]
     [InlineData(40, 100)] // every entry is larger than a chunk
-    public void A_snapshot_is_rebuilt_from_its_chunks(int keys, int bytesMax)
+    public void A_snapshot_is_rebuilt_from_its_chunks(int keys, int maxBytes)
     {
         var snapshot = Snapshot(keys);
 
-        Chunk[] chunks = [.. snapshot.ReadAll(bytesMax)];
+        Chunk[] chunks = [.. snapshot.ReadAll(maxBytes)];
         var built = Build(chunks, snapshot)!;
 
         Assert.Equal((snapshot.Sequence, snapshot.Digest, snapshot.Bytes), (built.Sequence, built.Digest, built.Bytes));
-        Assert.All(chunks, chunk => Assert.True(chunk.Bytes.Length <= bytesMax || chunk.Id.IsHeader || chunk.Id.Depth == ChunkId.EntryDepth));
-        Assert.Equal(chunks.Select(Describe), built.ReadAll(bytesMax).Select(Describe));
+        Assert.All(chunks, chunk =>
+            Assert.True(chunk.Bytes.Length <= maxBytes || chunk.Id.IsHeader || chunk.Id.Depth == ChunkId.EntryDepth)
+        );
+        Assert.Equal(chunks.Select(Describe), built.ReadAll(maxBytes).Select(Describe));
         var again = new StateUnderTest();
         Assert.True(again.State.RestoreSnapshot(built));
         Assert.Equal((snapshot.Digest, snapshot.Sequence), (again.Digest, again.State.LastExecuted));
@@ -36,12 +38,18 @@ public sealed class StateSnapshotBuilderTests
         for (var i = 0; i < chunks.Length; i++)
         {
             Assert.Null(Build(chunks.RemoveAt(i), snapshot));
-            foreach (var at in PropertyCheck.Cases(Enumerable.Range(0, chunks[i].Bytes.Length / 37).Select(static k => 37 * k)))
+            foreach (
+                var at in PropertyCheck.Cases(
+                    Enumerable.Range(0, chunks[i].Bytes.Length / 37).Select(static k => 37 * k)
+                )
+            )
             {
                 var bytes = chunks[i].Bytes.ToArray();
                 bytes[at] ^= 0x10;
-                if (Build(chunks.SetItem(i, new(chunks[i].Id, bytes)), snapshot) is not { } built) continue;
-                Assert.False(new StateUnderTest().State.RestoreSnapshot(built)); // agreed time changed, which only the digest covers
+                if (Build(chunks.SetItem(i, new(chunks[i].Id, bytes)), snapshot) is not { } built)
+                    continue;
+                // Agreed time changed, which only the digest covers.
+                Assert.False(new StateUnderTest().State.RestoreSnapshot(built));
             }
         }
 
@@ -76,11 +84,20 @@ public sealed class StateSnapshotBuilderTests
         for (var i = 1; i < trees.Length; i++)
         {
             trees[i].SetHeader([(byte)i]);
-            for (var key = 0; key < 100; key++) trees[i].Set(BitConverter.GetBytes(key), [(byte)i]);
+            for (var key = 0; key < 100; key++)
+                trees[i].Set(BitConverter.GetBytes(key), [(byte)i]);
         }
 
-        var header = new StateHeader(new(7), [.. trees.Select(static (tree, i) => StateHeader.Tree.Of(i == 0 ? "" : $"Service{i}/1", tree))]);
-        var snapshot = new StateSnapshot(new(8), header.ComputeDigest(Make.Digest("configuration"), new(8)), header, trees);
+        var header = new StateHeader(
+            new(7),
+            [.. trees.Select(static (tree, i) => StateHeader.Tree.Of(i == 0 ? "" : $"Service{i}/1", tree))]
+        );
+        var snapshot = new StateSnapshot(
+            new(8),
+            header.ComputeDigest(Make.Digest("configuration"), new(8)),
+            header,
+            trees
+        );
 
         var built = Build([.. snapshot.ReadAll(1000)], snapshot)!;
 
@@ -100,7 +117,8 @@ public sealed class StateSnapshotBuilderTests
     {
         var builder = new StateSnapshotBuilder();
         var isWhole = true;
-        foreach (var chunk in chunks) isWhole &= builder.TryAdd(chunk.Id, chunk.Bytes);
+        foreach (var chunk in chunks)
+            isWhole &= builder.TryAdd(chunk.Id, chunk.Bytes);
         return isWhole ? builder.Build(of.Sequence, of.Digest) : null;
     }
 
@@ -113,9 +131,14 @@ public sealed class StateSnapshotBuilderTests
 
         public StateTree State => _store.State;
 
-        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, System.Buffers.IBufferWriter<byte> result) => _store.Apply(operation, context, result);
+        public void Apply(
+            ReadOnlySpan<byte> operation,
+            in OperationContext context,
+            System.Buffers.IBufferWriter<byte> result
+        ) => _store.Apply(operation, context, result);
 
-        public void Query(ReadOnlySpan<byte> operation, System.Buffers.IBufferWriter<byte> result) => _store.Query(operation, result);
+        public void Query(ReadOnlySpan<byte> operation, System.Buffers.IBufferWriter<byte> result) =>
+            _store.Query(operation, result);
 
         public bool Restore(StateTree state) => _store.Restore(state);
     }

@@ -5,7 +5,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A fetched state is equal to the donor's and behaves like it. Only the parts that differ were fetched.</summary>
+/// <summary>
+/// A fetched state is equal to the donor's and behaves like it. Only the parts that differ were fetched.
+/// </summary>
 public sealed class StateTransferTests
 {
     private enum Receiver
@@ -17,7 +19,10 @@ public sealed class StateTransferTests
         Another,
     }
 
-    /// <summary>Random states are fetched in chunks of random sizes. The digests are equal, and so are all later answers, evictions and digests.</summary>
+    /// <summary>
+    /// Random states are fetched in chunks of random sizes. The digests are equal, and so are all later answers,
+    /// evictions and digests.
+    /// </summary>
     [Fact]
     public void A_restored_replica_equals_its_donor_and_gives_the_same_later_answers()
     {
@@ -45,16 +50,25 @@ public sealed class StateTransferTests
                 receiver.State.Rehash();
                 Assert.Equal(snapshot.Digest, receiver.Digest);
                 Assert.Equal(answers, after.Select(receiver.Execute));
-                Assert.Equal((donor.Digest, donor.State.LastTimestamp, donor.State.Sessions), (receiver.Digest, receiver.State.LastTimestamp, receiver.State.Sessions));
+                Assert.Equal(
+                    (donor.Digest, donor.State.LastTimestamp, donor.State.Sessions),
+                    (receiver.Digest, receiver.State.LastTimestamp, receiver.State.Sessions)
+                );
                 restored++;
                 fetched += download.ChunksTaken;
             }
 
-            executed += answers.Sum(static replies => replies.Count(static reply => reply.Contains(" Executed ", StringComparison.Ordinal)));
+            executed += answers.Sum(static replies =>
+                replies.Count(static reply => reply.Contains(" Executed ", StringComparison.Ordinal))
+            );
         }
 
-        if (!PropertyCheck.IsThorough(usual: 120)) return;
-        Assert.True(restored == 600 && fetched > 5000 && executed > 500, $"restored {restored}, fetched {fetched}, executed {executed}");
+        if (!PropertyCheck.IsThorough(usual: 120))
+            return;
+        Assert.True(
+            restored == 600 && fetched > 5000 && executed > 500,
+            $"restored {restored}, fetched {fetched}, executed {executed}"
+        );
     }
 
     [Fact]
@@ -80,7 +94,10 @@ public sealed class StateTransferTests
         }
     }
 
-    /// <summary>Three of 20,000 entries differ. The header, the nodes above the entries, their buckets and the one session are fetched.</summary>
+    /// <summary>
+    /// Three of 20,000 entries differ. The header, the nodes above the entries, their buckets and the one session are
+    /// fetched.
+    /// </summary>
     [Fact]
     public void Only_the_parts_that_differ_are_fetched()
     {
@@ -105,7 +122,9 @@ public sealed class StateTransferTests
         Assert.Equal((1, true), (again.ChunksTaken, again.IsComplete)); // the header shows that nothing is missing
     }
 
-    /// <summary>Sixty entries changed all over a large state. All its larger parts differ, but little of each is fetched.</summary>
+    /// <summary>
+    /// Sixty entries changed all over a large state. All its larger parts differ, but little of each is fetched.
+    /// </summary>
     [Fact]
     public void A_state_with_few_scattered_changes_is_not_fetched_as_a_whole()
     {
@@ -125,7 +144,9 @@ public sealed class StateTransferTests
         Assert.Equal(donor.Digest, receiver.Digest);
     }
 
-    /// <summary>The target changes after every few chunks, and every entry changes now and then. Fetched parts are kept.</summary>
+    /// <summary>
+    /// The target changes after every few chunks, and every entry changes now and then. Fetched parts are kept.
+    /// </summary>
     [Fact]
     public void A_transfer_keeps_fetched_parts_when_its_target_changes()
     {
@@ -137,7 +158,7 @@ public sealed class StateTransferTests
         var receiver = new StateUnderTest();
         var download = snapshot.To(receiver);
         var (bytes, targets) = (0L, 1);
-        for (; !download.Fetch(snapshot, bytesMax: 4000, chunks: 20).IsComplete && targets < 100; targets++)
+        for (; !download.Fetch(snapshot, maxBytes: 4000, chunks: 20).IsComplete && targets < 100; targets++)
         {
             bytes += download.BytesTaken;
             donor.Execute(StateUnderTest.Count(200 + targets, targets));
@@ -151,7 +172,10 @@ public sealed class StateTransferTests
         Assert.Equal(donor.Digest, receiver.Digest);
     }
 
-    /// <summary>A byte flipped in memory does not change digests that were computed before. Computing them again reveals it, and the difference is one chunk.</summary>
+    /// <summary>
+    /// A byte flipped in memory does not change digests that were computed before. Computing them again reveals it, and
+    /// the difference is one chunk.
+    /// </summary>
     [Theory]
     [InlineData(ChunkId.Service)]
     [InlineData(ChunkId.Sessions)]
@@ -175,7 +199,9 @@ public sealed class StateTransferTests
         Assert.Equal(snapshot.Digest, receiver.Digest);
     }
 
-    /// <summary>Parts that are taken from the local state are hashed again first. Damaged parts are fetched instead.</summary>
+    /// <summary>
+    /// Parts that are taken from the local state are hashed again first. Damaged parts are fetched instead.
+    /// </summary>
     [Theory]
     [InlineData(ChunkId.Service)]
     [InlineData(ChunkId.Sessions)]
@@ -231,7 +257,9 @@ public sealed class StateTransferTests
         Assert.Equal(donor.Digest, receiver.Digest);
     }
 
-    /// <summary>A snapshot is not a copy. With snapshots alive, the next digest still costs one path for one write.</summary>
+    /// <summary>
+    /// A snapshot is not a copy. With snapshots alive, the next digest still costs one path for one write.
+    /// </summary>
     [Fact]
     public void A_snapshot_costs_only_the_changes_after_it()
     {
@@ -247,20 +275,38 @@ public sealed class StateTransferTests
         Assert.InRange(donor.State.Services[0].State.Map.HashesComputed - hashed, 1, 8);
     }
 
-    private static IEnumerable<string> Text(List<(ChunkId Id, byte[] Bytes)> chunks) => chunks.Select(static c => $"{c.Id} {Convert.ToHexString(c.Bytes)}");
+    private static IEnumerable<string> Text(List<(ChunkId Id, byte[] Bytes)> chunks) =>
+        chunks.Select(static c => $"{c.Id} {Convert.ToHexString(c.Bytes)}");
 
-    private static StateUnderTest Make(Receiver kind, Random random, IReadOnlyList<Batch> before, IReadOnlyList<Batch> after, int keys)
+    private static StateUnderTest Make(
+        Receiver kind,
+        Random random,
+        IReadOnlyList<Batch> before,
+        IReadOnlyList<Batch> after,
+        int keys
+    )
     {
         var receiver = new StateUnderTest();
         switch (kind)
         {
-            case Receiver.Older: receiver.Execute(before.Take(random.Next(before.Count + 1))); break;
-            case Receiver.Newer: receiver.Execute([.. before, .. after]); break;
-            case Receiver.Another: receiver.Execute(StateUnderTest.Load(random, 100, keys)); break;
+            case Receiver.Older:
+                receiver.Execute(before.Take(random.Next(before.Count + 1)));
+                break;
+            case Receiver.Newer:
+                receiver.Execute([.. before, .. after]);
+                break;
+            case Receiver.Another:
+                receiver.Execute(StateUnderTest.Load(random, 100, keys));
+                break;
             case Receiver.Corrupted:
                 receiver.Execute(before);
                 _ = receiver.Digest;
-                foreach (var entry in receiver.State.Services[0].State.Entries.Where(e => e.Value.Length > 0 && random.Next(10) == 0).ToArray())
+                foreach (
+                    var entry in receiver
+                        .State.Services[0]
+                        .State.Entries.Where(e => e.Value.Length > 0 && random.Next(10) == 0)
+                        .ToArray()
+                )
                 {
                     ImmutableCollectionsMarshal.AsArray(entry.Value)![random.Next(entry.Value.Length)] ^= 1;
                 }
@@ -275,9 +321,12 @@ public sealed class StateTransferTests
     /// <summary>Flips a bit in the memory of the state itself.</summary>
     private static void Flip(StateUnderTest replica, int tree)
     {
-        var bytes = tree == ChunkId.Service
-            ? ImmutableCollectionsMarshal.AsArray(replica.State.Services[0].State.Find(Encoding.UTF8.GetBytes(StateUnderTest.Key(77)))!.Value)!
-            : ((SessionImage)replica.State.SessionState.Map.LeavesAt(0, default)[0]).Kept[0].Results!;
+        var bytes =
+            tree == ChunkId.Service
+                ? ImmutableCollectionsMarshal.AsArray(
+                    replica.State.Services[0].State.Find(Encoding.UTF8.GetBytes(StateUnderTest.Key(77)))!.Value
+                )!
+                : ((SessionImage)replica.State.SessionState.Map.LeavesAt(0, default)[0]).Kept[0].Results!;
         bytes[^1] ^= 0x10;
     }
 
@@ -294,9 +343,14 @@ public sealed class StateTransferTests
 
         public StateTree State => _store.State;
 
-        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, System.Buffers.IBufferWriter<byte> result) => _store.Apply(operation, context, result);
+        public void Apply(
+            ReadOnlySpan<byte> operation,
+            in OperationContext context,
+            System.Buffers.IBufferWriter<byte> result
+        ) => _store.Apply(operation, context, result);
 
-        public void Query(ReadOnlySpan<byte> operation, System.Buffers.IBufferWriter<byte> result) => _store.Query(operation, result);
+        public void Query(ReadOnlySpan<byte> operation, System.Buffers.IBufferWriter<byte> result) =>
+            _store.Query(operation, result);
 
         public bool Restore(StateTree state) => !Refuses && (Forgets || _store.Restore(state));
     }

@@ -1,7 +1,12 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Clients that each keep one request in flight through a real <see cref="ClientSession"/>, so they follow hints and retransmit.</summary>
-/// <remarks>Requests and replies each take the cluster's latency, which must be above zero. It is also the step of time.</remarks>
+/// <summary>
+/// Clients that each keep one request in flight through a real <see cref="ClientSession"/>, so they follow hints and
+/// retransmit.
+/// </summary>
+/// <remarks>
+/// Requests and replies each take the cluster's latency, which must be above zero. It is also the step of time.
+/// </remarks>
 internal sealed class ClosedLoopClients
 {
     private static readonly ReadOnlyMemory<byte> Operation = Make.Bytes(RecordingService.Ping);
@@ -15,7 +20,15 @@ internal sealed class ClosedLoopClients
     public ClosedLoopClients(ClusterUnderTest cluster, int count)
     {
         _cluster = cluster;
-        _clients = [.. Enumerable.Range(1, count).Select(number => new Client(number, new(Make.Client(number), new() { Cluster = cluster[0].Options.Cluster }, Make.Session())))];
+        _clients =
+        [
+            .. Enumerable
+                .Range(1, count)
+                .Select(number => new Client(
+                    number,
+                    new(Make.Client(number), new() { Cluster = cluster[0].Options.Cluster }, Make.Session())
+                )),
+        ];
     }
 
     /// <summary>The longest that a request has waited, answered or not.</summary>
@@ -34,7 +47,8 @@ internal sealed class ClosedLoopClients
     public double Run(double seconds)
     {
         var before = _answered;
-        for (var end = _cluster.Now.Plus(TimeSpan.FromSeconds(seconds)); _cluster.Now < end;) Step();
+        for (var end = _cluster.Now.Plus(TimeSpan.FromSeconds(seconds)); _cluster.Now < end; )
+            Step();
         return (_answered - before) / seconds;
     }
 
@@ -42,7 +56,8 @@ internal sealed class ClosedLoopClients
     {
         foreach (var client in _clients)
         {
-            if (client.Session.InFlight == 0) (client.Began, _) = (_cluster.Now, client.Session.Begin(_cluster.Now, _effects));
+            if (client.Session.InFlight == 0)
+                (client.Began, _) = (_cluster.Now, client.Session.Begin(_cluster.Now, _effects));
             if (client.WakeAt <= _cluster.Now)
             {
                 client.WakeAt = Instant.Never;
@@ -50,7 +65,8 @@ internal sealed class ClosedLoopClients
             }
 
             Perform(client);
-            if (_cluster.Now.Since(client.Began) > LongestWait) LongestWait = _cluster.Now.Since(client.Began);
+            if (_cluster.Now.Since(client.Began) > LongestWait)
+                LongestWait = _cluster.Now.Since(client.Began);
         }
 
         Reply[] replies = [.. _arriving];
@@ -59,8 +75,13 @@ internal sealed class ClosedLoopClients
         _cluster.Pass(_cluster.Latency, step: _cluster.Latency);
         foreach (var (of, effect) in _cluster.Log)
         {
-            if (effect.Kind == EffectKind.Reply && !_cluster.Cut.Contains(of)) _arriving.Add(effect.ReplyMessage);
-            if (effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Suspected or ProtocolEventKind.ViewEntered }) ViewEvents.Add((of, effect.Event));
+            if (effect.Kind == EffectKind.Reply && !_cluster.Cut.Contains(of))
+                _arriving.Add(effect.ReplyMessage);
+            if (
+                effect is
+                { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Suspected or ProtocolEventKind.ViewEntered }
+            )
+                ViewEvents.Add((of, effect.Event));
         }
 
         foreach (var reply in replies)
@@ -78,15 +99,23 @@ internal sealed class ClosedLoopClients
             switch (effect.Kind)
             {
                 case ClientEffectKind.Send:
-                    var request = new Request(Make.Id(effect.Number, client: client.Number), [Operation], BitConverter.GetBytes((effect.Number << 16) + client.Number));
-                    foreach (var to in effect.To) _cluster.Submit(request, to.Index);
-                    if (effect.To.Count > 1) Broadcasts++;
+                    var request = new Request(
+                        Make.Id(effect.Number, client: client.Number),
+                        [Operation],
+                        BitConverter.GetBytes((effect.Number << 16) + client.Number)
+                    );
+                    foreach (var to in effect.To)
+                        _cluster.Submit(request, to.Index);
+                    if (effect.To.Count > 1)
+                        Broadcasts++;
                     break;
                 case ClientEffectKind.Complete:
                     Assert.Equal(ReplyStatus.Executed, effect.Accepted!.Reply.Status);
                     _answered++;
                     break;
-                case ClientEffectKind.WakeAt: client.WakeAt = effect.At; break;
+                case ClientEffectKind.WakeAt:
+                    client.WakeAt = effect.At;
+                    break;
             }
         }
 

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>n replicas with their leaders, and the messages between them in the order in which they were sent. A test decides what is lost, and what time it is.</summary>
+/// <summary>
+/// n replicas with their leaders, and the messages between them in the order in which they were sent. A test decides
+/// what is lost, and what time it is.
+/// </summary>
 internal sealed class ClusterUnderTest
 {
     private readonly PriorityQueue<(int From, int To, Input Input, Instant At), (long At, long Place)> _sent = new();
@@ -15,11 +18,18 @@ internal sealed class ClusterUnderTest
 
     /// <param name="replicas">How many replicas there are.</param>
     /// <param name="configure">Changes the options.</param>
-    /// <param name="hasIncarnations">True if a replica that starts without a record joins as a learner. Otherwise it takes part at once.</param>
+    /// <param name="hasIncarnations">
+    /// True if a replica that starts without a record joins as a learner. Otherwise it takes part at once.
+    /// </param>
     /// <param name="createSecond">Makes the second service of a replica; null if there is one service.</param>
     /// <param name="down">Replicas that are down from the start.</param>
     public ClusterUnderTest(
-        int replicas = 4, Func<ProtocolOptions, ProtocolOptions>? configure = null, bool hasIncarnations = false, Func<int, IStateMachine>? createSecond = null, params int[] down)
+        int replicas = 4,
+        Func<ProtocolOptions, ProtocolOptions>? configure = null,
+        bool hasIncarnations = false,
+        Func<int, IStateMachine>? createSecond = null,
+        params int[] down
+    )
     {
         _createSecond = createSecond;
         _replicas = replicas;
@@ -28,7 +38,8 @@ internal sealed class ClusterUnderTest
         Cut.UnionWith(down);
         Members = new ReplicaUnderTest[replicas];
         _leaders = new Leader[replicas];
-        for (var i = 0; i < replicas; i++) Start(i, journal: null);
+        for (var i = 0; i < replicas; i++)
+            Start(i, journal: null);
         Settle();
     }
 
@@ -60,13 +71,19 @@ internal sealed class ClusterUnderTest
 
     /// <summary>A replica's replies, without those that only point to the primary.</summary>
     public IEnumerable<Reply> RepliesOf(int replica) =>
-        Log.Where(l => l.Of == replica && l.Effect is { Kind: EffectKind.Reply, ReplyMessage.Status: not ReplyStatus.NotPrimary }).Select(static l => l.Effect.ReplyMessage);
+        Log.Where(l =>
+                l.Of == replica
+                && l.Effect is { Kind: EffectKind.Reply, ReplyMessage.Status: not ReplyStatus.NotPrimary }
+            )
+            .Select(static l => l.Effect.ReplyMessage);
 
     public IEnumerable<ProtocolEvent> Events(int replica, ProtocolEventKind kind) =>
-        Log.Where(l => l.Of == replica && l.Effect.Kind == EffectKind.Report && l.Effect.Event.Kind == kind).Select(static l => l.Effect.Event);
+        Log.Where(l => l.Of == replica && l.Effect.Kind == EffectKind.Report && l.Effect.Event.Kind == kind)
+            .Select(static l => l.Effect.Event);
 
     public IEnumerable<T> BroadcastBy<T>(int replica) =>
-        Log.Where(l => l.Of == replica && l.Effect is { Kind: EffectKind.Broadcast, IsVote: false, Message: T }).Select(static l => (T)l.Effect.Message);
+        Log.Where(l => l.Of == replica && l.Effect is { Kind: EffectKind.Broadcast, IsVote: false, Message: T })
+            .Select(static l => (T)l.Effect.Message);
 
     public void Forget() => Log.Clear();
 
@@ -74,7 +91,8 @@ internal sealed class ClusterUnderTest
     public void ForgetAll()
     {
         Forget();
-        foreach (var member in Members) member.Journal.Clear();
+        foreach (var member in Members)
+            member.Journal.Clear();
     }
 
     /// <summary>A client sends each of <paramref name="requests"/> to all.</summary>
@@ -82,13 +100,16 @@ internal sealed class ClusterUnderTest
     {
         foreach (var request in requests)
         {
-            for (var i = 0; i < _replicas; i++) Deliver(-1, i, Input.Of(request));
+            for (var i = 0; i < _replicas; i++)
+                Deliver(-1, i, Input.Of(request));
         }
 
         Settle();
     }
 
-    /// <summary>Has one request of <paramref name="client"/> executed, which shows the leader how long a batch takes.</summary>
+    /// <summary>
+    /// Has one request of <paramref name="client"/> executed, which shows the leader how long a batch takes.
+    /// </summary>
     public void WarmUp(int client, TimeSpan step)
     {
         var ping = Make.Ping(client);
@@ -100,10 +121,17 @@ internal sealed class ClusterUnderTest
     /// <summary>A client sends a request to one replica.</summary>
     public void Submit(Request request, int to) => Deliver(-1, to, Input.Of(request));
 
-    /// <summary>The reply on which two of the first three replicas agree, which is f + 1 of four. Null if there is none.</summary>
-    public Reply? AnswerTo(RequestId id) => Enumerable.Range(0, 3).SelectMany(RepliesOf).Where(reply => reply.Request == id && !Reply.IsHint(reply.Status))
-        .GroupBy(static reply => (reply.Status, reply.Sequence))
-        .FirstOrDefault(static equal => equal.Select(static reply => reply.Sender).Distinct().Count() >= 2)?.First();
+    /// <summary>
+    /// The reply on which two of the first three replicas agree, which is f + 1 of four. Null if there is none.
+    /// </summary>
+    public Reply? AnswerTo(RequestId id) =>
+        Enumerable
+            .Range(0, 3)
+            .SelectMany(RepliesOf)
+            .Where(reply => reply.Request == id && !Reply.IsHint(reply.Status))
+            .GroupBy(static reply => (reply.Status, reply.Sequence))
+            .FirstOrDefault(static equal => equal.Select(static reply => reply.Sender).Distinct().Count() >= 2)
+            ?.First();
 
     /// <summary>A replica passes a request on to another.</summary>
     public void Forward(Request request, int from, int to) => Deliver(from, to, Input.Of(request));
@@ -111,19 +139,23 @@ internal sealed class ClusterUnderTest
     /// <summary>A client sends a request to all replicas but the primary of view 0.</summary>
     public void SubmitToBackups(Request request)
     {
-        for (var to = 1; to < _replicas; to++) Submit(request, to);
+        for (var to = 1; to < _replicas; to++)
+            Submit(request, to);
     }
 
     public void Send(int from, int to, IPeerMessage message) => Deliver(from, to, Sealed(message).AsInput());
 
     public void Send(int from, int to, in Vote vote) => Deliver(from, to, Input.Of(vote));
 
-    /// <summary>Each of <paramref name="replicas"/> tells all others that it suspects <paramref name="view"/>.</summary>
+    /// <summary>
+    /// Each of <paramref name="replicas"/> tells all others that it suspects <paramref name="view"/>.
+    /// </summary>
     public void Suspect(View view, params int[] replicas)
     {
         foreach (var from in replicas)
         {
-            foreach (var to in Enumerable.Range(0, _replicas).Where(to => to != from)) Send(from, to, new Suspect(view, new(from)) { At = Now });
+            foreach (var to in Enumerable.Range(0, _replicas).Where(to => to != from))
+                Send(from, to, new Suspect(view, new(from)) { At = Now });
         }
     }
 
@@ -141,18 +173,30 @@ internal sealed class ClusterUnderTest
         {
             _sent.Dequeue();
             Assert.True(i < 50_000, "The replicas never stop talking.");
-            if (sent.From != sent.To && (Cut.Contains(sent.To) || (sent.From >= 0 && Cut.Contains(sent.From)) || Loses(sent.From, sent.To, sent.Input))) continue;
+            if (
+                sent.From != sent.To
+                && (
+                    Cut.Contains(sent.To)
+                    || (sent.From >= 0 && Cut.Contains(sent.From))
+                    || Loses(sent.From, sent.To, sent.Input)
+                )
+            )
+                continue;
             Give(sent.To, sent.Input);
         }
     }
 
-    /// <summary>Lets time pass in steps of <paramref name="step"/>, by default 50 ms, until <paramref name="until"/> holds or <paramref name="most"/> is over.</summary>
+    /// <summary>
+    /// Lets time pass in steps of <paramref name="step"/>, by default 50 ms, until <paramref name="until"/> holds or
+    /// <paramref name="most"/> is over.
+    /// </summary>
     public bool Pass(TimeSpan most, Func<bool>? until = null, TimeSpan? step = null)
     {
         var end = Now.Plus(most);
         while (Now < end)
         {
-            if (until?.Invoke() == true) return true;
+            if (until?.Invoke() == true)
+                return true;
             Now = Now.Plus(step ?? TimeSpan.FromMilliseconds(50));
             for (var i = 0; i < _replicas; i++)
             {
@@ -170,14 +214,17 @@ internal sealed class ClusterUnderTest
     /// <summary>Lets time pass, and keeps no record of it.</summary>
     public void PassUnrecorded(double seconds, TimeSpan step)
     {
-        for (var end = Now.Plus(TimeSpan.FromSeconds(Math.Max(0, seconds))); Now < end;)
+        for (var end = Now.Plus(TimeSpan.FromSeconds(Math.Max(0, seconds))); Now < end; )
         {
             Pass(step, step: step);
             ForgetAll();
         }
     }
 
-    /// <summary>Replica <paramref name="index"/> dies and starts again from the first <paramref name="records"/> of its journal; all by default.</summary>
+    /// <summary>
+    /// Replica <paramref name="index"/> dies and starts again from the first <paramref name="records"/> of its journal;
+    /// all by default.
+    /// </summary>
     public void Restart(int index, int? records = null)
     {
         Start(index, [.. Members[index].Journal.Take(records ?? int.MaxValue)]);
@@ -191,7 +238,9 @@ internal sealed class ClusterUnderTest
         Settle();
     }
 
-    /// <summary>Asserts that these replicas have executed the same batches, up to <paramref name="sequence"/>.</summary>
+    /// <summary>
+    /// Asserts that these replicas have executed the same batches, up to <paramref name="sequence"/>.
+    /// </summary>
     public void AssertAllAt(long sequence, params int[] replicas)
     {
         foreach (var i in replicas)
@@ -204,10 +253,20 @@ internal sealed class ClusterUnderTest
     private void Start(int index, JournalRecord[]? journal)
     {
         var usual = new ProtocolOptions { Cluster = new(_replicas) };
-        var options = new Func<ProtocolOptions, ProtocolOptions>(
-            o => (_configure ?? (static x => x))(o with { HeartbeatInterval = usual.HeartbeatInterval, SilenceTimeout = usual.SilenceTimeout }));
+        var options = new Func<ProtocolOptions, ProtocolOptions>(o =>
+            (_configure ?? (static x => x))(
+                o with
+                {
+                    HeartbeatInterval = usual.HeartbeatInterval,
+                    SilenceTimeout = usual.SilenceTimeout,
+                }
+            )
+        );
         long? incarnation = _hasIncarnations && journal is null or [] ? ++_incarnations : null;
-        Members[index] = new(index, _replicas, options, journal, incarnation, _createSecond?.Invoke(index)) { Now = Now };
+        Members[index] = new(index, _replicas, options, journal, incarnation, _createSecond?.Invoke(index))
+        {
+            Now = Now,
+        };
         _leaders[index] = new(new(index), Members[index].Options);
         Perform(index, Members[index].Effects);
     }
@@ -217,7 +276,8 @@ internal sealed class ClusterUnderTest
         _outbox.Clear();
         _leaders[index].Step(Now, input, _outbox);
         Effect[] effects = [.. _outbox.Effects];
-        Members[index].Journal.AddRange(effects.Where(static e => e.Kind == EffectKind.Persist).Select(static e => e.Record));
+        Members[index]
+            .Journal.AddRange(effects.Where(static e => e.Kind == EffectKind.Persist).Select(static e => e.Record));
         Perform(index, effects);
     }
 
@@ -232,14 +292,23 @@ internal sealed class ClusterUnderTest
                     var input = Sealed(effect);
                     for (var to = 0; to < _replicas; to++)
                     {
-                        if (to != index || input.Kind == InputKind.PrePrepare) Deliver(index, to, input);
+                        if (to != index || input.Kind == InputKind.PrePrepare)
+                            Deliver(index, to, input);
                     }
 
                     break;
-                case EffectKind.Send: Deliver(index, effect.To.Index, Sealed(effect)); break;
-                case EffectKind.Relay: Deliver(index, effect.To.Index, effect.AsInput()); break;
-                case EffectKind.Order: Lead(index, LeaderInput.Of(effect.Request!)); break;
-                case EffectKind.InformLeader: Lead(index, LeaderInput.Of(effect.LeaderUpdate)); break;
+                case EffectKind.Send:
+                    Deliver(index, effect.To.Index, Sealed(effect));
+                    break;
+                case EffectKind.Relay:
+                    Deliver(index, effect.To.Index, effect.AsInput());
+                    break;
+                case EffectKind.Order:
+                    Lead(index, LeaderInput.Of(effect.Request!));
+                    break;
+                case EffectKind.InformLeader:
+                    Lead(index, LeaderInput.Of(effect.LeaderUpdate));
+                    break;
             }
         }
     }
@@ -251,19 +320,38 @@ internal sealed class ClusterUnderTest
         _sent.Enqueue((from, to, arriving, at), (at.Microseconds, _places++));
     }
 
-    private static Input Sealed(in Effect effect) => effect.IsVote ? effect.AsInput() : Sealed(effect.Message).AsInput();
+    private static Input Sealed(in Effect effect) =>
+        effect.IsVote ? effect.AsInput() : Sealed(effect.Message).AsInput();
 
-    /// <summary>Gives a message an envelope, because every message that arrives has one. Nobody reads it, so a stand-in is enough.</summary>
-    private static IPeerMessage Sealed(IPeerMessage message) => message switch
-    {
-        PrePrepare { Envelope.IsEmpty: true } p => new PrePrepare(p.View, p.Sequence, p.Batch, p.Sender, Make.Bytes(p.ToString())),
-        Checkpoint { Envelope.IsEmpty: true } c => c with { Envelope = Make.Bytes(c.ToString()) },
-        ViewChange { Envelope.IsEmpty: true } v => v with { Envelope = Make.Bytes(v.ToString()) },
-        NewView { Envelope.IsEmpty: true } v => (NewView)v.SignNested(static one => Make.Bytes($"{one}")) with { Envelope = Make.Bytes(v.ToString()) },
-        _ => message,
-    };
+    /// <summary>
+    /// Gives a message an envelope, because every message that arrives has one. Nobody reads it, so a stand-in is
+    /// enough.
+    /// </summary>
+    private static IPeerMessage Sealed(IPeerMessage message) =>
+        message switch
+        {
+            PrePrepare { Envelope.IsEmpty: true } p => new PrePrepare(
+                p.View,
+                p.Sequence,
+                p.Batch,
+                p.Sender,
+                Make.Bytes(p.ToString())
+            ),
+            Checkpoint { Envelope.IsEmpty: true } c => c with { Envelope = Make.Bytes(c.ToString()) },
+            ViewChange { Envelope.IsEmpty: true } v => v with { Envelope = Make.Bytes(v.ToString()) },
+            NewView { Envelope.IsEmpty: true } v => (NewView)v.SignNested(static one => Make.Bytes($"{one}")) with
+            {
+                Envelope = Make.Bytes(v.ToString()),
+            },
+            _ => message,
+        };
 
     /// <inheritdoc/>
-    public override string ToString() => string.Join("; ", Members.Select(static m =>
-        $"{m.Replica.View} {(m.Replica.IsActive ? "active" : "changing")} e:{m.Replica.LastExecuted} h:{m.Replica.StableCheckpoint}"));
+    public override string ToString() =>
+        string.Join(
+            "; ",
+            Members.Select(static m =>
+                $"{m.Replica.View} {(m.Replica.IsActive ? "active" : "changing")} e:{m.Replica.LastExecuted} h:{m.Replica.StableCheckpoint}"
+            )
+        );
 }

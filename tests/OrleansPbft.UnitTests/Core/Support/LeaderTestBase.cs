@@ -8,9 +8,9 @@ public abstract class LeaderTestBase
         Cluster = new(4),
         CheckpointInterval = 4,
         LogWindow = 8,
-        BatchMax = 3,
+        MaxBatchSize = 3,
         Pipeline = 2,
-        BatchDelayMax = TimeSpan.FromMilliseconds(5),
+        MaxBatchDelay = TimeSpan.FromMilliseconds(5),
     };
 
     private protected Leader Leader { get; set; } = new(new(0), Options);
@@ -23,7 +23,8 @@ public abstract class LeaderTestBase
     /// <summary>When the leader last asked to be woken.</summary>
     private protected Instant WokenAt { get; private set; }
 
-    private protected IEnumerable<PrePrepare> Proposals => Outbox.Effects.ToArray().Where(e => e.Kind == EffectKind.Broadcast).Select(e => (PrePrepare)e.Message);
+    private protected IEnumerable<PrePrepare> Proposals =>
+        Outbox.Effects.ToArray().Where(e => e.Kind == EffectKind.Broadcast).Select(e => (PrePrepare)e.Message);
 
     private protected void Lead(long executed = 0, long stable = 0) =>
         Step(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(executed), new(stable))));
@@ -36,7 +37,8 @@ public abstract class LeaderTestBase
         Leader.Step(Now, input, Outbox);
         foreach (var effect in Outbox.Effects)
         {
-            if (effect.Kind == EffectKind.WakeAt) WokenAt = effect.At;
+            if (effect.Kind == EffectKind.WakeAt)
+                WokenAt = effect.At;
         }
     }
 }

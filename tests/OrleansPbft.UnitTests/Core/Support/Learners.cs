@@ -7,17 +7,29 @@ internal static class Learners
 
     public static readonly PrePrepare First = Make.PrePrepare(1, Make.Ping());
 
-    public static ReplicaUnderTest Learner(int self = 1, Func<ProtocolOptions, ProtocolOptions>? configure = null, long incarnation = Incarnation) =>
-        new(self, configure: configure, incarnation: incarnation);
+    public static ReplicaUnderTest Learner(
+        int self = 1,
+        Func<ProtocolOptions, ProtocolOptions>? configure = null,
+        long incarnation = Incarnation
+    ) => new(self, configure: configure, incarnation: incarnation);
 
     public static Status Member(int sender, long prepared = 0, long view = 0) =>
-        new(new(view), true, SequenceNumber.Zero, SequenceNumber.Zero, new(sender)) { HighestPrepared = new(prepared), Echo = Incarnation };
+        new(new(view), true, SequenceNumber.Zero, SequenceNumber.Zero, new(sender))
+        {
+            HighestPrepared = new(prepared),
+            Echo = Incarnation,
+        };
 
-    public static Status Asking(int sender, long incarnation) => new(View.Initial, true, SequenceNumber.Zero, SequenceNumber.Zero, new(sender)) { Incarnation = incarnation };
+    public static Status Asking(int sender, long incarnation) =>
+        new(View.Initial, true, SequenceNumber.Zero, SequenceNumber.Zero, new(sender)) { Incarnation = incarnation };
 
     /// <summary>An answer that vouches, from a replica that knows the first incarnation of all four.</summary>
     public static Status Voucher(int sender, int self = 1) =>
-        Member(sender) with { Vouches = true, Incarnations = [.. Enumerable.Range(0, 4).Select(i => i == self ? Incarnation : 100 + i)] };
+        Member(sender) with
+        {
+            Vouches = true,
+            Incarnations = [.. Enumerable.Range(0, 4).Select(i => i == self ? Incarnation : 100 + i)],
+        };
 
     public static void Vouched(ReplicaUnderTest learner, params int[] by)
     {
@@ -25,7 +37,8 @@ internal static class Learners
         Assert.False(learner.Replica.IsRecovering);
     }
 
-    public static void Later(ReplicaUnderTest replica) => replica.Now = replica.Now.Plus(replica.Options.StatusInterval);
+    public static void Later(ReplicaUnderTest replica) =>
+        replica.Now = replica.Now.Plus(replica.Options.StatusInterval);
 
     public static PrePrepare Proposal(int n) => n == 1 ? First : Make.PrePrepare(n, Make.Request(n - 1));
 
@@ -39,13 +52,16 @@ internal static class Learners
         Assert.Equal((new View(1), false), (learner.Replica.View, learner.Replica.IsActive));
     }
 
-    /// <summary>The others commit everything up to <paramref name="last"/>, and the learner executes it with them.</summary>
+    /// <summary>
+    /// The others commit everything up to <paramref name="last"/>, and the learner executes it with them.
+    /// </summary>
     public static Digest Follow(ReplicaUnderTest learner, int last, int from = 1, List<Effect>? said = null)
     {
         for (var n = from; n <= last; n++)
         {
             said?.AddRange(learner.Step(Proposal(n)));
-            if (said is null) learner.Step(Proposal(n));
+            if (said is null)
+                learner.Step(Proposal(n));
             foreach (var i in Enumerable.Range(0, 4).Where(i => i != learner.Replica.Snapshot().Id.Index))
             {
                 var effects = learner.Step(Make.Commit(Proposal(n), i));
@@ -67,8 +83,11 @@ internal static class Learners
     public static void StabiliseAt(ReplicaUnderTest learner, int n, List<Effect> said)
     {
         var digest = learner.State.ComputeDigest();
-        var effects = Enumerable.Range(0, 4).Where(i => i != learner.Replica.Snapshot().Id.Index)
-            .SelectMany(i => learner.Step(new Checkpoint(new(n), digest, new(i)))).ToArray();
+        var effects = Enumerable
+            .Range(0, 4)
+            .Where(i => i != learner.Replica.Snapshot().Id.Index)
+            .SelectMany(i => learner.Step(new Checkpoint(new(n), digest, new(i))))
+            .ToArray();
         said.AddRange(effects);
         learner.Remember(effects);
         Assert.Equal(new(n), learner.Replica.StableCheckpoint);
@@ -77,7 +96,8 @@ internal static class Learners
     public static ReplicaUnderTest Returned(out Digest digest)
     {
         var learner = Learner();
-        foreach (var i in new[] { 0, 2, 3 }) learner.Step(Member(i));
+        foreach (var i in new[] { 0, 2, 3 })
+            learner.Step(Member(i));
         Stabilise(learner, 4, []);
         Stabilise(learner, 8, []);
         digest = learner.State.ComputeDigest();
@@ -86,5 +106,9 @@ internal static class Learners
     }
 
     public static IEnumerable<T> Said<T>(ReplicaUnderTest replica) =>
-        replica.Effects.Where(static e => e is { Kind: EffectKind.Send or EffectKind.Broadcast, IsVote: false, Message: T }).Select(static e => (T)e.Message);
+        replica
+            .Effects.Where(static e =>
+                e is { Kind: EffectKind.Send or EffectKind.Broadcast, IsVote: false, Message: T }
+            )
+            .Select(static e => (T)e.Message);
 }

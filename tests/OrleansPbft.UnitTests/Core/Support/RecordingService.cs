@@ -5,7 +5,10 @@ using System.Text.Json;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A service that remembers every applied operation, in order. "throw", "reject" and "huge" do what they say. "say N" returns N letters.</summary>
+/// <summary>
+/// A service that remembers every applied operation, in order. "throw", "reject" and "huge" do what they say. "say N"
+/// returns N letters.
+/// </summary>
 internal sealed class RecordingService : IStateMachine
 {
     /// <summary>An operation that does nothing, and is not remembered.</summary>
@@ -29,16 +32,22 @@ internal sealed class RecordingService : IStateMachine
         var text = Encoding.UTF8.GetString(operation);
         switch (text)
         {
-            case "throw": throw new InvalidOperationException($"on {Environment.CurrentManagedThreadId}");
-            case Ping: return;
-            case "reject": throw new OperationRejectedException("not like this");
+            case "throw":
+                throw new InvalidOperationException($"on {Environment.CurrentManagedThreadId}");
+            case Ping:
+                return;
+            case "reject":
+                throw new OperationRejectedException("not like this");
             case "huge":
                 result.Write(new byte[10 << 20]);
                 return;
         }
 
-        if (text.StartsWith("say ", StringComparison.Ordinal)) Say(text, result); // before anything changes, as it may not fit
-        else result.Write(Encoding.UTF8.GetBytes($"did {text}"));
+        // Before anything changes, as it may not fit.
+        if (text.StartsWith("say ", StringComparison.Ordinal))
+            Say(text, result);
+        else
+            result.Write(Encoding.UTF8.GetBytes($"did {text}"));
         Applied.Add(text);
         Contexts.Add(context);
         _tree.Set(Key(Applied.Count), operation);
@@ -50,11 +59,19 @@ internal sealed class RecordingService : IStateMachine
         Queries++;
         switch (Encoding.UTF8.GetString(operation))
         {
-            case "throw": throw new InvalidOperationException($"on {Environment.CurrentManagedThreadId}");
-            case "huge": result.Write(new byte[10 << 20]); break;
-            case ['s', 'a', 'y', ' ', ..] text: Say(text, result); break;
-            case "last": result.Write(Encoding.UTF8.GetBytes(Applied.Count == 0 ? "nothing" : Applied[^1])); break;
-            default: throw new OperationRejectedException("no such query");
+            case "throw":
+                throw new InvalidOperationException($"on {Environment.CurrentManagedThreadId}");
+            case "huge":
+                result.Write(new byte[10 << 20]);
+                break;
+            case ['s', 'a', 'y', ' ', ..] text:
+                Say(text, result);
+                break;
+            case "last":
+                result.Write(Encoding.UTF8.GetBytes(Applied.Count == 0 ? "nothing" : Applied[^1]));
+                break;
+            default:
+                throw new OperationRejectedException("no such query");
         }
     }
 
@@ -65,13 +82,17 @@ internal sealed class RecordingService : IStateMachine
     {
         _tree = state;
         Applied.Clear();
-        while (state.Find(Key(Applied.Count + 1)) is { } entry) Applied.Add(Encoding.UTF8.GetString(entry.Value.AsSpan()));
+        while (state.Find(Key(Applied.Count + 1)) is { } entry)
+            Applied.Add(Encoding.UTF8.GetString(entry.Value.AsSpan()));
         return true;
     }
 
     public void Rehash() => _tree = _tree.Rehashed();
 
-    /// <summary>Writes a JSON text as <see cref="Services.StateMachine{TCommand, TResult}"/> does: its writer asks for three times the room that letters take.</summary>
+    /// <summary>
+    /// Writes a JSON text as <see cref="Services.StateMachine{TCommand, TResult}"/> does: its writer asks for three
+    /// times the room that letters take.
+    /// </summary>
     private static void Say(string text, IBufferWriter<byte> result)
     {
         using var writer = new Utf8JsonWriter(result);

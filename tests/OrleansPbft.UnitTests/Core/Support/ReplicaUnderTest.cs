@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>One replica with a recording service. A test steps it by hand, and finds what a step wanted done in <see cref="Effects"/>.</summary>
+/// <summary>
+/// One replica with a recording service. A test steps it by hand, and finds what a step wanted done in
+/// <see cref="Effects"/>.
+/// </summary>
 internal sealed class ReplicaUnderTest
 {
     private readonly Outbox _outbox = new();
@@ -12,11 +15,20 @@ internal sealed class ReplicaUnderTest
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
         IEnumerable<JournalRecord>? journal = null,
         long? incarnation = null,
-        IStateMachine? secondService = null)
+        IStateMachine? secondService = null
+    )
     {
-        Options = new() { Cluster = new(replicas), CheckpointInterval = 4, LogWindow = 8, HeartbeatInterval = TimeSpan.FromHours(1) };
-        Options = Options with { SilenceTimeout = TimeSpan.FromHours(1) }; // nobody sends heartbeats to a replica that is stepped by hand
-        if (configure is not null) Options = configure(Options);
+        Options = new()
+        {
+            Cluster = new(replicas),
+            CheckpointInterval = 4,
+            LogWindow = 8,
+            HeartbeatInterval = TimeSpan.FromHours(1),
+        };
+        // Nobody sends heartbeats to a replica that is stepped by hand.
+        Options = Options with { SilenceTimeout = TimeSpan.FromHours(1) };
+        if (configure is not null)
+            Options = configure(Options);
         State = secondService is null ? new(Options, new(42), Service) : new(Options, new(42), Service, secondService);
         Replica = new(new(self), Options, State);
         if (journal is not null)
@@ -25,7 +37,8 @@ internal sealed class ReplicaUnderTest
             Replica.Recover(Journal);
         }
 
-        if (incarnation is { } drawn) Replica.Join(drawn);
+        if (incarnation is { } drawn)
+            Replica.Join(drawn);
         Replica.Start(Now, _outbox);
         Take();
     }
@@ -46,33 +59,48 @@ internal sealed class ReplicaUnderTest
     /// <summary>The effects of the last step.</summary>
     public Effect[] Effects { get; private set; } = [];
 
-    public IEnumerable<Vote> Votes => Effects.Where(e => e is { Kind: EffectKind.Broadcast, IsVote: true }).Select(e => e.Vote);
+    public IEnumerable<Vote> Votes =>
+        Effects.Where(e => e is { Kind: EffectKind.Broadcast, IsVote: true }).Select(e => e.Vote);
 
     /// <summary>The replies of the last step, without those that only point to the primary.</summary>
     public IEnumerable<Reply> Replies => AllReplies.Where(static reply => reply.Status != ReplyStatus.NotPrimary);
 
     public IEnumerable<Reply> AllReplies => Effects.Where(e => e.Kind == EffectKind.Reply).Select(e => e.ReplyMessage);
 
-    public IEnumerable<ReadReply> ReadReplies => Effects.Where(e => e.Kind == EffectKind.AnswerRead).Select(e => e.ReadReplyMessage);
+    public IEnumerable<ReadReply> ReadReplies =>
+        Effects.Where(e => e.Kind == EffectKind.AnswerRead).Select(e => e.ReadReplyMessage);
 
     public IEnumerable<Evidence> Accusations => Effects.Where(e => e.Kind == EffectKind.Accuse).Select(e => e.Evidence);
 
-    public IEnumerable<IgnoreReason> Ignored => Effects
-        .Where(e => e is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Ignored }).Select(e => (IgnoreReason)e.Event.Amount);
+    public IEnumerable<IgnoreReason> Ignored =>
+        Effects
+            .Where(e => e is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Ignored })
+            .Select(e => (IgnoreReason)e.Event.Amount);
 
     /// <summary>True if it has given up its current view.</summary>
-    public bool HasGivenUp => Journal.Exists(record => record.Kind == JournalRecordKind.ViewsGivenUp && record.View > Replica.View);
+    public bool HasGivenUp =>
+        Journal.Exists(record => record.Kind == JournalRecordKind.ViewsGivenUp && record.View > Replica.View);
 
-    /// <summary>True if its journal confirms at once that it keeps a fetched state. Otherwise a test gives <see cref="Input.StateSaved"/>.</summary>
+    /// <summary>
+    /// True if its journal confirms at once that it keeps a fetched state. Otherwise a test gives
+    /// <see cref="Input.StateSaved"/>.
+    /// </summary>
     public bool KeepsStates { get; set; } = true;
 
     public Effect[] Step(in Input input)
     {
         _outbox.Clear();
-        if (input.Kind == InputKind.Tick) _wakeAt = Instant.Never;
+        if (input.Kind == InputKind.Tick)
+            _wakeAt = Instant.Never;
         Replica.Step(Now, Dated(input), _outbox);
         var effects = Take();
-        if (KeepsStates && Array.Find(effects, static e => e is { Kind: EffectKind.Persist, Record.Kind: JournalRecordKind.StateFetched }) is { Kind: EffectKind.Persist } kept)
+        if (
+            KeepsStates
+            && Array.Find(effects, static e =>
+                e is { Kind: EffectKind.Persist, Record.Kind: JournalRecordKind.StateFetched }
+            )
+                is { Kind: EffectKind.Persist } kept
+        )
         {
             effects = Effects = [.. effects, .. Step(Input.StateSaved(kept.Record.Sequence))];
         }
@@ -81,11 +109,12 @@ internal sealed class ReplicaUnderTest
     }
 
     /// <summary>Messages without a time get the current time.</summary>
-    private Input Dated(in Input input) => input switch
-    {
-        { Kind: InputKind.Suspect, Suspect: { At.Microseconds: 0 } suspect } => Input.Of(suspect with { At = Now }),
-        _ => input,
-    };
+    private Input Dated(in Input input) =>
+        input switch
+        {
+            { Kind: InputKind.Suspect, Suspect: { At.Microseconds: 0 } suspect } => Input.Of(suspect with { At = Now }),
+            _ => input,
+        };
 
     public Effect[] Step(Request request) => Step(Input.Of(request));
 
@@ -98,19 +127,23 @@ internal sealed class ReplicaUnderTest
     public Effect[] Step(IPeerMessage message) => Step(message.AsInput());
 
     /// <summary>Steps with several messages. <see cref="Effects"/> are those of all steps.</summary>
-    public Effect[] StepAll(params IEnumerable<IPeerMessage> messages) => Effects = [.. messages.SelectMany(message => Step(message.AsInput()))];
+    public Effect[] StepAll(params IEnumerable<IPeerMessage> messages) =>
+        Effects = [.. messages.SelectMany(message => Step(message.AsInput()))];
 
     /// <summary>Makes <see cref="Effects"/> those of several steps.</summary>
     public void Remember(IEnumerable<Effect> effects) => Effects = [.. effects];
 
-    /// <summary>Lets time pass, and wakes the replica whenever it asked for that. <see cref="Effects"/> are those of all steps.</summary>
+    /// <summary>
+    /// Lets time pass, and wakes the replica whenever it asked for that. <see cref="Effects"/> are those of all steps.
+    /// </summary>
     public Effect[] Tick(TimeSpan after)
     {
         var end = Now.Plus(after);
         List<Effect> all = [];
         while (_wakeAt < end)
         {
-            if (_wakeAt > Now) Now = _wakeAt;
+            if (_wakeAt > Now)
+                Now = _wakeAt;
             all.AddRange(Step(Input.Tick));
             Assert.True(_wakeAt > Now, "It asks to be woken at a time that is over, for ever.");
         }
@@ -120,23 +153,33 @@ internal sealed class ReplicaUnderTest
         return Effects = [.. all];
     }
 
-    /// <summary>Makes the others commit <paramref name="proposal"/>, and this replica execute it. <see cref="Effects"/> are those of all steps.</summary>
+    /// <summary>
+    /// Makes the others commit <paramref name="proposal"/>, and this replica execute it. <see cref="Effects"/> are
+    /// those of all steps.
+    /// </summary>
     public void Execute(PrePrepare proposal)
     {
         List<Effect> all = [.. Step(proposal)];
-        for (var i = 1; i < Options.Cluster.Replicas; i++) all.AddRange(Step(Make.Prepare(proposal, i)));
-        for (var i = 0; i < Options.Cluster.Replicas; i++) all.AddRange(Step(Make.Commit(proposal, i)));
+        for (var i = 1; i < Options.Cluster.Replicas; i++)
+            all.AddRange(Step(Make.Prepare(proposal, i)));
+        for (var i = 0; i < Options.Cluster.Replicas; i++)
+            all.AddRange(Step(Make.Commit(proposal, i)));
         Effects = [.. all];
         Assert.Equal(proposal.Sequence, Replica.LastExecuted);
     }
 
     /// <summary>What this step broadcast of one kind.</summary>
-    public IEnumerable<T> Broadcast<T>() => Effects.Where(e => e is { Kind: EffectKind.Broadcast, IsVote: false, Message: T }).Select(e => (T)e.Message);
+    public IEnumerable<T> Broadcast<T>() =>
+        Effects.Where(e => e is { Kind: EffectKind.Broadcast, IsVote: false, Message: T }).Select(e => (T)e.Message);
 
     /// <summary>What this step sent to one peer, of one kind.</summary>
-    public IEnumerable<T> Sent<T>(int to) => Effects.Where(e => e is { Kind: EffectKind.Send, IsVote: false, Message: T } && e.To == new ReplicaId(to)).Select(e => (T)e.Message);
+    public IEnumerable<T> Sent<T>(int to) =>
+        Effects
+            .Where(e => e is { Kind: EffectKind.Send, IsVote: false, Message: T } && e.To == new ReplicaId(to))
+            .Select(e => (T)e.Message);
 
-    public IEnumerable<ProtocolEvent> Events(ProtocolEventKind kind) => Effects.Where(e => e.Kind == EffectKind.Report && e.Event.Kind == kind).Select(e => e.Event);
+    public IEnumerable<ProtocolEvent> Events(ProtocolEventKind kind) =>
+        Effects.Where(e => e.Kind == EffectKind.Report && e.Event.Kind == kind).Select(e => e.Event);
 
     /// <summary>Executes a first batch, at n = 1.</summary>
     public ReplicaUnderTest WithFirstBatch()
@@ -150,7 +193,8 @@ internal sealed class ReplicaUnderTest
         Effects = [.. _outbox.Effects];
         foreach (var effect in Effects)
         {
-            if (effect.Kind == EffectKind.WakeAt) _wakeAt = effect.At;
+            if (effect.Kind == EffectKind.WakeAt)
+                _wakeAt = effect.At;
         }
 
         Journal.AddRange(Effects.Where(e => e.Kind == EffectKind.Persist).Select(e => e.Record));

@@ -3,15 +3,26 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A replicated key-value store that executes requests without a protocol around it. It has room for few sessions and few of their results.</summary>
+/// <summary>
+/// A replicated key-value store that executes requests without a protocol around it. It has room for few sessions and
+/// few of their results.
+/// </summary>
 internal sealed class StateUnderTest
 {
-    public static readonly ProtocolOptions Options =
-        new() { Cluster = new(4), SessionsMax = 12, SessionWindow = 4, ResultBytesMax = 16 << 10, SessionReplyBytesMax = 24 << 10, OperationsMax = 100 };
+    public static readonly ProtocolOptions Options = new()
+    {
+        Cluster = new(4),
+        MaxSessions = 12,
+        SessionWindow = 4,
+        MaxResultBytes = 16 << 10,
+        MaxSessionReplyBytes = 24 << 10,
+        MaxOperationsPerRequest = 100,
+    };
 
     private readonly Outbox _outbox = new();
 
-    public StateUnderTest(IStateMachine? service = null) => State = new(Options, new(42), service ?? new KeyValueStore());
+    public StateUnderTest(IStateMachine? service = null) =>
+        State = new(Options, new(42), service ?? new KeyValueStore());
 
     public ReplicatedState State { get; }
 
@@ -27,30 +38,58 @@ internal sealed class StateUnderTest
 
     public void Execute(IEnumerable<Batch> batches)
     {
-        foreach (var batch in batches) Execute(batch);
+        foreach (var batch in batches)
+            Execute(batch);
     }
 
-    /// <summary>Batches of every kind of request: sessions that begin, expire and find no room, windows that move, repeats, entries written and deleted.</summary>
+    /// <summary>
+    /// Batches of every kind of request: sessions that begin, expire and find no room, windows that move, repeats,
+    /// entries written and deleted.
+    /// </summary>
     /// <param name="random">Draws them.</param>
     /// <param name="batches">How many.</param>
     /// <param name="keys">How many keys they use.</param>
     /// <param name="from">How many batches of a load there were before. This one goes on with their sessions.</param>
     public static IReadOnlyList<Batch> Load(Random random, int batches, int keys, int from = 0)
     {
-        return [.. Enumerable.Range(from, batches).Select(i => Make.Batch(TimeOf(i), [.. Enumerable.Range(0, random.Next(4)).Select(_ => Request(random, keys, i))]))];
+        return
+        [
+            .. Enumerable
+                .Range(from, batches)
+                .Select(i =>
+                    Make.Batch(
+                        TimeOf(i),
+                        [.. Enumerable.Range(0, random.Next(4)).Select(_ => Request(random, keys, i))]
+                    )
+                ),
+        ];
     }
 
     /// <summary>One session, and <paramref name="keys"/> entries written through it.</summary>
     public static IReadOnlyList<Batch> Fill(int keys, int valueBytes = 16) =>
-    [
-        Make.Batch(Make.Noon, Make.Ping()),
-        .. Enumerable.Range(0, keys).Chunk(100).Select((chunk, i) =>
-            Make.Batch(Make.Noon, Write(i + 1, [.. chunk.Select(key => KeyValueOperation.Put(Key(key), new byte[valueBytes]))]))),
-    ];
+        [
+            Make.Batch(Make.Noon, Make.Ping()),
+            .. Enumerable
+                .Range(0, keys)
+                .Chunk(100)
+                .Select(
+                    (chunk, i) =>
+                        Make.Batch(
+                            Make.Noon,
+                            Write(
+                                i + 1,
+                                [.. chunk.Select(key => KeyValueOperation.Put(Key(key), new byte[valueBytes]))]
+                            )
+                        )
+                ),
+        ];
 
     /// <summary>One request of that session, which adds to counters.</summary>
     public static Batch Count(long number, params int[] keys) =>
-        Make.Batch(Make.Noon, Write(number, [.. keys.Select(static key => KeyValueOperation.Increment("counter/" + Key(key)))]));
+        Make.Batch(
+            Make.Noon,
+            Write(number, [.. keys.Select(static key => KeyValueOperation.Increment("counter/" + Key(key)))])
+        );
 
     /// <summary>One request of that session.</summary>
     public static Request Write(long number, params byte[][] operations) =>
@@ -63,8 +102,15 @@ internal sealed class StateUnderTest
     private static Request Request(Random random, int keys, int batch)
     {
         var session = SessionId.Create(TimeOf((batch / 32 * 32) + (random.Next(3) * 32)), random.Next(2));
-        var operations = Enumerable.Range(0, 1 + random.Next(12)).Select(_ => Operation(random, keys)).ToImmutableArray();
-        return new(new(Make.Client(1 + random.Next(2)), session, 1 + (batch % 32 / 8) + random.Next(5)), operations, default);
+        var operations = Enumerable
+            .Range(0, 1 + random.Next(12))
+            .Select(_ => Operation(random, keys))
+            .ToImmutableArray();
+        return new(
+            new(Make.Client(1 + random.Next(2)), session, 1 + (batch % 32 / 8) + random.Next(5)),
+            operations,
+            default
+        );
     }
 
     private static ReadOnlyMemory<byte> Operation(Random random, int keys)
@@ -82,5 +128,6 @@ internal sealed class StateUnderTest
         };
     }
 
-    private static string Describe(Reply reply) => $"{reply.Request} {reply.Sequence} {reply.Status} {Convert.ToHexString(reply.Results.Span)}";
+    private static string Describe(Reply reply) =>
+        $"{reply.Request} {reply.Sequence} {reply.Status} {Convert.ToHexString(reply.Results.Span)}";
 }

@@ -1,8 +1,13 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>What n replicas can have prepared and committed through several views, if f of them are liars. It is PBFT without messages, drawn from a seed.</summary>
-/// <remarks>A model of the protocol's rules, written independently of the replica. It lets a correct replica prepare only what q - 1 others
-/// may have prepared with it. If a decision loses a committed batch, <see cref="Run"/> fails the test.</remarks>
+/// <summary>
+/// What n replicas can have prepared and committed through several views, if f of them are liars. It is PBFT without
+/// messages, drawn from a seed.
+/// </summary>
+/// <remarks>
+/// A model of the protocol's rules, written independently of the replica. It lets a correct replica prepare only what q
+/// - 1 others may have prepared with it. If a decision loses a committed batch, <see cref="Run"/> fails the test.
+/// </remarks>
 internal sealed class ViewHistory
 {
     private const int K = 2;
@@ -38,22 +43,26 @@ internal sealed class ViewHistory
 
     public ViewHistory Run(int views)
     {
-        // The numbers of the correct replicas are 0 ... n - f - 1. The primary of a view may be a liar, whatever its number.
+        // The numbers of the correct replicas are 0 ... n - f - 1. The primary of a view may be a liar, whatever its
+        // number.
         for (var view = 0L; view < views; view++)
         {
             var isLiar = _random.Next(2) == 0;
             var decisions = view == 0 ? [null] : Decide(view, isLiar ? 2 : 1);
-            if (decisions.Count == 0) continue; // nobody could begin this view
+            if (decisions.Count == 0)
+                continue; // nobody could begin this view
             var entering = new ViewChangeDecision?[_correct];
             var enters = new bool[_correct];
             for (var i = 0; i < _correct; i++)
             {
                 entering[i] = decisions[_random.Next(decisions.Count)];
                 enters[i] = Chance();
-                if (enters[i] && entering[i] is { } decision) _members[i].MoveTo(decision.Start);
+                if (enters[i] && entering[i] is { } decision)
+                    _members[i].MoveTo(decision.Start);
             }
 
-            for (var n = 1L; n <= _members.Max(static m => m.Stable) + Window; n++) Order(view, n, entering, enters, isLiar);
+            for (var n = 1L; n <= _members.Max(static m => m.Stable) + Window; n++)
+                Order(view, n, entering, enters, isLiar);
             TakeCheckpoints();
         }
 
@@ -76,9 +85,12 @@ internal sealed class ViewHistory
             var decision = ViewChangeDecision.Decide(_cluster, set);
             _random.Shuffle(set);
             Assert.Equal(decision, ViewChangeDecision.Decide(_cluster, set));
-            if (decision is null) Waits++;
-            else Check(decision);
-            if (decision is not null) decisions.Add(decision);
+            if (decision is null)
+                Waits++;
+            else
+                Check(decision);
+            if (decision is not null)
+                decisions.Add(decision);
         }
 
         return decisions;
@@ -87,12 +99,14 @@ internal sealed class ViewHistory
     private void Check(ViewChangeDecision decision)
     {
         Assert.Equal(Claims.Held(decision.Start.Sequence.Value), decision.Start);
-        if (decision.Start.Sequence > SequenceNumber.Zero) Bases++;
+        if (decision.Start.Sequence > SequenceNumber.Zero)
+            Bases++;
         Assert.True(decision.Reproposals.Length <= Window);
         foreach (var (n, digest) in _committed)
         {
             var sequence = new SequenceNumber(n);
-            if (sequence <= decision.Start.Sequence) continue;
+            if (sequence <= decision.Start.Sequence)
+                continue;
             Assert.True(sequence <= decision.Last, $"{sequence} committed and was not chosen: {decision}");
             Assert.Equal(digest, decision.ReproposalAt(sequence));
             Carried++;
@@ -107,42 +121,51 @@ internal sealed class ViewHistory
         for (var i = 0; i < _correct; i++)
         {
             var member = _members[i];
-            if (!enters[i] || n <= member.Stable || n > member.Stable + Window || !Chance()) continue;
+            if (!enters[i] || n <= member.Stable || n > member.Stable + Window || !Chance())
+                continue;
             accepted[i] = entering[i] switch
             {
                 { } decision when n <= decision.Start.Sequence.Value => null,
                 { } decision when n <= decision.Last.Value => decision.ReproposalAt(new(n)),
                 _ => proposals[isLiar ? _random.Next(2) : 0],
             };
-            if (accepted[i] is { } digest) member.PrePrepare(n, digest, view);
+            if (accepted[i] is { } digest)
+                member.PrePrepare(n, digest, view);
         }
 
         foreach (var digest in accepted.OfType<Digest>().Distinct().ToArray())
         {
-            if (accepted.Count(d => d == digest) + Liars < _cluster.Quorum) continue;
+            if (accepted.Count(d => d == digest) + Liars < _cluster.Quorum)
+                continue;
             var prepared = 0;
             for (var i = 0; i < _correct; i++)
             {
-                if (accepted[i] != digest || !Chance()) continue;
+                if (accepted[i] != digest || !Chance())
+                    continue;
                 _members[i].Prepare(n, digest, view);
                 prepared++;
             }
 
-            if (prepared + Liars < _cluster.Quorum || _random.Next(5) == 0) continue;
+            if (prepared + Liars < _cluster.Quorum || _random.Next(5) == 0)
+                continue;
             Assert.True(_committed.TryAdd(n, digest) || _committed[n] == digest, $"n{n} committed twice, differently");
-            foreach (var member in _members.Where(_ => Chance())) member.Committed.Add(n);
+            foreach (var member in _members.Where(_ => Chance()))
+                member.Committed.Add(n);
         }
     }
 
     private void TakeCheckpoints()
     {
-        foreach (var member in _members) member.Execute();
+        foreach (var member in _members)
+            member.Execute();
         var highest = _members.Max(static m => m.Executed);
         for (var n = (long)K; n <= highest; n += K)
         {
-            if (_members.Count(m => m.Executed >= n) + Liars < _cluster.Quorum) continue;
+            if (_members.Count(m => m.Executed >= n) + Liars < _cluster.Quorum)
+                continue;
             _certified = n;
-            foreach (var member in _members.Where(m => m.Executed >= n && Chance())) member.MoveTo(Claims.Held(n));
+            foreach (var member in _members.Where(m => m.Executed >= n && Chance()))
+                member.MoveTo(Claims.Held(n));
         }
     }
 
@@ -154,22 +177,28 @@ internal sealed class ViewHistory
         var proposed = new List<LogEntry>();
         for (var n = stable + 1; n <= stable + Window; n++)
         {
-            if (_random.Next(2) == 0) entries.Add(Entry(n));
-            if (_random.Next(2) == 0) proposed.Add(Entry(n));
+            if (_random.Next(2) == 0)
+                entries.Add(Entry(n));
+            if (_random.Next(2) == 0)
+                proposed.Add(Entry(n));
         }
 
-        return new(
-            new(view),
-            Claims.Certificate(Claims.Held(stable)),
-            [.. entries],
-            [.. proposed],
-            new(sender));
+        return new(new(view), Claims.Certificate(Claims.Held(stable)), [.. entries], [.. proposed], new(sender));
 
         LogEntry Entry(int n)
         {
             var v = _random.NextInt64(view);
             var known = _members[_random.Next(_correct)].Anything(n);
-            return new(new(n), _random.Next(3) switch { 0 => Claims.D("lie"), 1 => BatchEncoding.Null.Digest, _ => known ?? Claims.D($"{v}.{n}") }, new(v));
+            return new(
+                new(n),
+                _random.Next(3) switch
+                {
+                    0 => Claims.D("lie"),
+                    1 => BatchEncoding.Null.Digest,
+                    _ => known ?? Claims.D($"{v}.{n}"),
+                },
+                new(v)
+            );
         }
     }
 
@@ -186,7 +215,8 @@ internal sealed class ViewHistory
 
         public void PrePrepare(long n, Digest digest, long view)
         {
-            if (!_proposed.TryGetValue(n, out var here)) _proposed[n] = here = [];
+            if (!_proposed.TryGetValue(n, out var here))
+                _proposed[n] = here = [];
             here[digest] = view;
         }
 
@@ -196,16 +226,20 @@ internal sealed class ViewHistory
 
         public void Execute()
         {
-            while (Committed.Contains(Executed + 1)) Executed++;
+            while (Committed.Contains(Executed + 1))
+                Executed++;
         }
 
         public void MoveTo(CheckpointId checkpoint)
         {
-            if (checkpoint.Sequence.Value <= Stable) return;
+            if (checkpoint.Sequence.Value <= Stable)
+                return;
             Stable = checkpoint.Sequence.Value;
             Executed = Math.Max(Executed, Stable);
-            foreach (var n in _prepared.Keys.Where(n => n <= Stable).ToArray()) _prepared.Remove(n);
-            foreach (var n in _proposed.Keys.Where(n => n <= Stable).ToArray()) _proposed.Remove(n);
+            foreach (var n in _prepared.Keys.Where(n => n <= Stable).ToArray())
+                _prepared.Remove(n);
+            foreach (var n in _proposed.Keys.Where(n => n <= Stable).ToArray())
+                _proposed.Remove(n);
         }
 
         public ViewChange Describe(long view, int sender)
@@ -214,8 +248,14 @@ internal sealed class ViewHistory
                 new(view),
                 Claims.Certificate(Claims.Held(Stable)),
                 [.. _prepared.Values],
-                [.. _proposed.SelectMany(static at => at.Value.Select(one => new LogEntry(new(at.Key), one.Key, new(one.Value))).OrderBy(static e => e.Digest))],
-                new(sender));
+                [
+                    .. _proposed.SelectMany(static at =>
+                        at.Value.Select(one => new LogEntry(new(at.Key), one.Key, new(one.Value)))
+                            .OrderBy(static e => e.Digest)
+                    ),
+                ],
+                new(sender)
+            );
         }
     }
 }

@@ -3,7 +3,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The decision as a whole: a committed batch is chosen whatever f Byzantine replicas say and whichever replicas are heard. The correct replicas can always decide.</summary>
+/// <summary>
+/// The decision as a whole: a committed batch is chosen whatever f Byzantine replicas say and whichever replicas are
+/// heard. The correct replicas can always decide.
+/// </summary>
 public sealed class ViewChangeDecisionProperties
 {
     [Fact]
@@ -18,7 +21,11 @@ public sealed class ViewChangeDecisionProperties
             waits += history.Waits;
         });
 
-        if (!PropertyCheck.IsThorough()) return;
-        Assert.True(carried > 0 && starts > 0 && waits > 0, $"vacuous: {carried} carried, {starts} starts, {waits} waits");
+        if (!PropertyCheck.IsThorough())
+            return;
+        Assert.True(
+            carried > 0 && starts > 0 && waits > 0,
+            $"vacuous: {carried} carried, {starts} starts, {waits} waits"
+        );
     }
 }

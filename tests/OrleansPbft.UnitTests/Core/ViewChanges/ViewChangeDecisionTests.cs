@@ -2,8 +2,10 @@ using static OrleansPbft.Core.Tests.Claims;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The decision clause by clause (TOCS 2002, 4.5 and figure 4), and the mistakes that others made. Every example is decided with its set in several
-/// orders.</summary>
+/// <summary>
+/// The decision clause by clause (TOCS 2002, 4.5 and figure 4), and the mistakes that others made. Every example is
+/// decided with its set in several orders.
+/// </summary>
 public sealed class ViewChangeDecisionTests
 {
     private const int Window = 8;
@@ -22,14 +24,20 @@ public sealed class ViewChangeDecisionTests
         Assert.Equal(Chosen(), Decide(cluster, [.. Ignorant(cluster.Quorum, from: 0)]));
     }
 
-    /// <summary>min-s is the highest proven checkpoint, not the lowest one that is named. If it equals max-s, there is nothing to re-propose.</summary>
+    /// <summary>
+    /// min-s is the highest proven checkpoint, not the lowest one that is named. If it equals max-s, there is nothing
+    /// to re-propose.
+    /// </summary>
     [Fact]
     public void A_view_starts_at_the_highest_checkpoint_that_any_member_proves()
     {
         Assert.Equal(StartsAt(4), Decide(4, Of(0), Of(1), Of(2, stable: 4)));
         Assert.Equal(StartsAt(4), Decide(4, Of(0), Of(1), Of(2, stable: 4), Of(3)));
         Assert.Equal(StartsAt(8), Decide(4, Of(0), Of(1, stable: 4), Of(2, stable: 8)));
-        Assert.Equal(StartsAt(8), Decide(7, Of(0, stable: 4), Of(1, stable: 4), Of(2, stable: 4), Of(3, stable: 8), Of(4, stable: 8)));
+        Assert.Equal(
+            StartsAt(8),
+            Decide(7, Of(0, stable: 4), Of(1, stable: 4), Of(2, stable: 4), Of(3, stable: 8), Of(4, stable: 8))
+        );
         Assert.Equal(StartsAt(4), Decide(4, Of(0, "3:A@0", "3:A@0"), Of(1, "4:B@0", "4:B@0"), Of(2, stable: 4)));
     }
 
@@ -40,29 +48,57 @@ public sealed class ViewChangeDecisionTests
         Assert.Equal(Chosen("A"), Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:A@0", "1:A@0"), Of(2, "1:A@0", "1:A@0")));
     }
 
-    /// <summary>One replica prepared A in view 0, another B in view 1. The later one is chosen, in whatever order the set is.</summary>
+    /// <summary>
+    /// One replica prepared A in view 0, another B in view 1. The later one is chosen, in whatever order the set is.
+    /// </summary>
     [Fact]
     public void The_certificate_of_the_highest_view_is_chosen()
     {
-        Assert.Equal(Chosen("B"), Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0 1:B@1")));
-        Assert.Equal(Chosen("B"), Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0"), Of(3, "", "1:B@1")));
-        Assert.Equal(Chosen("A"), Decide(4, Of(0, "1:A@2", "1:A@2"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@2 1:B@1"), Of(3, "", "1:B@1 1:A@2")));
+        Assert.Equal(
+            Chosen("B"),
+            Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0 1:B@1"))
+        );
+        Assert.Equal(
+            Chosen("B"),
+            Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0"), Of(3, "", "1:B@1"))
+        );
+        Assert.Equal(
+            Chosen("A"),
+            Decide(
+                4,
+                Of(0, "1:A@2", "1:A@2"),
+                Of(1, "1:B@1", "1:B@1"),
+                Of(2, "", "1:A@2 1:B@1"),
+                Of(3, "", "1:B@1 1:A@2")
+            )
+        );
     }
 
     /// <summary>A1: if another digest was prepared in a later view, the earlier one cannot have committed.</summary>
     [Fact]
     public void A_later_certificate_speaks_against_an_earlier_one()
     {
-        Assert.Null(Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0"))); // B fails A2, A fails A1
-        Assert.Equal(Chosen("A"), Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0"), Of(3))); // the replica with B is the only Byzantine replica
+        // B fails A2, A fails A1.
+        Assert.Null(Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0")));
+        // The replica with B is the only Byzantine replica.
+        Assert.Equal(
+            Chosen("A"),
+            Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0"), Of(3))
+        );
     }
 
-    /// <summary>A1: another digest that was prepared in the same view also counts against it. If all correct replicas are in the set, they outvote the Byzantine replica.</summary>
+    /// <summary>
+    /// A1: another digest that was prepared in the same view also counts against it. If all correct replicas are in the
+    /// set, they outvote the Byzantine replica.
+    /// </summary>
     [Fact]
     public void A_certificate_of_the_same_view_for_another_batch_counts_against_it()
     {
         Assert.Null(Decide(4, Of(0, "1:A@1", "1:A@1"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@1")));
-        Assert.Equal(Chosen("A"), Decide(4, Of(0, "1:A@1", "1:A@1"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@1"), Of(3)));
+        Assert.Equal(
+            Chosen("A"),
+            Decide(4, Of(0, "1:A@1", "1:A@1"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@1"), Of(3))
+        );
     }
 
     /// <summary>A2: a P entry that fewer than f + 1 know was invented.</summary>
@@ -73,7 +109,9 @@ public sealed class ViewChangeDecisionTests
         Assert.Equal(Chosen("null"), Decide(4, Of(0, "1:A@5", "1:A@5"), Of(1), Of(2), Of(3)));
     }
 
-    /// <summary>A2: a proposal in an earlier view does not confirm a certificate of a later view. One in a later view does.</summary>
+    /// <summary>
+    /// A2: a proposal in an earlier view does not confirm a certificate of a later view. One in a later view does.
+    /// </summary>
     [Fact]
     public void Proposals_confirm_their_view_and_earlier_ones()
     {
@@ -106,25 +144,34 @@ public sealed class ViewChangeDecisionTests
         var cluster = new ClusterSize(replicas);
         var (q, f) = (cluster.Quorum, cluster.MaxFaulty);
         ViewChange[] Set(int agreeing, int naming) =>
-        [
-            Of(0, "1:A@2", "1:A@2"),
-            .. Enumerable.Range(1, naming - 1).Select(static i => Of(i, "", "1:A@2")),
-            .. Ignorant(agreeing - naming, from: naming),
-            .. Enumerable.Range(agreeing, q - agreeing).Select(static i => Of(i, "1:B@3", "1:C@3")),
-        ];
+            [
+                Of(0, "1:A@2", "1:A@2"),
+                .. Enumerable.Range(1, naming - 1).Select(static i => Of(i, "", "1:A@2")),
+                .. Ignorant(agreeing - naming, from: naming),
+                .. Enumerable.Range(agreeing, q - agreeing).Select(static i => Of(i, "1:B@3", "1:C@3")),
+            ];
 
         Assert.Equal(Chosen("A"), Decide(cluster, Set(agreeing: q, naming: f + 1)));
         Assert.Null(Decide(cluster, Set(agreeing: q - 1, naming: f + 1)));
         Assert.Null(Decide(cluster, Set(agreeing: q, naming: f)));
     }
 
-    /// <summary>A replica whose window is beyond n has dropped its votes there. So nothing may be decided at n, not even a null batch.</summary>
+    /// <summary>
+    /// A replica whose window is beyond n has dropped its votes there. So nothing may be decided at n, not even a null
+    /// batch.
+    /// </summary>
     [Fact]
     public void Nothing_is_reproposed_where_a_member_has_dropped_its_log()
     {
-        Assert.Equal(StartsAt(4), Decide(4, Of(0, "2:A@0", "2:A@0"), Of(1, "2:B@5", "2:B@5"), Of(2, "", "2:A@0"), Of(3, stable: 4)));
+        Assert.Equal(
+            StartsAt(4),
+            Decide(4, Of(0, "2:A@0", "2:A@0"), Of(1, "2:B@5", "2:B@5"), Of(2, "", "2:A@0"), Of(3, stable: 4))
+        );
         Assert.Equal(StartsAt(4), Decide(4, Of(0, "4:A@0", "4:A@0"), Of(1), Of(2), Of(3, stable: 4)));
-        Assert.Equal(StartsAt(4, "B"), Decide(4, Of(0, "4:A@0 5:B@0", "4:A@0 5:B@0"), Of(1, "", "5:B@0"), Of(3, stable: 4)));
+        Assert.Equal(
+            StartsAt(4, "B"),
+            Decide(4, Of(0, "4:A@0 5:B@0", "4:A@0 5:B@0"), Of(1, "", "5:B@0"), Of(3, stable: 4))
+        );
     }
 
     /// <summary>A null batch is chosen only if q replicas prepared nothing. f + 1 or q - 1 are not enough.</summary>
@@ -132,7 +179,10 @@ public sealed class ViewChangeDecisionTests
     public void A_null_batch_is_chosen_if_q_replicas_prepared_nothing()
     {
         Assert.Equal(Chosen("null", "A"), Decide(4, Of(0, "2:A@0", "2:A@0"), Of(1, "", "2:A@0"), Of(2)));
-        Assert.Equal(Chosen("A", "null", "null", "B"), Decide(4, Of(0, "1:A@0 4:B@0", "1:A@0 4:B@0"), Of(1, "", "1:A@0 4:B@0"), Of(2)));
+        Assert.Equal(
+            Chosen("A", "null", "null", "B"),
+            Decide(4, Of(0, "1:A@0 4:B@0", "1:A@0 4:B@0"), Of(1, "", "1:A@0 4:B@0"), Of(2))
+        );
         Assert.Null(Decide(4, Of(0, "1:A@0 2:A@0", "2:A@0"), Of(1, "", "2:A@0"), Of(2)));
     }
 
@@ -141,27 +191,48 @@ public sealed class ViewChangeDecisionTests
     public void A_batch_that_nobody_prepared_is_not_chosen() =>
         Assert.Equal(Chosen(), Decide(4, Of(0, "", "1:A@0"), Of(1, "", "1:A@0"), Of(2, "", "1:A@0")));
 
-    /// <summary>A null batch is a batch too. If it was prepared, it is carried over like any other, and wins against batches that were prepared earlier.</summary>
+    /// <summary>
+    /// A null batch is a batch too. If it was prepared, it is carried over like any other, and wins against batches
+    /// that were prepared earlier.
+    /// </summary>
     [Fact]
     public void A_prepared_null_batch_is_carried_over()
     {
-        Assert.Equal(Chosen("null"), Decide(4, Of(0, "1:null@1", "1:null@1"), Of(1, "1:A@0", "1:A@0 1:null@1"), Of(2, "", "1:A@0")));
-        Assert.Equal(Chosen("null"), Decide(4, Of(0, "1:null@1", "1:null@1"), Of(1, "1:null@1", "1:null@1"), Of(2, "1:null@1", "1:null@1")));
+        Assert.Equal(
+            Chosen("null"),
+            Decide(4, Of(0, "1:null@1", "1:null@1"), Of(1, "1:A@0", "1:A@0 1:null@1"), Of(2, "", "1:A@0"))
+        );
+        Assert.Equal(
+            Chosen("null"),
+            Decide(4, Of(0, "1:null@1", "1:null@1"), Of(1, "1:null@1", "1:null@1"), Of(2, "1:null@1", "1:null@1"))
+        );
     }
 
-    /// <summary>There are two certificates of one view, and f Byzantine replicas support both. Every replica chooses the same one.</summary>
+    /// <summary>
+    /// There are two certificates of one view, and f Byzantine replicas support both. Every replica chooses the same
+    /// one.
+    /// </summary>
     [Fact]
     public void Every_replica_breaks_a_tie_in_the_same_way()
     {
         var first = D("A").CompareTo(D("B")) < 0 ? "A" : "B";
 
-        Assert.Equal(Chosen(first), Decide(4, Of(0, "1:A@1", "1:A@1"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@1"), Of(3, "", "1:B@1")));
+        Assert.Equal(
+            Chosen(first),
+            Decide(4, Of(0, "1:A@1", "1:A@1"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@1"), Of(3, "", "1:B@1"))
+        );
     }
 
-    /// <summary>No valid VIEW-CHANGE names anything beyond its own window, so re-proposals end within the window of the starting checkpoint.</summary>
+    /// <summary>
+    /// No valid VIEW-CHANGE names anything beyond its own window, so re-proposals end within the window of the starting
+    /// checkpoint.
+    /// </summary>
     [Fact]
     public void Reproposals_may_fill_the_whole_window() =>
-        Assert.Equal(Chosen([.. Enumerable.Repeat("null", Window - 1), "A"]), Decide(4, Of(0, "8:A@0", "8:A@0"), Of(1, "", "8:A@0"), Of(2)));
+        Assert.Equal(
+            Chosen([.. Enumerable.Repeat("null", Window - 1), "A"]),
+            Decide(4, Of(0, "8:A@0", "8:A@0"), Of(1, "", "8:A@0"), Of(2))
+        );
 
     [Fact]
     public void A_batch_that_was_prepared_beyond_the_window_of_some_members_is_chosen()
@@ -189,7 +260,8 @@ public sealed class ViewChangeDecisionTests
 
     private static string Chosen(params string[] reproposals) => StartsAt(0, reproposals);
 
-    private static string StartsAt(long start, params string[] reproposals) => new ViewChangeDecision(Held(start), [.. reproposals.Select(D)]).ToString();
+    private static string StartsAt(long start, params string[] reproposals) =>
+        new ViewChangeDecision(Held(start), [.. reproposals.Select(D)]).ToString();
 
     private static string? Decide(int replicas, params ViewChange[] set) => Decide(new ClusterSize(replicas), set);
 

@@ -5,7 +5,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Faults.Tests.Support;
 
-/// <summary>One replica of four with real keys. A test steps its correct machines, behind a behaviour, and opens what it sends as its peers would.</summary>
+/// <summary>
+/// One replica of four with real keys. A test steps its correct machines, behind a behaviour, and opens what it sends
+/// as its peers would.
+/// </summary>
 internal sealed class FaultyReplica : IDisposable
 {
     public static readonly ClusterSize Cluster = new(4);
@@ -22,9 +25,7 @@ internal sealed class FaultyReplica : IDisposable
     private readonly int _self;
 
     public FaultyReplica(Fault fault, int self = 1, ulong seed = 1)
-        : this(self, seed, context => Behaviour.Of(fault, context))
-    {
-    }
+        : this(self, seed, context => Behaviour.Of(fault, context)) { }
 
     public FaultyReplica(int self, ulong seed, Func<BehaviourContext, Behaviour> behaviour)
     {
@@ -35,12 +36,23 @@ internal sealed class FaultyReplica : IDisposable
         OtherClient = new(_membership.Id, _otherClientKey, _opener.Limits);
         _machine = new(new(self), Options, new(Options, _membership.Id, new KeyValueStore()));
         _leader = new(new(self), Options);
-        var context = new BehaviourContext(new(self), Cluster, new ReplicaSeals(_membership.Id, new(self), _keys[self]), new(seed));
+        var context = new BehaviourContext(
+            new(self),
+            Cluster,
+            new ReplicaSeals(_membership.Id, new(self), _keys[self]),
+            new(seed)
+        );
         Behaviour = behaviour(context with { Timeout = Options.RequestTimeout, OnActed = () => ActsSeen++ });
         Do(_machine.Start);
     }
 
-    public static ProtocolOptions Options { get; } = new() { Cluster = Cluster, CheckpointInterval = 1, LogWindow = 8 };
+    public static ProtocolOptions Options { get; } =
+        new()
+        {
+            Cluster = Cluster,
+            CheckpointInterval = 1,
+            LogWindow = 8,
+        };
 
     public Behaviour Behaviour { get; }
 
@@ -67,33 +79,61 @@ internal sealed class FaultyReplica : IDisposable
 
     /// <summary>The votes of one phase that a peer receives.</summary>
     public Vote[] VotesTo(int peer, VotePhase phase) =>
-        [.. Opened(peer).Where(input => input.Kind == InputKind.Vote && input.Vote.Phase == phase).Select(static input => input.Vote)];
+        [
+            .. Opened(peer)
+                .Where(input => input.Kind == InputKind.Vote && input.Vote.Phase == phase)
+                .Select(static input => input.Vote),
+        ];
 
     public Checkpoint[] CheckpointsTo(int peer) =>
-        [.. Opened(peer).Where(static input => input.Kind == InputKind.Checkpoint).Select(static input => input.Checkpoint)];
+        [
+            .. Opened(peer)
+                .Where(static input => input.Kind == InputKind.Checkpoint)
+                .Select(static input => input.Checkpoint),
+        ];
 
     public ViewChange[] ViewChangesTo(int peer) =>
-        [.. Opened(peer).Where(static input => input.Kind == InputKind.ViewChange).Select(static input => input.ViewChange)];
+        [
+            .. Opened(peer)
+                .Where(static input => input.Kind == InputKind.ViewChange)
+                .Select(static input => input.ViewChange),
+        ];
 
     public PrePrepare[] ProposalsTo(int peer) =>
-        [.. Opened(peer).Where(static input => input.Kind == InputKind.PrePrepare).Select(static input => input.PrePrepare)];
+        [
+            .. Opened(peer)
+                .Where(static input => input.Kind == InputKind.PrePrepare)
+                .Select(static input => input.PrePrepare),
+        ];
 
-    public Reply[] Replies() => [.. Answered.Select(answer => Open(answer.Bytes)).Where(static input => input is not null).Select(static input => input!.Value.Reply)];
+    public Reply[] Replies() =>
+        [
+            .. Answered
+                .Select(answer => Open(answer.Bytes))
+                .Where(static input => input is not null)
+                .Select(static input => input!.Value.Reply),
+        ];
 
     /// <summary>The envelope as a peer reads it; null if the peer refuses it.</summary>
-    public Input? Open(ReadOnlyMemory<byte> envelope) => _opener.TryOpen(envelope, out var input) == RejectReason.None ? input : null;
+    public Input? Open(ReadOnlyMemory<byte> envelope) =>
+        _opener.TryOpen(envelope, out var input) == RejectReason.None ? input : null;
 
     public int CountRefused() =>
         Sent.Count(envelope => Open(envelope.Bytes) is null) + Answered.Count(envelope => Open(envelope.Bytes) is null);
 
-    /// <summary>Lets the cluster agree on a batch at this number, whatever the faulty replica says. The replica executes the batch and answers.</summary>
+    /// <summary>
+    /// Lets the cluster agree on a batch at this number, whatever the faulty replica says. The replica executes the
+    /// batch and answers.
+    /// </summary>
     public PrePrepare Execute(long sequence, params ReadOnlySpan<Request> requests)
     {
         var batch = BatchEncoding.Encode(Noon.Plus(TimeSpan.FromMilliseconds(sequence)), [.. requests]);
         var proposal = new PrePrepare(new(0), new(sequence), batch, new(0), new byte[1]);
         Step(Input.Of(proposal));
-        for (var i = 1; i < 4; i++) Step(Input.Of(new Vote(VotePhase.Prepare, proposal.View, proposal.Sequence, batch.Digest, new(i))));
-        for (var i = 0; i < 4; i++) Step(Input.Of(new Vote(VotePhase.Commit, proposal.View, proposal.Sequence, batch.Digest, new(i))));
+        for (var i = 1; i < 4; i++)
+            Step(Input.Of(new Vote(VotePhase.Prepare, proposal.View, proposal.Sequence, batch.Digest, new(i))));
+        for (var i = 0; i < 4; i++)
+            Step(Input.Of(new Vote(VotePhase.Commit, proposal.View, proposal.Sequence, batch.Digest, new(i))));
         return proposal;
     }
 
@@ -107,16 +147,19 @@ internal sealed class FaultyReplica : IDisposable
     public static SessionId Session(int number) => SessionId.Create(Noon.Plus(TimeSpan.FromMinutes(2)), number);
 
     /// <summary>The first request of a session. Its operation does not matter.</summary>
-    public static Request Ping(ClientSealer client) => client.SealRequest(Session(7), 1, [KeyValueOperation.Put("ping", default)]);
+    public static Request Ping(ClientSealer client) =>
+        client.SealRequest(Session(7), 1, [KeyValueOperation.Put("ping", default)]);
 
-    public Request Put(long number, string value) => Client.SealRequest(Session(1), number, [KeyValueOperation.Put("key", Encode(value))]);
+    public Request Put(long number, string value) =>
+        Client.SealRequest(Session(1), number, [KeyValueOperation.Put("key", Encode(value))]);
 
     /// <summary>Lets the client read the value that <see cref="Put"/> wrote.</summary>
     public void Read(long number) => Step(Input.Of(Client.SealRead(number, [KeyValueOperation.Get("key")])));
 
     public void Step(in Input input)
     {
-        if (!Behaviour.Takes(input)) return;
+        if (!Behaviour.Takes(input))
+            return;
         var taken = input;
         Do((now, outbox) => _machine.Step(now, taken, outbox));
     }
@@ -125,12 +168,14 @@ internal sealed class FaultyReplica : IDisposable
     public void Propose(params ReadOnlySpan<Request> requests)
     {
         Lead(LeaderInput.Of(new LeaderUpdate(new(_self), true, new(1), new(0), new(0))));
-        foreach (var request in requests) Lead(LeaderInput.Of(request));
+        foreach (var request in requests)
+            Lead(LeaderInput.Of(request));
     }
 
     public void Dispose()
     {
-        foreach (var key in _keys) key.Dispose();
+        foreach (var key in _keys)
+            key.Dispose();
         _clientKey.Dispose();
         _otherClientKey.Dispose();
     }
@@ -145,11 +190,15 @@ internal sealed class FaultyReplica : IDisposable
     }
 
     private IEnumerable<Input> Opened(int peer) =>
-        Sent.Where(envelope => envelope.To.Index == peer).Select(envelope => Open(envelope.Bytes)).Where(static input => input is not null).Select(static input => input!.Value);
+        Sent.Where(envelope => envelope.To.Index == peer)
+            .Select(envelope => Open(envelope.Bytes))
+            .Where(static input => input is not null)
+            .Select(static input => input!.Value);
 
     private void Lead(LeaderInput input)
     {
-        if (input.Kind == LeaderInputKind.Order && !Behaviour.Takes(Input.Of(input.Request))) return;
+        if (input.Kind == LeaderInputKind.Order && !Behaviour.Takes(Input.Of(input.Request)))
+            return;
         Do((now, outbox) => _leader.Step(now, input, outbox));
     }
 
@@ -164,7 +213,11 @@ internal sealed class FaultyReplica : IDisposable
             switch (effect.Kind)
             {
                 case EffectKind.Broadcast:
-                    Behaviour.Send(!effect.IsVote && effect.Message is PrePrepare ? Cluster.All : Cluster.All.Without(new(_self)), effect, Sent);
+                    Behaviour.Send(
+                        !effect.IsVote && effect.Message is PrePrepare ? Cluster.All : Cluster.All.Without(new(_self)),
+                        effect,
+                        Sent
+                    );
                     break;
                 case EffectKind.Send:
                     Behaviour.Send(ReplicaSet.Empty.With(effect.To), effect, Sent);

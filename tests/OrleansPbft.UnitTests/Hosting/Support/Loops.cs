@@ -14,7 +14,9 @@ internal static class Loops
         IReplicaJournal? journal = null,
         IOutgoingEnvelopes? outgoing = null,
         FaultSwitch? faults = null,
-        Action<Instant>? wakeAt = null) => new()
+        Action<Instant>? wakeAt = null
+    ) =>
+        new()
         {
             Replica = new(0),
             Options = new() { Cluster = new(4) },

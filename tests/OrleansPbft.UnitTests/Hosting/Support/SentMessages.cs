@@ -12,7 +12,8 @@ internal sealed class SentMessages : IOutgoingEnvelopes
 
     public void Send(ReplicaSet to, in Effect effect, string? traceParent) => Messages.Add((to, effect.Message));
 
-    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => throw new NotSupportedException();
+    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        throw new NotSupportedException();
 
     public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads) => Replies += replies.Length;
 

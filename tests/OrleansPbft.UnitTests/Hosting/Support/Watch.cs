@@ -18,7 +18,8 @@ internal sealed class Watch : ILoopObserver
 
     public void OnDropped(DropReason reason) => Dropped[reason] = Dropped.GetValueOrDefault(reason) + 1;
 
-    public void OnRejected(int origin, RejectReason reason) => Rejected[reason] = Rejected.GetValueOrDefault(reason) + 1;
+    public void OnRejected(int origin, RejectReason reason) =>
+        Rejected[reason] = Rejected.GetValueOrDefault(reason) + 1;
 
     public void OnStepping(in Arrival arrival)
     {

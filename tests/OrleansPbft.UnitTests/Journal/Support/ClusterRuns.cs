@@ -5,7 +5,10 @@ namespace OrleansPbft.Journal.Tests;
 /// <summary>Cluster runs that produce records for journals.</summary>
 internal static class ClusterRuns
 {
-    /// <summary>Two view changes with stable checkpoints before, between and after, batches that were prepared and not committed, and one replica that fetched its state.</summary>
+    /// <summary>
+    /// Two view changes with stable checkpoints before, between and after, batches that were prepared and not
+    /// committed, and one replica that fetched its state.
+    /// </summary>
     public static TestCluster ThroughViewChanges(Action<TestCluster>? configure = null)
     {
         var cluster = new TestCluster { HasIncarnations = true };
@@ -25,23 +28,33 @@ internal static class ClusterRuns
         ChangeView(primary: 1, view: 2); // replica 0 comes back; it missed one or two stable checkpoints
         Put(9);
         cluster.Cut.Clear();
-        Assert.True(cluster.Pass(
-            TimeSpan.FromSeconds(30), () => cluster.Members.All(m => m.Replica.LastExecuted == cluster.Members[2].Replica.LastExecuted && m.Replica.IsActive)));
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(30), () =>
+                cluster.Members.All(m =>
+                    m.Replica.LastExecuted == cluster.Members[2].Replica.LastExecuted && m.Replica.IsActive
+                )
+            )
+        );
         Put(3);
         return cluster;
 
         void Put(int times)
         {
-            for (var i = 0; i < times; i++) cluster.Submit(Make.Put(++number, $"key {number % 5}", valueBytes: 50 + (int)(number * 37 % 400)));
+            for (var i = 0; i < times; i++)
+                cluster.Submit(Make.Put(++number, $"key {number % 5}", valueBytes: 50 + (int)(number * 37 % 400)));
         }
 
         void ChangeView(int primary, long view)
         {
             cluster.Cut.Add(primary);
             cluster.Submit(Make.Put(++number, "late"));
-            Assert.True(cluster.Pass(TimeSpan.FromSeconds(30), () => cluster.Members
-                .Where((_, i) => !cluster.Cut.Contains(i))
-                .All(m => m.Replica.IsActive && m.Replica.View.Number >= view)));
+            Assert.True(
+                cluster.Pass(TimeSpan.FromSeconds(30), () =>
+                    cluster
+                        .Members.Where((_, i) => !cluster.Cut.Contains(i))
+                        .All(m => m.Replica.IsActive && m.Replica.View.Number >= view)
+                )
+            );
         }
     }
 }

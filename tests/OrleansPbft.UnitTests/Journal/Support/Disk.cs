@@ -8,13 +8,18 @@ namespace OrleansPbft.Journal.Tests;
 /// <summary>Journals on simulated disks, with small segments and seeded nonces. The caller does the flushes.</summary>
 internal static class Disk
 {
-    public static JournalOptions Options(int segmentBytes = 8 << 10, long snapshotLogBytes = 0, ulong seed = 1, int inlineSnapshotBytes = 1024)
+    public static JournalOptions Options(
+        int segmentBytes = 8 << 10,
+        long snapshotLogBytes = 0,
+        ulong seed = 1,
+        int inlineSnapshotBytes = 1024
+    )
     {
         var random = new Prng(seed);
         return new()
         {
             SegmentBytes = segmentBytes,
-            SnapshotLogBytesMin = snapshotLogBytes,
+            MinSnapshotLogBytes = snapshotLogBytes,
             Inline = true,
             InlineSnapshotBytes = inlineSnapshotBytes,
             DrawNonce = random.Next,
@@ -26,7 +31,11 @@ internal static class Disk
         JournalDirectory.Acquire(storage, Make.Cluster, new(replica), options ?? Options()).Open();
 
     /// <summary>The records of a journal that is opened after its process was killed.</summary>
-    public static List<JournalRecord> Reread(ref SimulatedStorage storage, JournalOptions? options = null, int replica = 0)
+    public static List<JournalRecord> Reread(
+        ref SimulatedStorage storage,
+        JournalOptions? options = null,
+        int replica = 0
+    )
     {
         storage = storage.AfterKill();
         return [.. Open(storage, options, replica).Records];
@@ -41,15 +50,18 @@ internal static class Disk
 
     public static void Save(this ReplicaJournal journal, params ReadOnlySpan<JournalRecord> records)
     {
-        foreach (ref readonly var record in records) journal.Append(record);
+        foreach (ref readonly var record in records)
+            journal.Append(record);
         journal.Flush();
     }
 
     /// <summary>Flushes after each record.</summary>
     public static void SaveEach(this ReplicaJournal journal, IEnumerable<JournalRecord> records)
     {
-        foreach (var record in records) journal.Save(record);
+        foreach (var record in records)
+            journal.Save(record);
     }
 
-    public static IEnumerable<string> Described(this IEnumerable<JournalRecord> records) => records.Select(static one => Make.Describe(one));
+    public static IEnumerable<string> Described(this IEnumerable<JournalRecord> records) =>
+        records.Select(static one => Make.Describe(one));
 }

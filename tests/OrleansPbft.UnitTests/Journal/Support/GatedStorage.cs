@@ -5,7 +5,11 @@ using OrleansPbft.Simulation.Storage;
 namespace OrleansPbft.Journal.Tests;
 
 /// <summary>A disk whose flushes of segments in use wait until a test allows them.</summary>
-[SuppressMessage("Design", "CA1001:Types that own disposable fields should be disposable", Justification = "Without a wait handle there is nothing to release.")]
+[SuppressMessage(
+    "Design",
+    "CA1001:Types that own disposable fields should be disposable",
+    Justification = "Without a wait handle there is nothing to release."
+)]
 internal sealed class GatedStorage : IJournalStorage
 {
     private readonly SimulatedStorage _storage = new();

@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>n replicas with their leaders. Messages between them arrive in the order in which they were sent. Each record also goes to <see cref="OnRecord"/>.</summary>
+/// <summary>
+/// n replicas with their leaders. Messages between them arrive in the order in which they were sent. Each record also
+/// goes to <see cref="OnRecord"/>.
+/// </summary>
 internal sealed class TestCluster
 {
     private readonly Queue<(int From, int To, Input Input)> _sent = [];
@@ -11,7 +14,13 @@ internal sealed class TestCluster
 
     public TestCluster(int replicas = 4, int checkpointInterval = 4, int logWindow = 8)
     {
-        Options = new() { Cluster = new(replicas), CheckpointInterval = checkpointInterval, LogWindow = logWindow, PrimaryTerm = TimeSpan.FromDays(1) };
+        Options = new()
+        {
+            Cluster = new(replicas),
+            CheckpointInterval = checkpointInterval,
+            LogWindow = logWindow,
+            PrimaryTerm = TimeSpan.FromDays(1),
+        };
         Members = new TestMember[replicas];
         Records = [.. Enumerable.Range(0, replicas).Select(static _ => new List<JournalRecord>())];
     }
@@ -25,7 +34,9 @@ internal sealed class TestCluster
 
     public Instant Now { get; private set; } = Make.Noon;
 
-    /// <summary>Whether a replica that starts without a record joins as a recovering replica. If not, it takes part at once.</summary>
+    /// <summary>
+    /// Whether a replica that starts without a record joins as a recovering replica. If not, it takes part at once.
+    /// </summary>
     public bool HasIncarnations { get; set; }
 
     /// <summary>Replicas that neither receive nor send anything.</summary>
@@ -42,7 +53,8 @@ internal sealed class TestCluster
 
     public TestCluster Start()
     {
-        for (var i = 0; i < Members.Length; i++) Start(i, records: null);
+        for (var i = 0; i < Members.Length; i++)
+            Start(i, records: null);
         Settle();
         return this;
     }
@@ -50,7 +62,14 @@ internal sealed class TestCluster
     public void Start(int index, IEnumerable<JournalRecord>? records)
     {
         _outbox.Clear();
-        Members[index] = new(index, Options, records, _outbox, Now, HasIncarnations && records?.Any() != true ? ++_incarnations : null);
+        Members[index] = new(
+            index,
+            Options,
+            records,
+            _outbox,
+            Now,
+            HasIncarnations && records?.Any() != true ? ++_incarnations : null
+        );
         Perform(index, Taken());
     }
 
@@ -58,7 +77,8 @@ internal sealed class TestCluster
     {
         foreach (var request in requests)
         {
-            for (var i = 0; i < Members.Length; i++) _sent.Enqueue((-1, i, Input.Of(request)));
+            for (var i = 0; i < Members.Length; i++)
+                _sent.Enqueue((-1, i, Input.Of(request)));
         }
 
         Settle();
@@ -66,12 +86,13 @@ internal sealed class TestCluster
 
     public bool Pass(TimeSpan most, Func<bool> until)
     {
-        for (var end = Now.Plus(most); Now < end && !until();)
+        for (var end = Now.Plus(most); Now < end && !until(); )
         {
             Now = Now.Plus(TimeSpan.FromMilliseconds(50));
             for (var i = 0; i < Members.Length; i++)
             {
-                if (Members[i] is null) continue;
+                if (Members[i] is null)
+                    continue;
                 Step(i, Input.Tick);
                 Lead(i, LeaderInput.Tick);
             }
@@ -86,8 +107,17 @@ internal sealed class TestCluster
     {
         while (_sent.TryDequeue(out var sent))
         {
-            if (Members[sent.To] is null) continue;
-            if (sent.From != sent.To && (Cut.Contains(sent.To) || (sent.From >= 0 && Cut.Contains(sent.From)) || Loses(sent.From, sent.To, sent.Input))) continue;
+            if (Members[sent.To] is null)
+                continue;
+            if (
+                sent.From != sent.To
+                && (
+                    Cut.Contains(sent.To)
+                    || (sent.From >= 0 && Cut.Contains(sent.From))
+                    || Loses(sent.From, sent.To, sent.Input)
+                )
+            )
+                continue;
             Step(sent.To, sent.Input);
         }
     }
@@ -112,7 +142,8 @@ internal sealed class TestCluster
     {
         foreach (var effect in effects)
         {
-            if (effect.Kind != EffectKind.Persist) continue;
+            if (effect.Kind != EffectKind.Persist)
+                continue;
             Records[index].Add(effect.Record);
             OnRecord(index, effect.Record);
         }
@@ -126,18 +157,30 @@ internal sealed class TestCluster
                     var input = Sealed(effect);
                     for (var to = 0; to < Members.Length; to++)
                     {
-                        if (to != index || input.Kind == InputKind.PrePrepare) _sent.Enqueue((index, to, input));
+                        if (to != index || input.Kind == InputKind.PrePrepare)
+                            _sent.Enqueue((index, to, input));
                     }
 
                     break;
-                case EffectKind.Send: _sent.Enqueue((index, effect.To.Index, Sealed(effect))); break;
-                case EffectKind.Relay: _sent.Enqueue((index, effect.To.Index, effect.AsInput())); break;
-                case EffectKind.Persist when effect.Record.Kind == JournalRecordKind.StateFetched: _sent.Enqueue((index, index, Input.StateSaved(effect.Record.Sequence))); break;
-                case EffectKind.Order: Lead(index, LeaderInput.Of(effect.Request!)); break;
-                case EffectKind.InformLeader: Lead(index, LeaderInput.Of(effect.LeaderUpdate)); break;
+                case EffectKind.Send:
+                    _sent.Enqueue((index, effect.To.Index, Sealed(effect)));
+                    break;
+                case EffectKind.Relay:
+                    _sent.Enqueue((index, effect.To.Index, effect.AsInput()));
+                    break;
+                case EffectKind.Persist when effect.Record.Kind == JournalRecordKind.StateFetched:
+                    _sent.Enqueue((index, index, Input.StateSaved(effect.Record.Sequence)));
+                    break;
+                case EffectKind.Order:
+                    Lead(index, LeaderInput.Of(effect.Request!));
+                    break;
+                case EffectKind.InformLeader:
+                    Lead(index, LeaderInput.Of(effect.LeaderUpdate));
+                    break;
             }
         }
     }
 
-    private static Input Sealed(in Effect effect) => effect.IsVote ? effect.AsInput() : Make.Sealed(effect.Message).AsInput();
+    private static Input Sealed(in Effect effect) =>
+        effect.IsVote ? effect.AsInput() : Make.Sealed(effect.Message).AsInput();
 }

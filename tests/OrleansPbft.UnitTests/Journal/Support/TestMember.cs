@@ -6,13 +6,22 @@ namespace OrleansPbft.Journal.Tests;
 /// <summary>One replica with its leader and all its records.</summary>
 internal sealed class TestMember
 {
-    public TestMember(int self, ProtocolOptions options, IEnumerable<JournalRecord>? records, Outbox outbox, Instant now, long? incarnation = null)
+    public TestMember(
+        int self,
+        ProtocolOptions options,
+        IEnumerable<JournalRecord>? records,
+        Outbox outbox,
+        Instant now,
+        long? incarnation = null
+    )
     {
         State = new(options, Make.Cluster, new KeyValueStore());
         Replica = new(new(self), options, State);
         Leader = new(new(self), options);
-        if (records is not null) Replica.Recover(records);
-        if (incarnation is { } drawn) Replica.Join(drawn);
+        if (records is not null)
+            Replica.Recover(records);
+        if (incarnation is { } drawn)
+            Replica.Join(drawn);
         Replica.Start(now, outbox);
     }
 
@@ -23,5 +32,6 @@ internal sealed class TestMember
     public Leader Leader { get; }
 
     /// <summary>Starts a replica from records, to inspect it.</summary>
-    public static TestMember From(int self, ProtocolOptions options, IEnumerable<JournalRecord> records) => new(self, options, records, new(), Make.Noon);
+    public static TestMember From(int self, ProtocolOptions options, IEnumerable<JournalRecord> records) =>
+        new(self, options, records, new(), Make.Noon);
 }

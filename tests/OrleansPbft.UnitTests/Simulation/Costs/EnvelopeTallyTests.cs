@@ -7,7 +7,11 @@ namespace OrleansPbft.Simulation.Tests.Costs;
 /// <summary>Counting messages, and the seals that were made for them.</summary>
 public sealed class EnvelopeTallyTests : IDisposable
 {
-    private static readonly ProtocolOptions Options = new() { Cluster = new(4), Authentication = AuthenticationMode.Macs };
+    private static readonly ProtocolOptions Options = new()
+    {
+        Cluster = new(4),
+        Authentication = AuthenticationMode.Macs,
+    };
 
     private readonly KeyPair[] _keys = [.. Enumerable.Range(0, 4).Select(static _ => KeyPair.Create())];
     private readonly List<SessionKeys> _sessions = [];
@@ -20,7 +24,8 @@ public sealed class EnvelopeTallyTests : IDisposable
     public void A_broadcast_counts_as_one_message_per_receiver_and_one_signature()
     {
         var vote = Sealer(1).Seal(new Vote(VotePhase.Prepare, View.Initial, new(1), Digest.Of("a"u8), new(1)));
-        for (var i = 0; i < 3; i++) _tally.Add(vote);
+        for (var i = 0; i < 3; i++)
+            _tally.Add(vote);
 
         Assert.Equal(new KindCost(3, 3L * vote.Length, 1, 0), _tally.Snapshot()[MessageKind.Prepare]);
     }
@@ -28,10 +33,22 @@ public sealed class EnvelopeTallyTests : IDisposable
     [Fact]
     public void Replies_of_one_batch_count_as_separate_messages_with_one_signature()
     {
-        Reply[] replies = [.. Enumerable.Range(1, 5).Select(static number => new Reply(
-            View.Initial, new(new(7), new(1), number), new(number), ReplyStatus.Executed, new byte[3], new(2)))];
+        Reply[] replies =
+        [
+            .. Enumerable
+                .Range(1, 5)
+                .Select(static number => new Reply(
+                    View.Initial,
+                    new(new(7), new(1), number),
+                    new(number),
+                    ReplyStatus.Executed,
+                    new byte[3],
+                    new(2)
+                )),
+        ];
         var envelopes = Sealer(2).SealReplies(replies);
-        foreach (var envelope in envelopes) _tally.Add(envelope);
+        foreach (var envelope in envelopes)
+            _tally.Add(envelope);
 
         Assert.Equal(new KindCost(5, envelopes.Sum(static envelope => (long)envelope.Length), 1, 0), _tally.Total);
     }
@@ -73,7 +90,11 @@ public sealed class EnvelopeTallyTests : IDisposable
         Sessions(3, wire).Announce();
         wire.Deliver(new(_membership, Options, new(new()), sessions: client));
 
-        var request = new ClientSealer(_membership.Id, key, new(Options), sessions: client).SealRequest(new(1), 1, [new byte[1]]);
+        var request = new ClientSealer(_membership.Id, key, new(Options), sessions: client).SealRequest(
+            new(1),
+            1,
+            [new byte[1]]
+        );
         _tally.Add(request.Envelope);
         _tally.Add(request.Envelope); // forwarded, so no new seal is made
 
@@ -93,12 +114,15 @@ public sealed class EnvelopeTallyTests : IDisposable
     }
 
     [Fact]
-    public void An_unreadable_envelope_is_refused() => Assert.Throws<ArgumentException>(() => _tally.Add(new byte[] { 1, 2, 3 }));
+    public void An_unreadable_envelope_is_refused() =>
+        Assert.Throws<ArgumentException>(() => _tally.Add(new byte[] { 1, 2, 3 }));
 
     public void Dispose()
     {
-        foreach (var sessions in _sessions) sessions.Dispose();
-        foreach (var key in _keys) key.Dispose();
+        foreach (var sessions in _sessions)
+            sessions.Dispose();
+        foreach (var key in _keys)
+            key.Dispose();
     }
 
     private ReplicaSealer Sealer(int id) => new(_membership.Id, new(id), _keys[id]);
@@ -126,7 +150,8 @@ public sealed class EnvelopeTallyTests : IDisposable
         {
             ReadOnlyMemory<byte>[] sent = [.. Sent];
             Sent.Clear();
-            foreach (var envelope in sent) opener.TryOpen(envelope, new List<Input>());
+            foreach (var envelope in sent)
+                opener.TryOpen(envelope, new List<Input>());
             Sent.Clear();
         }
     }

@@ -11,7 +11,11 @@ public sealed class CrashOutcomeTests
     [InlineData(CrashOutcome.Kept, "new", "durable and not")]
     [InlineData(CrashOutcome.NamesOnly, "new", "durable")]
     [InlineData(CrashOutcome.Killed, "new", "durable and not")]
-    internal void The_crash_outcome_decides_what_remains_of_unflushed_data(CrashOutcome outcome, string name, string contents)
+    internal void The_crash_outcome_decides_what_remains_of_unflushed_data(
+        CrashOutcome outcome,
+        string name,
+        string contents
+    )
     {
         var storage = Written();
         var found = storage.AfterCrash(new(1), outcome);
@@ -34,13 +38,20 @@ public sealed class CrashOutcomeTests
     [Fact]
     public void A_torn_crash_may_keep_any_part_of_unflushed_data()
     {
-        var found = Enumerable.Range(0, 200).Select(static i => Written().AfterCrash(new((ulong)i))).Select(
-            static storage => $"{storage.List()[0]} {Encoding.UTF8.GetString(storage.Contents(storage.List()[0]))}").ToHashSet();
+        var found = Enumerable
+            .Range(0, 200)
+            .Select(static i => Written().AfterCrash(new((ulong)i)))
+            .Select(static storage =>
+                $"{storage.List()[0]} {Encoding.UTF8.GetString(storage.Contents(storage.List()[0]))}"
+            )
+            .ToHashSet();
 
         Assert.Contains("old durable", found);
         Assert.Contains("new durable and not", found);
         Assert.Contains("new durable", found);
-        Assert.Contains(found, static one => one.StartsWith("old durable a", StringComparison.Ordinal) && one != "old durable and not");
+        Assert.Contains(found, static one =>
+            one.StartsWith("old durable a", StringComparison.Ordinal) && one != "old durable and not"
+        );
     }
 
     [Theory]

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Simulation.Tests.Durable;
 
-/// <summary>Checks every property again with the journal that a silo uses, on disks that crash in the middle of their work.</summary>
+/// <summary>
+/// Checks every property again with the journal that a silo uses, on disks that crash in the middle of their work.
+/// </summary>
 public sealed class DurableSweepTests(ITestOutputHelper output)
 {
     private const int SeedsByDefault = 60;
@@ -13,9 +15,13 @@ public sealed class DurableSweepTests(ITestOutputHelper output)
     {
         var seeds = NewSeeds.Count("PBFT_SIM_DURABLE_SEEDS", SeedsByDefault);
 
-        var total = NewSeeds.Run(output, seeds, Durable, static report => report.Missing.Any(static occurrence => occurrence >= Occurrence.DurableRuns));
+        var total = NewSeeds.Run(output, seeds, Durable, static report =>
+            report.Missing.Any(static occurrence => occurrence >= Occurrence.DurableRuns)
+        );
 
-        if (seeds >= SeedsByDefault) Assert.DoesNotContain(total.Missing, static occurrence => occurrence >= Occurrence.DurableRuns); // a few seeds need not cover everything
+        // A few seeds need not cover everything.
+        if (seeds >= SeedsByDefault)
+            Assert.DoesNotContain(total.Missing, static occurrence => occurrence >= Occurrence.DurableRuns);
     }
 
     /// <summary>The same deliveries, and the same bytes on every disk.</summary>
@@ -24,7 +30,10 @@ public sealed class DurableSweepTests(ITestOutputHelper output)
     [InlineData(11)]
     [InlineData(12)]
     public void The_same_seed_is_the_same_run_with_journals_too(ulong seed) =>
-        Assert.Equal(SimulationRun.Execute(SimulationPlan.Draw(seed, Durable)), SimulationRun.Execute(SimulationPlan.Draw(seed, Durable)));
+        Assert.Equal(
+            SimulationRun.Execute(SimulationPlan.Draw(seed, Durable)),
+            SimulationRun.Execute(SimulationPlan.Draw(seed, Durable))
+        );
 
     [Fact]
     public void Journals_do_not_change_the_options_and_events_that_a_seed_draws()
@@ -39,7 +48,11 @@ public sealed class DurableSweepTests(ITestOutputHelper output)
             Assert.Equal($"{plain.Options}", $"{durable.Options}");
             Assert.Equal(plain.Incidents, durable.Incidents.Where(static one => one.Incident is not PowerLost));
             Assert.Contains(durable.Incidents, static one => one.Incident is PowerLost);
-            Assert.InRange(durable.Faults.Count, plain.Faults.Count, Math.Max(plain.Faults.Count, plain.Options.Cluster.MaxFaulty));
+            Assert.InRange(
+                durable.Faults.Count,
+                plain.Faults.Count,
+                Math.Max(plain.Faults.Count, plain.Options.Cluster.MaxFaulty)
+            );
             Assert.Equal(durable.ToString(), SimulationPlan.Parse(durable.Argument).ToString());
         }
     }

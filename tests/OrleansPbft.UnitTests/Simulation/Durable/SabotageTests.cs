@@ -6,7 +6,10 @@ using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Simulation.Tests.Durable;
 
-/// <summary>A crash test that cannot fail proves nothing. Journals that break one of their rules must fail at the same crash points that a correct one passes.</summary>
+/// <summary>
+/// A crash test that cannot fail proves nothing. Journals that break one of their rules must fail at the same crash
+/// points that a correct one passes.
+/// </summary>
 public sealed class SabotageTests(ITestOutputHelper output)
 {
     private static readonly string[] Promises = ["Proof", "Double vote", "Vote account", "Agreement", "Accusation"];
@@ -14,7 +17,11 @@ public sealed class SabotageTests(ITestOutputHelper output)
     /// <summary>A record that was reported as durable before its flush is missing after the crash.</summary>
     [Fact]
     public void A_segment_that_is_not_flushed_is_found_out() =>
-        RequireFound(new() { Medium = static medium => new SkippingStorage(medium, "segment", flushesKept: 1) }, CrashOutcome.Lost); // the head of the segment is still flushed
+        // The head of the segment is still flushed.
+        RequireFound(
+            new() { Medium = static medium => new SkippingStorage(medium, "segment", flushesKept: 1) },
+            CrashOutcome.Lost
+        );
 
     /// <summary>The same one level higher: every other flush is reported, but not done.</summary>
     [Fact]
@@ -24,25 +31,40 @@ public sealed class SabotageTests(ITestOutputHelper output)
     /// <summary>The name of a new segment is lost, and with it everything since.</summary>
     [Fact]
     public void A_directory_that_is_not_flushed_is_found_out() =>
-        RequireFound(new() { Medium = static medium => new SkippingStorage(medium, skipsNames: true) }, CrashOutcome.Lost);
+        RequireFound(
+            new() { Medium = static medium => new SkippingStorage(medium, skipsNames: true) },
+            CrashOutcome.Lost
+        );
 
     [Fact]
     public void A_recovery_that_forgets_the_last_record_is_found_out() =>
         RequireFound(new() { Recovery = static records => records.SkipLast(1) }, CrashOutcome.Killed);
 
-    /// <summary>P is lost: the next VIEW-CHANGE does not name prepared batches, which may have committed elsewhere.</summary>
+    /// <summary>
+    /// P is lost: the next VIEW-CHANGE does not name prepared batches, which may have committed elsewhere.
+    /// </summary>
     [Fact]
     public void A_recovery_that_forgets_prepared_batches_is_found_out() =>
-        RequireFound(new() { Recovery = static records => records.Where(static one => one.Kind != JournalRecordKind.Prepared) }, CrashOutcome.Killed);
+        RequireFound(
+            new() { Recovery = static records => records.Where(static one => one.Kind != JournalRecordKind.Prepared) },
+            CrashOutcome.Killed
+        );
 
-    /// <summary>A record names an incomplete snapshot. The earlier segments are deleted, so nothing leads to its state.</summary>
+    /// <summary>
+    /// A record names an incomplete snapshot. The earlier segments are deleted, so nothing leads to its state.
+    /// </summary>
     [Fact]
-    public void A_snapshot_that_is_named_before_it_is_flushed_is_found_out() => RequireFound(
-        new() { Medium = static medium => new SkippingStorage(medium, "snapshot") }, CrashOutcome.Lost, nameof(JournalDamagedException));
+    public void A_snapshot_that_is_named_before_it_is_flushed_is_found_out() =>
+        RequireFound(
+            new() { Medium = static medium => new SkippingStorage(medium, "snapshot") },
+            CrashOutcome.Lost,
+            nameof(JournalDamagedException)
+        );
 
     private void RequireFound(DiskConditions sabotaged, CrashOutcome outcome, params string[] properties)
     {
-        if (properties.Length == 0) properties = Promises;
+        if (properties.Length == 0)
+            properties = Promises;
         var found = new SortedDictionary<string, int>(StringComparer.Ordinal);
         var runs = 0;
         for (var operation = 20L; operation < 200 && found.Values.Sum() < 3; operation++)
@@ -50,7 +72,16 @@ public sealed class SabotageTests(ITestOutputHelper output)
             runs++;
             try
             {
-                SimulationRun.Execute(CrashScenario.WithCrash((int)(operation % 4), ReplicaSet.FirstN(4), operation, isAfter: true, outcome, sabotaged));
+                SimulationRun.Execute(
+                    CrashScenario.WithCrash(
+                        (int)(operation % 4),
+                        ReplicaSet.FirstN(4),
+                        operation,
+                        isAfter: true,
+                        outcome,
+                        sabotaged
+                    )
+                );
             }
             catch (SimulationFailedException failure)
             {
@@ -63,7 +94,12 @@ public sealed class SabotageTests(ITestOutputHelper output)
     }
 
     /// <summary>A medium that skips some of the requested operations.</summary>
-    private sealed class SkippingStorage(IJournalStorage medium, string? kind = null, int flushesKept = 0, bool skipsNames = false) : IJournalStorage
+    private sealed class SkippingStorage(
+        IJournalStorage medium,
+        string? kind = null,
+        int flushesKept = 0,
+        bool skipsNames = false
+    ) : IJournalStorage
     {
         public string Name => medium.Name;
 
@@ -79,14 +115,18 @@ public sealed class SabotageTests(ITestOutputHelper output)
 
         public void FlushDirectory()
         {
-            if (!skipsNames) medium.FlushDirectory();
+            if (!skipsNames)
+                medium.FlushDirectory();
         }
 
         public IJournalStorage Subdirectory(string name) => medium.Subdirectory(name);
 
         public IDisposable? TryLock(string name) => medium.TryLock(name);
 
-        private IJournalFile Of(string name, IJournalFile file) => kind is not null && name.Contains(kind, StringComparison.Ordinal) ? new SkippingFile(file, flushesKept) : file;
+        private IJournalFile Of(string name, IJournalFile file) =>
+            kind is not null && name.Contains(kind, StringComparison.Ordinal)
+                ? new SkippingFile(file, flushesKept)
+                : file;
     }
 
     private sealed class SkippingFile(IJournalFile file, int flushesKept) : IJournalFile
@@ -101,7 +141,8 @@ public sealed class SabotageTests(ITestOutputHelper output)
 
         public void Flush()
         {
-            if (_flushes++ < flushesKept) file.Flush();
+            if (_flushes++ < flushesKept)
+                file.Flush();
         }
 
         public void Dispose() => file.Dispose();
@@ -112,10 +153,15 @@ public sealed class SabotageTests(ITestOutputHelper output)
     {
         private int _asked;
 
-        public Action<SequenceNumber> OnStateSaved { get => journal.OnStateSaved; set => journal.OnStateSaved = value; }
+        public Action<SequenceNumber> OnStateSaved
+        {
+            get => journal.OnStateSaved;
+            set => journal.OnStateSaved = value;
+        }
 
         public void Append(in JournalRecord record) => journal.Append(record);
 
-        public ValueTask FlushAsync(CancellationToken cancellationToken) => ++_asked % 2 == 0 ? journal.FlushAsync(cancellationToken) : ValueTask.CompletedTask;
+        public ValueTask FlushAsync(CancellationToken cancellationToken) =>
+            ++_asked % 2 == 0 ? journal.FlushAsync(cancellationToken) : ValueTask.CompletedTask;
     }
 }

@@ -9,7 +9,9 @@ using OrleansPbft.Simulation.Tracing;
 
 namespace OrleansPbft.Simulation.Tests.Transcripts;
 
-/// <summary>A scripted cluster with the same machines, loops and encoding as in a simulation, but without randomness.</summary>
+/// <summary>
+/// A scripted cluster with the same machines, loops and encoding as in a simulation, but without randomness.
+/// </summary>
 internal sealed class Scene : IDisposable
 {
     private readonly VirtualTime _time = new();
@@ -18,10 +20,23 @@ internal sealed class Scene : IDisposable
     private readonly TraceObserver _transcript;
     private readonly List<(int From, Input Message)> _sent = [];
 
-    public Scene(string title, int replicas = 4, int clients = 1, Func<ProtocolOptions, ProtocolOptions>? configure = null, TimeSpan clockError = default)
+    public Scene(
+        string title,
+        int replicas = 4,
+        int clients = 1,
+        Func<ProtocolOptions, ProtocolOptions>? configure = null,
+        TimeSpan clockError = default
+    )
     {
-        var options = new ProtocolOptions { Cluster = new(replicas), CheckpointInterval = 8, LogWindow = 16, BatchDelayMax = TimeSpan.FromMilliseconds(2) };
-        if (configure is not null) options = configure(options);
+        var options = new ProtocolOptions
+        {
+            Cluster = new(replicas),
+            CheckpointInterval = 8,
+            LogWindow = 16,
+            MaxBatchDelay = TimeSpan.FromMilliseconds(2),
+        };
+        if (configure is not null)
+            options = configure(options);
         Assert.Empty(options.Problems());
 
         _transcript = new(_time, replicas, line => _text.AppendLine(line));
@@ -34,16 +49,23 @@ internal sealed class Scene : IDisposable
             new ObserverGroup(_transcript, new Recorder(_sent)),
             new(),
             static id => new FragileStore(id),
-            static _ => new());
+            static _ => new()
+        );
         Clients = new SimulatedClient[clients];
         for (var i = 0; i < clients; i++)
         {
             Clients[i] = new(
                 _cluster,
                 i,
-                new() { Cluster = options.Cluster, Window = options.SessionWindow, RetransmitAfter = TimeSpan.FromMilliseconds(100) },
+                new()
+                {
+                    Cluster = options.Cluster,
+                    Window = options.SessionWindow,
+                    RetransmitAfter = TimeSpan.FromMilliseconds(100),
+                },
                 options.SessionWindow,
-                clockError);
+                clockError
+            );
             _transcript.Know(Clients[i].Id, i);
         }
 
@@ -76,7 +98,8 @@ internal sealed class Scene : IDisposable
     /// <summary>Lets a client send these operations in one request.</summary>
     public void Submit(params string[] operations) => SubmitOf(0, operations);
 
-    public void SubmitOf(int client, params string[] operations) => Clients[client].Submit([.. operations.Select(Encode)]);
+    public void SubmitOf(int client, params string[] operations) =>
+        Clients[client].Submit([.. operations.Select(Encode)]);
 
     /// <summary>Sends a vote that no correct replica sends.</summary>
     public void Lie(int from, int to, in Vote vote)
@@ -93,7 +116,8 @@ internal sealed class Scene : IDisposable
     }
 
     /// <summary>The last message of a kind that a replica gave to the network, whether or not it arrived.</summary>
-    public Input LastSent(int from, InputKind kind) => _sent.Last(one => one.From == from && one.Message.Kind == kind).Message;
+    public Input LastSent(int from, InputKind kind) =>
+        _sent.Last(one => one.From == from && one.Message.Kind == kind).Message;
 
     /// <summary>From here on, the replica has this fault.</summary>
     public void Spoil(int replica, FaultKind kind) =>
@@ -148,7 +172,8 @@ internal sealed class Scene : IDisposable
 
         public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
         {
-            if (operation.SequenceEqual("boom"u8)) throw new InvalidOperationException($"on {id}");
+            if (operation.SequenceEqual("boom"u8))
+                throw new InvalidOperationException($"on {id}");
             _store.Apply(operation, context, result);
         }
 

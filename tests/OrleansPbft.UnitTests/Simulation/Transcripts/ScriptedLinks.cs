@@ -22,8 +22,10 @@ internal sealed class ScriptedLinks : ILinks
         var kind = (MessageKind)envelope.Span[1];
         foreach (var (applies, delay) in _rules)
         {
-            if (!applies(from, to, kind)) continue;
-            if (delay is { } late) deliveries.Add(new(late, envelope));
+            if (!applies(from, to, kind))
+                continue;
+            if (delay is { } late)
+                deliveries.Add(new(late, envelope));
             return;
         }
 

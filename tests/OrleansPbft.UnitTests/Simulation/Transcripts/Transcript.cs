@@ -1,6 +1,8 @@
 namespace OrleansPbft.Simulation.Tests.Transcripts;
 
-/// <summary>Compares what a scene did with the reviewed text next to this file, or records it if PBFT_RECORD is 1.</summary>
+/// <summary>
+/// Compares what a scene did with the reviewed text next to this file, or records it if PBFT_RECORD is 1.
+/// </summary>
 internal static class Transcript
 {
     public static void Verify(Scene scene, string name)
@@ -13,8 +15,12 @@ internal static class Transcript
             return;
         }
 
-        Assert.True(File.Exists(path), $"There is no transcript {name}.txt: record it with PBFT_RECORD=1, and read it.");
-        if (Difference(File.ReadAllText(path), actual) is { } difference) Assert.Fail($"{name}.txt: {difference}");
+        Assert.True(
+            File.Exists(path),
+            $"There is no transcript {name}.txt: record it with PBFT_RECORD=1, and read it."
+        );
+        if (Difference(File.ReadAllText(path), actual) is { } difference)
+            Assert.Fail($"{name}.txt: {difference}");
     }
 
     /// <summary>The first difference of two texts, with the lines around it, or null if they are equal.</summary>
@@ -24,10 +30,18 @@ internal static class Transcript
         var after = actual.ReplaceLineEndings("\n").Split('\n');
         for (var i = 0; i < Math.Max(before.Length, after.Length); i++)
         {
-            if (i < before.Length && i < after.Length && before[i] == after[i]) continue;
-            var context = string.Concat(before[Math.Max(0, i - 2)..Math.Min(i, before.Length)].Select(static line => $"\n    {line}"));
-            var minus = string.Concat(before[Math.Min(i, before.Length)..Math.Min(i + 4, before.Length)].Select(static line => $"\n  - {line}"));
-            var plus = string.Concat(after[Math.Min(i, after.Length)..Math.Min(i + 4, after.Length)].Select(static line => $"\n  + {line}"));
+            if (i < before.Length && i < after.Length && before[i] == after[i])
+                continue;
+            var context = string.Concat(
+                before[Math.Max(0, i - 2)..Math.Min(i, before.Length)].Select(static line => $"\n    {line}")
+            );
+            var minus = string.Concat(
+                before[Math.Min(i, before.Length)..Math.Min(i + 4, before.Length)]
+                    .Select(static line => $"\n  - {line}")
+            );
+            var plus = string.Concat(
+                after[Math.Min(i, after.Length)..Math.Min(i + 4, after.Length)].Select(static line => $"\n  + {line}")
+            );
             return $"differs from line {i + 1} on{context}{minus}{plus}";
         }
 
@@ -37,7 +51,8 @@ internal static class Transcript
     private static string Folder()
     {
         var folder = new DirectoryInfo(AppContext.BaseDirectory);
-        while (folder is not null && !File.Exists(Path.Combine(folder.FullName, "OrleansPbft.sln"))) folder = folder.Parent;
+        while (folder is not null && !File.Exists(Path.Combine(folder.FullName, "OrleansPbft.sln")))
+            folder = folder.Parent;
         Assert.NotNull(folder);
         return Path.Combine(folder.FullName, "tests", "OrleansPbft.UnitTests", "Simulation", "Transcripts");
     }

@@ -23,15 +23,18 @@ public sealed class AccountState
     public long Cents { get; set; }
 }
 
-/// <summary>An account. All replicas execute the same calls in the same order, so they must compute the same: use only the arguments, State, and what the base class
-/// offers.</summary>
+/// <summary>
+/// An account. All replicas execute the same calls in the same order, so they must compute the same: use only the
+/// arguments, State, and what the base class offers.
+/// </summary>
 public sealed class Account : ReplicatedGrain<AccountState>, IAccount
 {
     public ValueTask<long> Deposit(long cents) => new(State.Cents += cents);
 
     public async ValueTask Transfer(string to, long cents)
     {
-        if (cents < 0 || cents > State.Cents) throw new InvalidOperationException($"{Key} cannot pay {cents} cents.");
+        if (cents < 0 || cents > State.Cents)
+            throw new InvalidOperationException($"{Key} cannot pay {cents} cents.");
         State.Cents -= cents;
         await GrainFactory.GetGrain<IAccount>(to).Deposit(cents);
     }
