@@ -20,17 +20,17 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     private Exchange? _current; // guarded by _gate
 
     /// <param name="connection">The connection to the cluster, which all clients share.</param>
-    /// <param name="patience">How long it waits for an answer.</param>
+    /// <param name="timeout">How long it waits for an answer.</param>
     /// <param name="time">The clock.</param>
-    public DemoClient(ClusterConnection connection, TimeSpan patience, TimeProvider time)
+    public DemoClient(ClusterConnection connection, TimeSpan timeout, TimeProvider time)
     {
         _time = time;
-        Patience = patience;
+        RequestTimeout = timeout;
         _client = connection.CreateClient(
             _keys,
             new()
             {
-                RequestTimeout = patience,
+                RequestTimeout = timeout,
                 MaxRetransmitAfter = TimeSpan.FromSeconds(2),
                 Observer = this,
             }
@@ -40,7 +40,7 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     public ClientId Id => _client.Id;
 
     /// <summary>How long it waits for an answer.</summary>
-    public TimeSpan Patience { get; }
+    public TimeSpan RequestTimeout { get; }
 
     /// <summary>The last request, which may still be under way; null before the first one.</summary>
     public Exchange? Current

@@ -8,7 +8,7 @@ internal static class DemoRun
     /// <summary>
     /// The shortest time-out for answers that must come. It is long enough for one or two view changes.
     /// </summary>
-    private static readonly TimeSpan MinPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MinTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>Plays a scenario on the cluster at an endpoint.</summary>
     /// <param name="demo">The scenario.</param>
@@ -35,7 +35,7 @@ internal static class DemoRun
             endpoint,
             connection,
             narrator,
-            timeout > MinPatience ? timeout : MinPatience,
+            timeout > MinTimeout ? timeout : MinTimeout,
             TimeProvider.System
         );
         if (await stage.FindObstacleAsync(cancellationToken) is { } obstacle)

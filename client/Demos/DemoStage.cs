@@ -10,11 +10,11 @@ internal sealed class DemoStage(
     Uri endpoint,
     ClusterConnection connection,
     Narrator narrator,
-    TimeSpan patience,
+    TimeSpan requestTimeout,
     TimeProvider time
 ) : IAsyncDisposable
 {
-    private static readonly TimeSpan SettlePatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly List<DemoClient> _clients = [];
@@ -30,7 +30,7 @@ internal sealed class DemoStage(
     public ClusterSize Cluster => connection.Cluster.Cluster;
 
     /// <summary>How long clients wait for an answer that must come.</summary>
-    public TimeSpan Patience => patience;
+    public TimeSpan RequestTimeout => requestTimeout;
 
     /// <summary>The key of an entry that nobody else uses.</summary>
     public string Key { get; private set; } = "demo";
@@ -38,7 +38,7 @@ internal sealed class DemoStage(
     /// <summary>Makes a client with a key of its own.</summary>
     public DemoClient OpenClient(TimeSpan? waits = null)
     {
-        var client = new DemoClient(connection, waits ?? patience, time);
+        var client = new DemoClient(connection, waits ?? requestTimeout, time);
         if (_clients.Count == 0)
             Key = $"demo/{client.Id.ToString()[..8]}";
         _clients.Add(client);
@@ -82,7 +82,7 @@ internal sealed class DemoStage(
         while (true)
         {
             var status = await StatusAsync(cancellationToken);
-            if (IsSettled(status) || time.GetElapsedTime(began) > SettlePatience)
+            if (IsSettled(status) || time.GetElapsedTime(began) > SettleTimeout)
                 return status;
             await Task.Delay(PollInterval, time, cancellationToken);
         }

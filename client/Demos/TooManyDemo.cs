@@ -5,7 +5,7 @@ namespace OrleansPbft.ClientConsole.Demos;
 /// <summary>Shows a cluster with one fault more than it tolerates. It stops, but gives no wrong answers.</summary>
 internal sealed class TooManyDemo : LiveDemo
 {
-    private static readonly TimeSpan Impatience = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan ShortTimeout = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan Endurance = TimeSpan.FromMinutes(2);
 
     public override string Name => "too-many";
@@ -22,7 +22,7 @@ internal sealed class TooManyDemo : LiveDemo
         var silent = stage.Cluster.WeakQuorum;
         await narrator.StepAsync("Before: a client adds 1 to a counter.", cancellationToken);
         var patient = stage.OpenClient(Endurance);
-        var impatient = stage.OpenClient(Impatience);
+        var impatient = stage.OpenClient(ShortTimeout);
         var first = await stage.AskAsync(
             patient,
             $"add 1 to {stage.Key}",
@@ -40,7 +40,7 @@ internal sealed class TooManyDemo : LiveDemo
             await stage.BreakAsync(replica.Id, "silent", cancellationToken);
 
         await narrator.StepAsync(
-            $"A patient client adds 1 and waits. An impatient one reads, and gives up after {Wording.Of(Impatience)}.",
+            $"A patient client adds 1 and waits. An impatient one reads, and gives up after {Wording.Of(ShortTimeout)}.",
             cancellationToken
         );
         var pending = patient.AskAsync(

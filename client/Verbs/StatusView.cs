@@ -95,9 +95,9 @@ internal static class StatusView
             yield return $"replica {replica.Id} accuses: {evidence}";
     }
 
-    private static string Outlook(ReplicaStatusDocument learner) =>
-        learner.SilentUpTo is { } bound
-            ? $"it takes part again after stable checkpoint {bound}, and is now at {learner.StableCheckpoint}"
+    private static string Outlook(ReplicaStatusDocument recovering) =>
+        recovering.SilentUpTo is { } bound
+            ? $"it takes part again after stable checkpoint {bound}, and is now at {recovering.StableCheckpoint}"
             : "it asks the others what it may have sent before";
 
     private static string? FindContradiction(StatusDocument status)

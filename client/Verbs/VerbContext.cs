@@ -44,16 +44,16 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
 
         async Task<GrainContract[]?> AskAsync(ParseResult parse)
         {
-            using var patience = new CancellationTokenSource(CompletionTimeout);
+            using var completion = new CancellationTokenSource(CompletionTimeout);
             try
             {
                 var client = await session.ConnectAsync(
                     Options.TargetOf(parse),
                     Options.TimeoutOf(parse),
-                    patience.Token
+                    completion.Token
                 );
                 return client.Cluster.Services.Contains(GrainCall.Service)
-                    ? await new GrainClient(client).DescribeAsync(patience.Token)
+                    ? await new GrainClient(client).DescribeAsync(completion.Token)
                     : [];
             }
             catch (Exception failure) when (Failures.Describe(failure) is not null) // the next verb says what is wrong

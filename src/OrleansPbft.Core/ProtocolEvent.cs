@@ -76,16 +76,18 @@ internal enum ProtocolEventKind : byte
     BatchFetched,
 
     /// <summary>
-    /// This replica is a learner: it began without its journal. It follows the others, and is silent.
+    /// This replica is recovering: it began without its journal. It follows the others, and is silent.
     /// </summary>
     RecoveryStarted,
 
-    /// <summary>The learner knows that it cannot have spoken beyond n. Beyond that it will take part again.</summary>
+    /// <summary>
+    /// The recovering replica knows that it cannot have spoken beyond n. Beyond that it will take part again.
+    /// </summary>
     RecoveryBounded,
 
     /// <summary>
-    /// The learner takes part, beyond n; <see cref="ProtocolEvent.Amount"/> is the <see cref="IncarnationStage"/>:
-    /// Original if it never spoke before.
+    /// The recovering replica takes part, beyond n; <see cref="ProtocolEvent.Amount"/> is the
+    /// <see cref="IncarnationStage"/>: Original if it never spoke before.
     /// </summary>
     RecoveryCompleted,
 
@@ -133,8 +135,8 @@ internal enum SuspicionCause : byte
     NewViewOverdue,
 
     /// <summary>
-    /// A learner could take part again, but so many have given up this view that it may have left it before it lost its
-    /// journal.
+    /// A recovering replica could take part again, but so many have given up this view that it may have left it before
+    /// it lost its journal.
     /// </summary>
     MayHaveLeft,
 

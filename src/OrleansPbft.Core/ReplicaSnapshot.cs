@@ -38,8 +38,8 @@ internal enum ReplicaCondition
 /// <param name="Sessions">Open sessions.</param>
 /// <param name="Evidence">How much evidence against peers it has reported since it started.</param>
 /// <param name="SilentUpTo">
-/// For a learner: the sequence number beyond which it takes part again. Null until it knows that, and for all other
-/// replicas.
+/// For a recovering replica: the sequence number beyond which it takes part again. Null until it knows that, and for
+/// all other replicas.
 /// </param>
 internal sealed record ReplicaSnapshot(
     ReplicaId Id,

@@ -24,7 +24,8 @@ internal sealed class RecoveredJournal
 
     /// <summary>
     /// True if the journal contains nothing of this replica: it never ran here, or its journal was lost. It may have
-    /// voted in an incarnation that it knows nothing of, so it joins as a learner: <see cref="Replica.Join"/>.
+    /// voted in an incarnation that it knows nothing of, so it joins as a recovering replica:
+    /// <see cref="Replica.Join"/>.
     /// </summary>
     public bool IsNew { get; }
 

@@ -20,7 +20,7 @@ internal sealed class CheckedObserver : Observer
     private readonly RealTimeChecker _realTime = new();
     private readonly DoubleVoteChecker _doubleVotes;
     private readonly VoteAccountChecker _accounts;
-    private readonly LearnerChecker _learners;
+    private readonly IncarnationChecker _incarnations;
     private readonly CompanyChecker _company;
     private readonly ReplyChecker _replies;
     private readonly LinearizabilityChecker _linearizability;
@@ -53,7 +53,7 @@ internal sealed class CheckedObserver : Observer
         _linearizability = new(report);
         _doubleVotes = new(report);
         _accounts = new(report);
-        _learners = new(report);
+        _incarnations = new(report);
         _company = new(plan.Options.Cluster, IsHonest);
         Shadows = new(plan.Options, cluster, hasIncarnations: plan.DiskLoss is { IsRot: false }, _accounts, report);
         for (var i = 0; i < plan.Options.Cluster.Replicas; i++)
@@ -96,7 +96,7 @@ internal sealed class CheckedObserver : Observer
     public override void OnEffect(SimulatedReplica replica, in Effect effect)
     {
         if (effect.Kind is EffectKind.Broadcast or EffectKind.Send && IsHonest(replica.Id))
-            _learners.Says(replica.Id, effect.AsInput());
+            _incarnations.Says(replica.Id, effect.AsInput());
         if (effect.Kind == EffectKind.Persist && IsHonest(replica.Id))
             _company.Writes(replica.Id, effect.Record);
         switch (effect.Kind)
@@ -105,7 +105,7 @@ internal sealed class CheckedObserver : Observer
                 OnReported(replica, effect.Event);
                 break;
             case EffectKind.Reply or EffectKind.AnswerRead when IsHonest(replica.Id):
-                _learners.Answers(replica.Id);
+                _incarnations.Answers(replica.Id);
                 break;
             case EffectKind.Accuse when IsHonest(replica.Id):
                 _accusations.Accused(replica.Id, effect.Evidence);
@@ -128,7 +128,7 @@ internal sealed class CheckedObserver : Observer
             case EffectKind.Persist
                 when effect.Record is { Kind: JournalRecordKind.ViewEntered, Subject: NewView entered }
                     && IsHonest(replica.Id):
-                _accounts.Shown(entered); // a liar may have sent another one than its machine decided
+                _accounts.Shown(entered); // a Byzantine replica may have sent another one than its machine decided
                 break;
             case EffectKind.Relay when effect.Request is not null:
                 _report.Count(Occurrence.RequestsRelayed);
@@ -155,7 +155,7 @@ internal sealed class CheckedObserver : Observer
         _accounts.Sent(new(from), message);
         if (message.Kind == InputKind.Checkpoint)
             Shadows.Vouched(new(from), message.Checkpoint.Sequence, $"{message.Checkpoint}");
-        _learners.Sent(new(from), message);
+        _incarnations.Sent(new(from), message);
     }
 
     public override void OnRestarted(SimulatedReplica replica)
@@ -387,10 +387,10 @@ internal sealed class CheckedObserver : Observer
                     _report.Count(Occurrence.ChoicesCarriedOver);
                 break;
             case ProtocolEventKind.RecoveryStarted when IsHonest(replica.Id):
-                _learners.Joined(replica.Id);
+                _incarnations.Joined(replica.Id);
                 break;
             case ProtocolEventKind.RecoveryCompleted when IsHonest(replica.Id):
-                _learners.RecoveryCompleted(replica.Id, (IncarnationStage)what.Amount, what.View, what.Sequence);
+                _incarnations.RecoveryCompleted(replica.Id, (IncarnationStage)what.Amount, what.View, what.Sequence);
                 break;
             case ProtocolEventKind.BatchFetched:
                 _report.Count(Occurrence.BatchesFetched);

@@ -2,9 +2,11 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation;
 
-/// <summary>Sets one replica back. Either it loses its disk and its memory, and starts again as a learner. Or
-/// its state becomes corrupt, until it notices and repairs it. Until it takes part again, it counts as one of the f
-/// faulty replicas. After that it must be correct.</summary>
+/// <summary>
+/// Sets one replica back. Either it loses its disk and its memory, and starts again as a recovering replica. Or its
+/// state becomes corrupt, until it notices and repairs it. Until it takes part again, it counts as one of the f faulty
+/// replicas. After that it must be correct.
+/// </summary>
 /// <param name="At">When it happens.</param>
 /// <param name="For">How long the replica is down.</param>
 /// <param name="Replica">The replica. It has no other fault.</param>
@@ -66,7 +68,8 @@ internal sealed record DiskLoss(
         return new(at, span, new(drawn), isRot, downAgain, heldBack);
     }
 
-    // A learner may have to pass up to four checkpoints before it takes part, and each of them takes this many batches.
+    // A recovering replica may have to pass up to four checkpoints before it takes part, and each of them takes this
+    // many batches.
     private const int MaxInterval = 8;
 
     public override string ToString() =>

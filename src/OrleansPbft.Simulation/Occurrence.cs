@@ -195,7 +195,7 @@ internal enum Occurrence
     /// <summary>A replica noticed that its state was corrupt, and reported it.</summary>
     ActedCorruptState,
 
-    /// <summary>A liar voted for a wrong digest.</summary>
+    /// <summary>A Byzantine replica voted for a wrong digest.</summary>
     ActedWrongVotes,
 
     ActedWrongCheckpoints,
@@ -203,7 +203,7 @@ internal enum Occurrence
     /// <summary>A wrong replica sent a client a wrong result, or peers a wrong digest of its state.</summary>
     ActedWrong,
 
-    /// <summary>A liar told a peer or a client a lie of its own.</summary>
+    /// <summary>A Byzantine replica told a peer or a client a lie of its own.</summary>
     ActedLie,
 
     /// <summary>A stuck replica repeated an old message.</summary>
@@ -215,7 +215,7 @@ internal enum Occurrence
     /// <summary>A lossy replica lost a message that it should have sent.</summary>
     ActedDrop,
 
-    /// <summary>A liar sent an old message again.</summary>
+    /// <summary>A Byzantine replica sent an old message again.</summary>
     ActedReplay,
 
     ActedProposeAsBackup,
@@ -279,13 +279,13 @@ internal enum Occurrence
     /// <summary>A replica lost its disk and everything on it.</summary>
     DisksLost,
 
-    /// <summary>A learner took part at once, because it had never sent anything before.</summary>
-    LearnersNew,
+    /// <summary>A recovering replica took part at once, because it had never sent anything before.</summary>
+    IncarnationsOriginal,
 
     /// <summary>
-    /// A learner took part again, beyond everything that it could have sent before it lost its journal.
+    /// A recovering replica took part again, beyond everything that it could have sent before it lost its journal.
     /// </summary>
-    LearnersReturned,
+    IncarnationsReturned,
 
     /// <summary>
     /// A replica became faulty after one that had lost its disk was back. Now f replicas were faulty, and the votes of
@@ -294,7 +294,7 @@ internal enum Occurrence
     FaultyAfterReturn,
 
     /// <summary>
-    /// A deceiver sent a vote to some peers only. The occurrences up to <see cref="FalseStatusesToLearners"/> are its
+    /// A deceiver sent a vote to some peers only. The occurrences up to <see cref="FalseStatusesToRecovering"/> are its
     /// other tricks.
     /// </summary>
     VotesToSomeOnly,
@@ -332,8 +332,8 @@ internal enum Occurrence
     /// <summary>It told a peer that it is in a later view.</summary>
     LaterViewsClaimed,
 
-    /// <summary>It sent a learner a false STATUS.</summary>
-    FalseStatusesToLearners,
+    /// <summary>It sent a recovering replica a false STATUS.</summary>
+    FalseStatusesToRecovering,
 
     /// <summary>A faulty primary ordered an old request again.</summary>
     RequestsReplayed,

@@ -82,7 +82,7 @@ internal sealed record SimulationPlan
     internal IReadOnlyList<(int Number, Incident Incident)> Incidents { get; init; } = [];
 
     /// <summary>
-    /// The replica that is set back; null if none is. If one loses its disk, all replicas start as learners.
+    /// The replica that is set back; null if none is. If one loses its disk, all replicas start as recovering replicas.
     /// </summary>
     internal DiskLoss? DiskLoss { get; init; }
 

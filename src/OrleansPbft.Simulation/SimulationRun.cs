@@ -9,7 +9,7 @@ namespace OrleansPbft.Simulation;
 
 /// <summary>One run. In the safety phase the network is as bad as the plan says. In the liveness
 /// phase it is good, and everything must complete.</summary>
-internal sealed partial class SimulationRun : IDisposable
+internal sealed class SimulationRun : IDisposable
 {
     // Far more than any healthy run needs. A run with more events is stuck in a loop.
     private const long MaxEvents = 5_000_000;
@@ -17,7 +17,7 @@ internal sealed partial class SimulationRun : IDisposable
     private static readonly TimeSpan LivenessPhase = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan Afterwards = TimeSpan.FromSeconds(2);
 
-    // After this many rounds of requests, there are pauses between them, so that a learner can catch up.
+    // After this many rounds of requests, there are pauses between them, so that a recovering replica can catch up.
     private const int RoundsAtFullSpeed = 200;
     private static readonly TimeSpan Breather = TimeSpan.FromMilliseconds(50);
 
@@ -28,11 +28,10 @@ internal sealed partial class SimulationRun : IDisposable
     private readonly SimulationPlan _plan;
     private readonly SimulationReport _report = new();
     private readonly VirtualTime _time = new();
-    private readonly RandomLinks _links;
     private readonly CheckedObserver _observer;
     private readonly TraceObserver? _trace;
     private readonly SimulatedCluster _cluster;
-    private readonly DiskFaults _disks;
+    private readonly FaultSchedule _faults;
     private readonly SimulatedClient[] _clients;
     private readonly FaultyClient[] _faultyClients;
     private readonly Workload _workload;
@@ -43,7 +42,7 @@ internal sealed partial class SimulationRun : IDisposable
     {
         _plan = plan;
         _random = new Prng(plan.Seed ^ 0x5851F42D4C957F2D);
-        _links = new(
+        var links = new RandomLinks(
             _random.Fork(),
             plan.Conditions,
             plan.Options.Cluster.Replicas + plan.Clients + plan.FaultyClients,
@@ -68,7 +67,7 @@ internal sealed partial class SimulationRun : IDisposable
             plan.Options,
             _time,
             wire,
-            _links,
+            links,
             plan.Clients + plan.FaultyClients,
             _trace is null ? _observer : new ObserverGroup(_trace, _observer),
             _report,
@@ -82,7 +81,6 @@ internal sealed partial class SimulationRun : IDisposable
         {
             HasIncarnations = plan.DiskLoss is { IsRot: false },
         };
-        _disks = new(plan, _cluster, line => _trace?.Note(line));
         _clients =
         [
             .. Enumerable
@@ -102,6 +100,7 @@ internal sealed partial class SimulationRun : IDisposable
                     _random.Fork()
                 )),
         ];
+        _faults = new(plan, _cluster, links, _clients, _observer.Shadows, _random, _trace);
     }
 
     /// <summary>Runs the plan of a seed and checks every property.</summary>
@@ -162,8 +161,7 @@ internal sealed partial class SimulationRun : IDisposable
             && replica.Machine.IsActive
         );
 
-    private IEnumerable<SimulatedReplica> Correct =>
-        _cluster.Replicas.Where(replica => !_plan.Faults.ContainsKey(replica.Id));
+    private IEnumerable<SimulatedReplica> Correct => _faults.Correct;
 
     /// <summary>True if no more than f replicas are faulty. Then everything must complete.</summary>
     private bool OwesLiveness => _plan.Faults.Count <= _plan.Options.Cluster.MaxFaulty;
@@ -173,7 +171,7 @@ internal sealed partial class SimulationRun : IDisposable
         if (_plan.Disks is not null)
             _report.Count(Occurrence.DurableRuns);
         _cluster.Start();
-        PlanFaults();
+        _faults.Start();
         PlanShadows(new(_plan.Seed ^ 0x5AAD_0125));
         foreach (var client in _faultyClients)
             client.Start();
@@ -181,10 +179,7 @@ internal sealed partial class SimulationRun : IDisposable
             SubmitAll(client);
         RunUntil(VirtualTime.Start.Plus(_plan.SafetyPhase), orUntilDone: false);
         _trace?.Note("-- the network is good from here on");
-        _links.Heal();
-        _disks.End();
-        foreach (var replica in Correct)
-            Restart(replica);
+        _faults.Heal();
 
         foreach (var client in _clients)
         {
@@ -192,15 +187,15 @@ internal sealed partial class SimulationRun : IDisposable
                 client.Submit(_workload.Draw(_plan.MaxOperationsPerRequest));
         }
 
-        var patience = _time.Now.Plus(LivenessPhase);
-        while (!IsDone && OwesLiveness && _time.Now < patience)
+        var deadline = _time.Now.Plus(LivenessPhase);
+        while (!IsDone && OwesLiveness && _time.Now < deadline)
             RunUntil(_time.Now.Plus(Afterwards), orUntilDone: true);
-        AskUntilReturned(patience);
+        AskUntilReturned(deadline);
         foreach (var client in _faultyClients)
             client.Stop();
         RunUntil(_time.Now.Plus(Afterwards), orUntilDone: false);
-        patience = _time.Now.Plus(SettlingPhase);
-        while (OwesLiveness && !IsSettled && _time.Now < patience)
+        deadline = _time.Now.Plus(SettlingPhase);
+        while (OwesLiveness && !IsSettled && _time.Now < deadline)
             RunUntil(_time.Now.Plus(Afterwards), orUntilDone: false);
         CheckLiveness();
         if (_plan.Disks is not null)
@@ -216,6 +211,47 @@ internal sealed partial class SimulationRun : IDisposable
                 (hash * 31) + replica.Disk.Hash
             );
         return _report;
+    }
+
+    /// <summary>At random moments, checks that a correct replica could crash right then.</summary>
+    private void PlanShadows(Prng random)
+    {
+        for (var i = random.Between(1, 4); i > 0; i--)
+        {
+            var replica = _cluster.Replicas[random.Between(0, _cluster.Replicas.Count - 1)];
+            if (_plan.Faults.ContainsKey(replica.Id))
+                continue;
+            _time.After(random.Between(TimeSpan.Zero, _plan.SafetyPhase), () =>
+            {
+                if (!replica.IsCrashed)
+                    _observer.Shadows.Check(replica, _time.Now);
+            });
+        }
+    }
+
+    /// <summary>
+    /// A recovering replica needs traffic to take part again. So clients send requests until it does, and some more
+    /// after that.
+    /// </summary>
+    /// <remarks>
+    /// After a while there are pauses between the requests. A recovering replica on a slower machine could never catch
+    /// up with a load that does not end, and the protocol does not promise that it does.
+    /// </remarks>
+    private void AskUntilReturned(Instant deadline)
+    {
+        var rounds = 0;
+        var more = _plan.RequestsAfterHealing;
+        while (more > 0 && _plan.DiskLoss is not null && OwesLiveness && _time.Now < deadline)
+        {
+            if (_faults.HasReturned)
+                more--;
+            foreach (var client in _clients)
+                client.Submit(_workload.Draw(_plan.MaxOperationsPerRequest));
+            while (!IsDone && _time.Now < deadline)
+                RunUntil(_time.Now.Plus(Afterwards), orUntilDone: true);
+            if (++rounds > RoundsAtFullSpeed && !_faults.HasReturned)
+                RunUntil(_time.Now.Plus(Breather), orUntilDone: false);
+        }
     }
 
     private void SubmitAll(SimulatedClient client)

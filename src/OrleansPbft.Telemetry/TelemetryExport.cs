@@ -55,10 +55,10 @@ internal sealed class TelemetryExport : IDisposable
     {
         // All exporters stop at the same time, and each may take the whole time-out. Those that need longer
         // end with the process, which their threads do not keep alive.
-        var patience = (int)StopTimeout.TotalMilliseconds;
-        var ended = Task.WhenAll(_ends.Select(end => Task.Run(() => end(patience))));
+        var milliseconds = (int)StopTimeout.TotalMilliseconds;
+        var ended = Task.WhenAll(_ends.Select(end => Task.Run(() => end(milliseconds))));
         _ends.Clear();
-        if (ended.Wait(patience))
+        if (ended.Wait(milliseconds))
             _own?.Dispose();
     }
 }

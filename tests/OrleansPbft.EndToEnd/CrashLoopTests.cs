@@ -137,7 +137,7 @@ public sealed class CrashLoopTests
                 await federation.LoseDiskAsync(one);
                 await load.GoesOnAsync();
                 await federation.StartAsync(one);
-                // Waits until it is no longer a learner: no other replica may fail before that.
+                // Waits until it has recovered: no other replica may fail before that.
                 await federation.CaughtUpAsync(one);
                 return ($"{one} lost its disk", 1);
             default:

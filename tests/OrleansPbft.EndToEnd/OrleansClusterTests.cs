@@ -51,7 +51,7 @@ public sealed class OrleansClusterTests
         await silos.EndAsync(load);
     }
 
-    /// <summary>A replica that lost its journal joins as a learner, and takes part again.</summary>
+    /// <summary>A replica that lost its journal joins as a recovering replica, and takes part again.</summary>
     [Fact]
     [Trait("Category", "Nightly")]
     public async Task A_replica_that_lost_its_disk_takes_part_again()

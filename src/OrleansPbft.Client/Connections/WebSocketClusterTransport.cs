@@ -174,21 +174,22 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
 
     private async Task RunAsync()
     {
-        var (wait, patience, untried) = (_options.ReconnectAfter, _options.NextSiloAfter, _silos.Length - 1);
+        var (wait, connectTimeout, untried) = (_options.ReconnectAfter, _options.NextSiloAfter, _silos.Length - 1);
         while (true)
         {
             using (var socket = new ClientWebSocket())
             {
                 var began = _time.GetTimestamp();
-                var isOpen = await TryConnectAsync(socket, patience);
+                var isOpen = await TryConnectAsync(socket, connectTimeout);
                 if (isOpen && await ServeAsync(socket))
                     wait = _options.ReconnectAfter;
 
                 // A connection that ends soon may only be slow: its ping waits behind a large request.
-                if (isOpen && _time.GetElapsedTime(began) > _options.MaxReconnectAfter + patience)
-                    (patience, untried) = (_options.NextSiloAfter, _silos.Length - 1);
+                if (isOpen && _time.GetElapsedTime(began) > _options.MaxReconnectAfter + connectTimeout)
+                    (connectTimeout, untried) = (_options.NextSiloAfter, _silos.Length - 1);
                 else if (isOpen)
-                    patience = 2 * patience < _options.MaxSilence ? 2 * patience : _options.MaxSilence;
+                    connectTimeout =
+                        2 * connectTimeout < _options.MaxSilence ? 2 * connectTimeout : _options.MaxSilence;
             }
 
             _turn = (_turn + 1) % _silos.Length;
@@ -237,13 +238,13 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         }
     }
 
-    private async Task<bool> TryConnectAsync(ClientWebSocket socket, TimeSpan patience)
+    private async Task<bool> TryConnectAsync(ClientWebSocket socket, TimeSpan connectTimeout)
     {
         socket.Options.AddSubProtocol(LinkFrame.SubprotocolWithTraces);
         socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
         socket.Options.CollectHttpResponseDetails = true;
-        socket.Options.KeepAliveInterval = _silos.Length > 1 ? patience / 3 : _options.MaxSilence;
-        socket.Options.KeepAliveTimeout = _silos.Length > 1 ? patience * 2 / 3 : _options.MaxSilence;
+        socket.Options.KeepAliveInterval = _silos.Length > 1 ? connectTimeout / 3 : _options.MaxSilence;
+        socket.Options.KeepAliveTimeout = _silos.Length > 1 ? connectTimeout * 2 / 3 : _options.MaxSilence;
         if (Address.IsLoopback)
             socket.Options.Proxy = null;
         using var late = new CancellationTokenSource(_options.ConnectTimeout, _time);

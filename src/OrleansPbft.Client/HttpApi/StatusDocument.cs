@@ -106,8 +106,8 @@ public sealed record ReplicaStatusDocument
     public required int Id { get; init; }
 
     /// <summary>
-    /// Normal, ViewChanging, Behind, Diverged, Learner, OutOfSpace or Halted. Or Silent, if it did not answer in time
-    /// and the rest is unknown.
+    /// Normal, ViewChanging, Behind, Diverged, Recovering, OutOfSpace or Halted. Or Silent, if it did not answer in
+    /// time and the rest is unknown.
     /// </summary>
     public required string State { get; init; }
 
@@ -156,7 +156,7 @@ public sealed record ReplicaStatusDocument
     public string? Fault { get; init; }
 
     /// <summary>
-    /// If the state is Learner: the sequence number after which it takes part again. Null until it knows, and in all
+    /// If the state is Recovering: the sequence number after which it takes part again. Null until it knows, and in all
     /// other states.
     /// </summary>
     public long? SilentUpTo { get; init; }

@@ -43,11 +43,11 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         // The number is random, because nobody could count across restarts, or among several users of one key.
         var number = Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
         var (signed, options, now) = (_context.Sealer.SealRead(number, operations), _context.Options, _context.Now);
-        var patience =
+        var readTimeout =
             timeout == Timeout.InfiniteTimeSpan || options.RetransmitAfter < timeout
                 ? options.RetransmitAfter
                 : timeout;
-        var read = new PendingRead(this, signed, new(_context.Cluster, signed.Client, number, now, patience));
+        var read = new PendingRead(this, signed, new(_context.Cluster, signed.Client, number, now, readTimeout));
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(PbftClient));

@@ -239,7 +239,7 @@ internal sealed class ClientSession
         get
         {
             var wait = (2 * _typical) + ShortestWait;
-            return wait < BusyPatience ? wait : BusyPatience;
+            return wait < MaxBusyWait ? wait : MaxBusyWait;
         }
     }
 
@@ -248,12 +248,12 @@ internal sealed class ClientSession
     /// <summary>
     /// How long only the primary is asked, at most. It may be busy, or may say so to keep this client out.
     /// </summary>
-    private TimeSpan BusyPatience
+    private TimeSpan MaxBusyWait
     {
         get
         {
-            var patience = 4 * _options.RetransmitAfter;
-            return patience < _options.MaxRetransmitAfter ? patience : _options.MaxRetransmitAfter;
+            var limit = 4 * _options.RetransmitAfter;
+            return limit < _options.MaxRetransmitAfter ? limit : _options.MaxRetransmitAfter;
         }
     }
 
@@ -299,7 +299,7 @@ internal sealed class ClientSession
     /// </summary>
     /// <remarks>
     /// Replicas that never hear of a refused request have less to do, and no reason to blame a busy primary. A primary
-    /// that only pretends to be busy gains no more than <see cref="BusyPatience"/>.
+    /// that only pretends to be busy gains no more than <see cref="MaxBusyWait"/>.
     /// </remarks>
     private void OnBusy(Instant now, Reply reply, RequestInFlight request, ICollection<ClientEffect> effects)
     {
@@ -311,9 +311,9 @@ internal sealed class ClientSession
         // Otherwise the primary could make this client flood it.
         request.AskAgainAt = now.Plus(hint > request.BusyWait ? hint : request.BusyWait);
         request.BusyWait = Doubled(request.BusyWait);
-        var patience = request.Began.Plus(BusyPatience);
-        if (!request.WentToAll && request.Due < patience)
-            request.Due = patience;
+        var limit = request.Began.Plus(MaxBusyWait);
+        if (!request.WentToAll && request.Due < limit)
+            request.Due = limit;
         WakeBy(request.NextDue, effects);
     }
 

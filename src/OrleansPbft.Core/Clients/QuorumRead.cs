@@ -78,15 +78,15 @@ internal sealed class QuorumRead
     /// <param name="client">Who asks.</param>
     /// <param name="number">The read's number, never used before by this client.</param>
     /// <param name="now">The time.</param>
-    /// <param name="patience">After this time without an acceptable answer, the operations are to be ordered.</param>
-    public QuorumRead(ClusterSize cluster, ClientId client, long number, Instant now, TimeSpan patience)
+    /// <param name="timeout">After this time without an acceptable answer, the operations are to be ordered.</param>
+    public QuorumRead(ClusterSize cluster, ClientId client, long number, Instant now, TimeSpan timeout)
     {
         ArgumentNullException.ThrowIfNull(cluster);
         _cluster = cluster;
         _client = client;
         _number = number;
-        _giveUpAt = now.Plus(patience);
-        _pause = patience / 64;
+        _giveUpAt = now.Plus(timeout);
+        _pause = timeout / 64;
         _newest = new ReadReply?[cluster.Replicas];
         _prepared = new long[cluster.Replicas];
     }
@@ -108,7 +108,7 @@ internal sealed class QuorumRead
         {
             _refusedNow = _refusedNow.With(reply.Sender);
             var after = RetryHint.Decode(reply.Results.Span, otherwise: _pause);
-            // A liar may say "never" or "at once"; that only costs this read its second chance.
+            // A Byzantine replica may say "never" or "at once"; that only costs this read its second chance.
             if (after < _retryAfter)
                 _retryAfter = after;
         }

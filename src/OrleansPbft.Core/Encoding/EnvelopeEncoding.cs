@@ -81,8 +81,8 @@ internal static class EnvelopeEncoding
     /// or a message that needs only a MAC.
     /// </summary>
     /// <remarks>
-    /// No correct replica passes these on. A liar that repeats them would use up what their sender may ask of the
-    /// receiver.
+    /// No correct replica passes these on. A Byzantine replica that repeats them would use up what their sender may ask
+    /// of the receiver.
     /// </remarks>
     /// <param name="envelope">As received; nothing in it is authenticated yet.</param>
     /// <param name="bringer">Who handed it on, as the transport knows it.</param>

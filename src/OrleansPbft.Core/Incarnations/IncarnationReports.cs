@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// What a learner's peers tell it: which of them vouch that it never spoke and, in case it did, how far they had come
-/// themselves (ADR 0014).
+/// What a recovering replica's peers tell it: which of them vouch that it never spoke and, in case it did, how far they
+/// had come themselves (ADR 0014).
 /// </summary>
 /// <remarks>Note only answers to this very incarnation. Older ones could be from before what was lost.</remarks>
 internal sealed class IncarnationReports(ClusterSize cluster, ReplicaId self)
@@ -24,8 +24,8 @@ internal sealed class IncarnationReports(ClusterSize cluster, ReplicaId self)
     /// </summary>
     /// <remarks>
     /// It is not too low, because every quorum includes one of these q peers. It is not too high, because f + 1 peers
-    /// never reach a liar's number above all others. And it is found once all correct peers answer, because they all
-    /// reach the highest number of any of them.
+    /// never reach a Byzantine replica's number above all others. And it is found once all correct peers answer,
+    /// because they all reach the highest number of any of them.
     /// </remarks>
     public SequenceNumber? HighestExecuted =>
         NotExceededBy(cluster.Quorum, static first => first.HighestPrepared) is { } bound
@@ -39,8 +39,8 @@ internal sealed class IncarnationReports(ClusterSize cluster, ReplicaId self)
     /// many have answered.
     /// </summary>
     /// <remarks>
-    /// q replicas gave up each view that was left. One of them is among these peers and correct, because the learner is
-    /// one of the f faults.
+    /// q replicas gave up each view that was left. One of them is among these peers and correct, because the recovering
+    /// replica is one of the f faults.
     /// </remarks>
     public View? HighestView => NotExceededBy(cluster.Quorum - 1, static first => first.WantedView);
 
@@ -96,7 +96,7 @@ internal sealed class IncarnationReports(ClusterSize cluster, ReplicaId self)
                 ? _originals.With(answer.Sender)
                 : _originals.Without(answer.Sender);
         if (answer.Incarnation != 0)
-            return; // a learner has forgotten how far it had come
+            return; // a recovering replica has forgotten how far it had come
         _first[answer.Sender.Index] ??= answer;
         ref var prepared = ref _prepared[answer.Sender.Index];
         if (prepared is null || answer.HighestPrepared > prepared)

@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// ⟨STATUS, v, g, a, h, e, p, o, z, y, i⟩: where replica i stands. Peers answer with exactly what it lacks, and tell a
-/// learner what it must know.
+/// recovering replica what it must know.
 /// </summary>
 /// <param name="View">The view that it is in or changes to.</param>
 /// <param name="IsActive">a: whether it has the NEW-VIEW of that view; always in view 0.</param>
@@ -31,13 +31,15 @@ internal sealed record Status(
     /// <summary>o: the highest sequence number of its view at which it knows of a proposal.</summary>
     public SequenceNumber HighestOpen { get; init; } = LastExecuted;
 
-    /// <summary>z: the number of its incarnation if it is a learner, 0 if it takes part.</summary>
+    /// <summary>z: the number of its incarnation if it is recovering, 0 if it takes part.</summary>
     public long Incarnation { get; init; }
 
-    /// <summary>y: if this answers a learner, the number of the learner's incarnation; otherwise 0.</summary>
+    /// <summary>
+    /// y: if this answers a recovering replica, the number of the recovering replica's incarnation; otherwise 0.
+    /// </summary>
     public long Echo { get; init; }
 
-    /// <summary>True when i never heard of any other incarnation of that learner than y.</summary>
+    /// <summary>True when i never heard of any other incarnation of that recovering replica than y.</summary>
     public bool Vouches { get; init; }
 
     /// <summary>

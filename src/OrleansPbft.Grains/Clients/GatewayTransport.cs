@@ -12,8 +12,8 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
 {
     // A silo answers within a tenth of a second, also if there is nothing to tell. One that is far away or busy is
     // given more time.
-    private static readonly TimeSpan MinPatience = 2.2 * GatewayMailboxes.Mailbox.MaxWait;
-    private static readonly TimeSpan MaxPatience = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan MinPollTimeout = 2.2 * GatewayMailboxes.Mailbox.MaxWait;
+    private static readonly TimeSpan MaxPollTimeout = TimeSpan.FromSeconds(8);
 
     // How often the pause after an error doubles, from 22 ms to 3 s.
     private const int MaxDoublings = 7;
@@ -49,15 +49,15 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
     private async Task PollAsync(ClientId client, GuardedReceiver receiver, CancellationToken ended)
     {
         var listener = Guid.NewGuid();
-        var (patience, failures) = (MinPatience, 0);
+        var (pollTimeout, failures) = (MinPollTimeout, 0);
         while (!ended.IsCancellationRequested)
         {
             var gateway = Volatile.Read(ref _gateway);
             try
             {
                 var began = time.GetTimestamp();
-                var replies = await Gateway.Receive(client.Value, listener).WaitAsync(patience, time, ended);
-                patience = Limited(Math.Max(2 * time.GetElapsedTime(began).Ticks, patience.Ticks * 7 / 8));
+                var replies = await Gateway.Receive(client.Value, listener).WaitAsync(pollTimeout, time, ended);
+                pollTimeout = Limited(Math.Max(2 * time.GetElapsedTime(began).Ticks, pollTimeout.Ticks * 7 / 8));
                 failures = 0;
                 foreach (var reply in replies)
                     receiver.OnEnvelope(reply);
@@ -70,9 +70,9 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
             {
                 Interlocked.CompareExchange(ref _gateway, gateway + 1, gateway);
                 if (failure is TimeoutException)
-                    patience = Limited(2 * patience.Ticks);
+                    pollTimeout = Limited(2 * pollTimeout.Ticks);
                 else
-                    await Task.Delay(MinPatience / 10 * (1 << Math.Min(failures++, MaxDoublings)), time, ended)
+                    await Task.Delay(MinPollTimeout / 10 * (1 << Math.Min(failures++, MaxDoublings)), time, ended)
                         .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 if (!ended.IsCancellationRequested)
                     receiver.OnConnected(all);
@@ -80,7 +80,7 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
         }
     }
 
-    private static TimeSpan Limited(long ticks) => new(Math.Clamp(ticks, MinPatience.Ticks, MaxPatience.Ticks));
+    private static TimeSpan Limited(long ticks) => new(Math.Clamp(ticks, MinPollTimeout.Ticks, MaxPollTimeout.Ticks));
 
     private sealed class Attachment(CancellationTokenSource ended) : IDisposable
     {

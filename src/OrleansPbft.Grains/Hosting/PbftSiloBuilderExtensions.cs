@@ -325,10 +325,12 @@ public static class PbftSiloBuilderExtensions
         builder.ConfigureLogging(static logging =>
             logging
                 .AddFilter("Orleans.", LogLevel.Warning) // not "OrleansPbft"
-                .AddFilter("Orleans.Runtime.Silo", LogLevel.Critical) // a failed start is reported by whoever started it
+                // A failed start is reported by whoever started it.
+                .AddFilter("Orleans.Runtime.Silo", LogLevel.Critical)
                 .AddFilter("Orleans.Runtime.SiloLifecycleSubject", LogLevel.Critical)
                 .AddFilter("Orleans.Runtime.Watchdog", LogLevel.Error)
-                .AddFilter("Orleans.Messaging", LogLevel.Critical) // ReplicaGrains says once that a silo cannot be reached
+                // ReplicaGrains says once that a silo cannot be reached.
+                .AddFilter("Orleans.Messaging", LogLevel.Critical)
                 .AddFilter("Orleans.Runtime.Messaging.ConnectionManager", LogLevel.Critical)
                 .AddFilter("Orleans.Runtime.MembershipService", LogLevel.Error)
                 .AddFilter("Polly", LogLevel.Critical)

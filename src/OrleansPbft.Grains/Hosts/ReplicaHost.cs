@@ -130,7 +130,7 @@ internal sealed class ReplicaHost : MachineHost
         }
     }
 
-    /// <summary>Called when the replica has ceased to be a learner, and its journal says so.</summary>
+    /// <summary>Called when the replica has recovered, and its journal says so.</summary>
     public required Action OnVoting { get; init; }
 
     /// <summary>True if the queue has room for more messages of a peer.</summary>

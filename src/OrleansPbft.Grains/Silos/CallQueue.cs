@@ -30,7 +30,7 @@ internal sealed class CallQueue<T>(
     private const long MaxCallBytes = 1 << 20;
 
     // How long to wait for an answer, after a failure, and while the grain has no room.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan HoldUp = TimeSpan.FromMilliseconds(2);
 
@@ -64,7 +64,7 @@ internal sealed class CallQueue<T>(
         {
             try
             {
-                if (!await call(messages).WaitAsync(Patience, time))
+                if (!await call(messages).WaitAsync(CallTimeout, time))
                     await Task.Delay(HoldUp, time);
                 if (!_hasFailed)
                     continue;

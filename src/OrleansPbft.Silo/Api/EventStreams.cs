@@ -142,12 +142,12 @@ internal sealed class EventStreams : IDisposable
 
     private static async Task WriteAsync(HttpContext context, Listener listener, CancellationToken ending)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(ending);
-        patience.CancelAfter(WriteTimeout);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(ending);
+        timeout.CancelAfter(WriteTimeout);
         try
         {
-            await context.Response.Body.WriteAsync(listener.Text.WrittenMemory, patience.Token);
-            await context.Response.Body.FlushAsync(patience.Token);
+            await context.Response.Body.WriteAsync(listener.Text.WrittenMemory, timeout.Token);
+            await context.Response.Body.FlushAsync(timeout.Token);
             listener.Text.ResetWrittenCount();
         }
         catch (OperationCanceledException) when (!ending.IsCancellationRequested)

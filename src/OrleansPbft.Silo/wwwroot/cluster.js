@@ -9,7 +9,7 @@ const signs = {
   ViewChanging: '◐',
   Behind: '◔',
   Diverged: '≠',
-  Learner: '◌',
+  Recovering: '◌',
   OutOfSpace: '▣',
   Halted: '✕',
   Silent: '○',

@@ -7,7 +7,7 @@ namespace OrleansPbft.Simulation.Checkers;
 /// along.
 /// </summary>
 /// <param name="cluster">The size of the cluster.</param>
-/// <param name="isHonest">Tells the liars from the others. A liar may have told anybody anything.</param>
+/// <param name="isHonest">Tells the liars from the others. A Byzantine replica may have told anybody anything.</param>
 internal sealed class CompanyChecker(ClusterSize cluster, Func<ReplicaId, bool> isHonest)
 {
     // In any of its incarnations, each replica gave up the views before this one.

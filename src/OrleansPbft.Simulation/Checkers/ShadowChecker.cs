@@ -10,7 +10,7 @@ namespace OrleansPbft.Simulation.Checkers;
 /// <remarks>To check this, a shadow of the replica starts from what is durable now.</remarks>
 /// <param name="options">The cluster's options.</param>
 /// <param name="cluster">The cluster's id.</param>
-/// <param name="hasIncarnations">True if a replica with an empty disk starts as a learner.</param>
+/// <param name="hasIncarnations">True if a replica with an empty disk starts as a recovering replica.</param>
 /// <param name="accounts">Knows what each replica has sent.</param>
 /// <param name="report">Counts the shadows.</param>
 internal sealed class ShadowChecker(
@@ -43,7 +43,7 @@ internal sealed class ShadowChecker(
         disk.Crash();
         disk.Open(out var records);
         if (hasIncarnations && !records.Any())
-            return; // a learner sends nothing that needs proof
+            return; // a recovering replica sends nothing that needs proof
         var shadow = new Replica(replica.Id, options, new(options, cluster, new KeyValueStore()));
         shadow.Recover(records);
         var outbox = new Outbox();

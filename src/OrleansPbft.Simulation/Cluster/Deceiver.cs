@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulation.Cluster;
 
-/// <summary>A liar that is hard to catch. Most of what it says is true, but it chooses whom to
+/// <summary>A Byzantine replica that is hard to catch. Most of what it says is true, but it chooses whom to
 /// tell. Each run draws the tricks that it plays.</summary>
 internal sealed class Deceiver : Behaviour
 {
@@ -279,7 +279,7 @@ internal sealed class Deceiver : Behaviour
         };
     }
 
-    /// <summary>Lies about where it stands, and about what it knows of learners.</summary>
+    /// <summary>Lies about where it stands, and about what it knows of recovering replicas.</summary>
     private Status StatusFor(ReplicaId to, Status truth)
     {
         if (!truth.Incarnations.IsEmpty)
@@ -287,7 +287,7 @@ internal sealed class Deceiver : Behaviour
         if (!Context.Random.Chance(_falseStatusPerMille))
             return truth;
         if (truth.Echo != 0)
-            Count(Occurrence.FalseStatusesToLearners);
+            Count(Occurrence.FalseStatusesToRecovering);
         var ahead = Context.Random.Pick(0, 1, 4, 1000) * _options.CheckpointInterval;
         var vouches = truth.Echo != 0 && !_incarnations.IsEmpty && Context.Random.Chance(500);
         var isAhead = _claimsLaterViews && Favours(to, OtherTopics + 3, truth.View.Number);

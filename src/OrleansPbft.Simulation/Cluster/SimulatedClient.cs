@@ -5,13 +5,14 @@ namespace OrleansPbft.Simulation.Cluster;
 /// <summary>
 /// A client that has a limited number of requests in flight. It uses the core's session over the simulated network.
 /// </summary>
-internal sealed partial class SimulatedClient
+internal sealed class SimulatedClient
 {
     private readonly SimulatedCluster _cluster;
     private readonly ClientSessionOptions _options;
     private readonly int _maxInFlight;
     private readonly LinkedList<ReadOnlyMemory<byte>[]> _waiting = [];
     private readonly Dictionary<long, Request> _requests = [];
+    private readonly Dictionary<long, (Read Message, QuorumRead Machine)> _reads = [];
     private readonly List<ClientEffect> _effects = [];
     private readonly int _address;
     private readonly List<Input> _inputs = [];
@@ -19,6 +20,7 @@ internal sealed partial class SimulatedClient
     private readonly TimeSpan _clockError;
     private ClientSession _session;
     private long _timer;
+    private long _lastRead;
     private int _sessions;
     private ReplicaSet _lost;
 
@@ -79,6 +81,20 @@ internal sealed partial class SimulatedClient
     private Instant WallTime => _cluster.Time.Now.Plus(_clockError);
 
     private bool NeedsNewSession => _session.IsLost || _sessionIds.IsAboutToExpire(_session.Id, WallTime);
+
+    /// <summary>
+    /// Reads by asking all replicas. If their answers are not acceptable, submits the operations as one request.
+    /// </summary>
+    public void Read(params ReadOnlyMemory<byte>[] operations)
+    {
+        var now = _cluster.Time.Now;
+        var message = _cluster.Wire.SealRead(Number, ++_lastRead, operations);
+        var machine = new QuorumRead(_cluster.Options.Cluster, Id, message.Number, now, _options.RetransmitAfter);
+        _reads.Add(message.Number, (message, machine));
+        _cluster.Observer.OnReadBegun(this, message);
+        SendToAll(message);
+        WakeForRead(message.Number);
+    }
 
     /// <summary>
     /// Sends what waits, as far as there is room. A new session begins once the last one has nothing in flight.
@@ -192,6 +208,55 @@ internal sealed partial class SimulatedClient
                 return;
             _session.Tick(_cluster.Time.Now, _effects);
             Perform();
+        });
+    }
+
+    private void OnReadReply(ReadReply reply)
+    {
+        if (_reads.TryGetValue(reply.Number, out var read))
+            Advance(read.Message, read.Machine, read.Machine.OnReply(_cluster.Time.Now, reply));
+    }
+
+    private void Advance(Read message, QuorumRead machine, ReadStep step)
+    {
+        switch (step)
+        {
+            case ReadStep.Wait:
+                WakeForRead(message.Number);
+                break;
+            case ReadStep.AskAgain:
+                _cluster.Report.Count(Occurrence.ReadsAskedAgain);
+                SendToAll(message);
+                WakeForRead(message.Number);
+                break;
+            case ReadStep.Accept:
+                _reads.Remove(message.Number);
+                Completed++;
+                _cluster.Observer.OnReadEnded(this, message, machine.Accepted);
+                break;
+            case ReadStep.Order:
+                _reads.Remove(message.Number);
+                _cluster.Observer.OnReadEnded(this, message, null);
+                Submit([.. message.Operations]);
+                break;
+        }
+    }
+
+    private void SendToAll(Read message)
+    {
+        _cluster.Observer.OnSent(_address, _cluster.Options.Cluster.All, Input.Of(message));
+        foreach (var replica in _cluster.Options.Cluster.All)
+            _cluster.Network.Send(_address, replica.Index, message.Envelope);
+    }
+
+    private void WakeForRead(long number)
+    {
+        var due = _reads[number].Machine.Due;
+        _cluster.Time.At(due, () =>
+        {
+            if (!_reads.TryGetValue(number, out var read) || read.Machine.Due > _cluster.Time.Now)
+                return;
+            Advance(read.Message, read.Machine, read.Machine.Tick(_cluster.Time.Now));
         });
     }
 }

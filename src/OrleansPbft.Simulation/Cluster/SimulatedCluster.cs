@@ -63,7 +63,7 @@ internal sealed class SimulatedCluster : IDisposable
     public IList<SimulatedReplica> Replicas { get; }
 
     /// <summary>
-    /// True if a replica that starts with an empty disk joins as a learner. Otherwise it takes part at once.
+    /// True if a replica that starts with an empty disk joins as a recovering replica. Otherwise it takes part at once.
     /// </summary>
     public bool HasIncarnations { get; init; }
 

@@ -121,10 +121,10 @@ internal sealed class CostRun : IDisposable
     private void RunUntil(Func<bool> isDone)
     {
         // Many times what it should take, to notice a cluster that is stuck.
-        var patience = _time.Now.Plus(TimeSpan.FromSeconds(10) + (Delay * 20 * (_plan.Batches + _clients.Length)));
+        var deadline = _time.Now.Plus(TimeSpan.FromSeconds(10) + (Delay * 20 * (_plan.Batches + _clients.Length)));
         while (!isDone())
         {
-            if (!_time.RunNext(patience))
+            if (!_time.RunNext(deadline))
                 throw new InvalidOperationException("The simulated cluster is stuck, although it has no faults.");
         }
     }

@@ -18,7 +18,7 @@ internal sealed class GeneralsRun : IDisposable
 {
     private const string Entry = "decision";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxDuration = TimeSpan.FromSeconds(30);
 
     private readonly VirtualTime _time = new();
     private readonly SimulationReport _report = new();
@@ -95,7 +95,7 @@ internal sealed class GeneralsRun : IDisposable
             general.Client.Submit(KeyValueOperation.Put(Entry, Encoding.UTF8.GetBytes(general.Order), ifVersion: 0));
         }
 
-        var end = _time.Now.Plus(Patience);
+        var end = _time.Now.Plus(MaxDuration);
         while (!_loyal.Values.All(static general => general.HasDecided) && _time.RunNext(end)) { }
 
         var elapsed = _time.Elapsed;

@@ -43,7 +43,7 @@ public sealed class PromptTests : IAsyncLifetime
             run.Output.Split('\n').Where(static line => line.StartsWith("a =", StringComparison.Ordinal))
         );
         var status = await Client.StatusDocument.FetchAsync(
-            new(_cluster.Address),
+            new Uri(_cluster.Address),
             TestContext.Current.CancellationToken
         );
         Assert.Equal(1, status.Replicas.Max(static replica => replica.Sessions));

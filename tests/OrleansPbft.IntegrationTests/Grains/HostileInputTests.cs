@@ -51,7 +51,8 @@ public sealed class HostileInputTests
         var client = silo.Connect();
         var first = await client.SubmitAsync([1]);
         var replayed = client.RequestOf(1).Envelope;
-        await silo.Converge(silo.Cluster.Options.Cluster.All); // a backup that is behind would not answer from its cache
+        // A backup that is behind would not answer from its cache.
+        await silo.Converge(silo.Cluster.Options.Cluster.All);
 
         for (var i = 0; i < 1000; i++)
         {

@@ -67,9 +67,9 @@ public sealed class CheckerTests
     }
 
     [Fact]
-    public void Learner_fails_when_a_learner_speaks_or_takes_part_too_early()
+    public void Incarnation_fails_when_a_recovering_replica_speaks_or_takes_part_too_early()
     {
-        var checker = new LearnerChecker(_report);
+        var checker = new IncarnationChecker(_report);
         Input vote = Input.Of(new Vote(VotePhase.Commit, View.Initial, new(8), default, R1));
         checker.Sent(R1, vote);
         checker.Sent(R1, Input.Of(new PrePrepare(View.Initial, new(9), BatchOf(), R1)));
@@ -81,27 +81,29 @@ public sealed class CheckerTests
         checker.Says(R1, Input.Of(new Status(View.Initial, true, new(0), new(0), R1)));
         checker.Says(R1, Input.Of(new Chunks(new(8), [], R1)));
 
-        Fails("Learner", () => checker.Says(R1, vote));
-        Fails("Learner", () => checker.Says(R1, Input.Of(new Checkpoint(new(8), default, R1))));
-        Fails("Learner", () => checker.Says(R1, Input.Of(new Chunks(new(8), [new(ChunkId.Header, new byte[1])], R1))));
-        Fails("Learner", () => checker.Answers(R1));
-        Fails("Learner", () => checker.RecoveryCompleted(R1, IncarnationStage.Original, View.Initial, new(0)));
-        Fails("Learner", () => checker.RecoveryCompleted(R1, IncarnationStage.Returned, View.Initial, new(8)));
+        Fails("Incarnation", () => checker.Says(R1, vote));
+        Fails("Incarnation", () => checker.Says(R1, Input.Of(new Checkpoint(new(8), default, R1))));
+        Fails("Incarnation", () =>
+            checker.Says(R1, Input.Of(new Chunks(new(8), [new(ChunkId.Header, new byte[1])], R1)))
+        );
+        Fails("Incarnation", () => checker.Answers(R1));
+        Fails("Incarnation", () => checker.RecoveryCompleted(R1, IncarnationStage.Original, View.Initial, new(0)));
+        Fails("Incarnation", () => checker.RecoveryCompleted(R1, IncarnationStage.Returned, View.Initial, new(8)));
         checker.RecoveryCompleted(R1, IncarnationStage.Returned, View.Initial, new(9));
         checker.Says(R1, vote);
         checker.RecoveryCompleted(R2, IncarnationStage.Original, View.Initial, new(0));
-        Assert.Equal((1, 1), (_report[Occurrence.LearnersReturned], _report[Occurrence.LearnersNew]));
+        Assert.Equal((1, 1), (_report[Occurrence.IncarnationsReturned], _report[Occurrence.IncarnationsOriginal]));
     }
 
     [Fact]
-    public void A_learner_that_takes_part_in_a_view_that_it_had_left_is_noticed()
+    public void A_recovering_replica_that_takes_part_in_a_view_that_it_had_left_is_noticed()
     {
-        var checker = new LearnerChecker(_report);
+        var checker = new IncarnationChecker(_report);
         checker.Sent(R1, Input.Of(new ViewChange(new(2), Stable(0), [], [], R1)));
         checker.Joined(R1);
 
-        Fails("Learner", () => checker.Says(R1, Input.Of(new Suspect(new(1), R1) { IsFinal = true })));
-        Fails("Learner", () => checker.RecoveryCompleted(R1, IncarnationStage.Returned, new(1), new(9)));
+        Fails("Incarnation", () => checker.Says(R1, Input.Of(new Suspect(new(1), R1) { IsFinal = true })));
+        Fails("Incarnation", () => checker.RecoveryCompleted(R1, IncarnationStage.Returned, new(1), new(9)));
         checker.RecoveryCompleted(R1, IncarnationStage.Returned, new(2), new(9));
     }
 

@@ -34,13 +34,13 @@ public sealed class SweepTests(ITestOutputHelper output)
         var seeds = NewSeeds.Count("PBFT_SIM_SEEDS", SeedsByDefault) / 4;
 
         var total = NewSeeds.Run(output, seeds, new() { LosesDisk = true }, static report =>
-            report[Occurrence.LearnersReturned] == 0 || report[Occurrence.FaultyAfterReturn] == 0
+            report[Occurrence.IncarnationsReturned] == 0 || report[Occurrence.FaultyAfterReturn] == 0
         );
 
         // In about half of the plans no disk is lost, because too many replicas are faulty already or the window is too
         // large.
         Assert.True(total[Occurrence.DisksLost] >= seeds / 10, $"{total[Occurrence.DisksLost]} of {seeds}");
-        Assert.True(total[Occurrence.LearnersReturned] > 0);
+        Assert.True(total[Occurrence.IncarnationsReturned] > 0);
     }
 
     /// <summary>No false alarms: the run fails if a correct replica leaves the first view.</summary>

@@ -19,7 +19,7 @@ internal sealed class ClusterUnderTest
     /// <param name="replicas">How many replicas there are.</param>
     /// <param name="configure">Changes the options.</param>
     /// <param name="hasIncarnations">
-    /// True if a replica that starts without a record joins as a learner. Otherwise it takes part at once.
+    /// True if a replica that starts without a record joins as a recovering replica. Otherwise it takes part at once.
     /// </param>
     /// <param name="createSecond">Makes the second service of a replica; null if there is one service.</param>
     /// <param name="down">Replicas that are down from the start.</param>

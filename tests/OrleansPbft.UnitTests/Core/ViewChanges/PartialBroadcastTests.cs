@@ -7,7 +7,7 @@ namespace OrleansPbft.Core.Tests;
 /// f Byzantine replicas send something to some replicas, and then fall silent. Every correct replica is needed now, and
 /// the view must still begin.
 /// </summary>
-public sealed class SilentLiarTests
+public sealed class PartialBroadcastTests
 {
     private const int Far = 20;
 

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>What replicas do so that calls that share a request or a session do not hurt each other.</summary>
-public sealed class NeighbourTests
+public sealed class SharedRequestTests
 {
     /// <summary>
     /// The caller would lose the reason because of its neighbours. So the operation counts as too large, and is sent

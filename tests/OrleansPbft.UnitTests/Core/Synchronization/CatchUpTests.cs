@@ -318,6 +318,20 @@ public sealed class CatchUpTests
         Assert.DoesNotContain(backup.Effects, static e => e.IsVote);
     }
 
+    /// <summary>Its last executed batch stands still meanwhile, but the others may need its next votes.</summary>
+    [Fact]
+    public void A_peer_that_fetches_the_state_is_sent_votes_only_where_it_has_not_committed()
+    {
+        var backup = new ReplicaUnderTest().WithFirstBatch();
+        Run(backup, 2, 6);
+        backup.Step(Make.PrePrepare(7, Make.Ping()));
+
+        backup.Step(new Status(View.Initial, true, new(4), new(0), new(2)));
+
+        var sent = Assert.Single(backup.Effects, static e => e is { Kind: EffectKind.Send, IsVote: true });
+        Assert.Equal(new(7), sent.Vote.Sequence);
+    }
+
     /// <summary>
     /// A Byzantine primary sends its NEW-VIEW to one replica, and falls silent. Only that replica has the certificate
     /// of the starting checkpoint. Its next VIEW-CHANGE carries it to the others.

@@ -88,7 +88,8 @@ public sealed class BatchFetchTests
         Assert.Equal([IgnoreReason.NotWanted], backup.Ignored);
 
         var served = 1;
-        while (backup.Step(new FetchBatch(new(1), Known.Digest, new(1))).Any(static e => e.Kind == EffectKind.Send))
+        var fetch = new FetchBatch(new(1), Known.Digest, new(1));
+        while (served < 100 && backup.Step(fetch).Any(static e => e.Kind == EffectKind.Send))
             served++;
         Assert.Equal([IgnoreReason.TooSoon], backup.Ignored);
         Assert.InRange(served, 8, 64);

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>ADR 0014: a new cluster begins if at most f replicas are down, whatever the network did at first.</summary>
-public sealed class BeginTests
+public sealed class ClusterStartTests
 {
     /// <summary>
     /// Replicas 0 and 1 take part before they hear of each other. A replica that takes part no longer says its

@@ -130,9 +130,9 @@ public sealed class PendingRequestsTests
         Assert.Equal([1L, 2L, 4L, 5L, 3L], pending.ToArray().Select(static one => one.Request.Id.Number));
     }
 
-    private PendingRequests Filled(params (int Client, int Requests)[] waiting) => Filled(Options, waiting);
+    private static PendingRequests Filled(params (int Client, int Requests)[] waiting) => Filled(Options, waiting);
 
-    private PendingRequests Filled(ProtocolOptions options, params (int Client, int Requests)[] waiting)
+    private static PendingRequests Filled(ProtocolOptions options, params (int Client, int Requests)[] waiting)
     {
         var pending = new PendingRequests(options);
         foreach (var (client, requests) in waiting)

@@ -1,64 +1,76 @@
 using OrleansPbft.Core;
 using OrleansPbft.Services;
+using OrleansPbft.Simulation.Checkers;
 using OrleansPbft.Simulation.Cluster;
+using OrleansPbft.Simulation.Network;
+using OrleansPbft.Simulation.Tracing;
 
 namespace OrleansPbft.Simulation;
 
-/// <content>Lets incidents and faults begin and end.</content>
-internal sealed partial class SimulationRun
+/// <summary>Lets the faults and incidents of a plan begin and end.</summary>
+internal sealed class FaultSchedule(
+    SimulationPlan plan,
+    SimulatedCluster cluster,
+    RandomLinks links,
+    IReadOnlyList<SimulatedClient> clients,
+    ShadowChecker shadows,
+    Prng sharedRandom,
+    TraceObserver? trace
+)
 {
+    private readonly VirtualTime _time = cluster.Time;
+    private readonly SimulationReport _report = cluster.Report;
+    private readonly DiskFaults _disks = new(plan, cluster, line => trace?.Note(line));
     private bool _isSetBack; // the replica of the plan's DiskLoss
 
-    private void PlanFaults()
+    /// <summary>The replicas that the plan never makes faulty.</summary>
+    public IEnumerable<SimulatedReplica> Correct =>
+        cluster.Replicas.Where(replica => !plan.Faults.ContainsKey(replica.Id));
+
+    /// <summary>Schedules the beginning of each fault and incident.</summary>
+    public void Start()
     {
-        foreach (var (id, kind) in _plan.Faults)
+        foreach (var (id, kind) in plan.Faults)
         {
-            var replica = _cluster.Replicas[id.Index];
-            var random = _random.Fork();
-            if (_plan.DiskLoss?.HeldBack == id)
+            var replica = cluster.Replicas[id.Index];
+            var random = sharedRandom.Fork();
+            if (plan.DiskLoss?.HeldBack == id)
                 SpoilAfterReturn(replica, kind, random);
             else
-                _time.After(_plan.FaultsBegin, () => Spoil(replica, kind, random));
+                _time.After(plan.FaultsBegin, () => Spoil(replica, kind, random));
         }
 
-        if (_plan.DiskLoss is { } loss)
+        if (plan.DiskLoss is { } loss)
             _time.After(loss.At, () => SetBack(loss));
 
-        foreach (var (_, incident) in _plan.Incidents)
+        foreach (var (_, incident) in plan.Incidents)
             _time.After(incident.At, () => Begin(incident));
     }
 
-    /// <summary>At random moments, checks that a correct replica could crash right then.</summary>
-    private void PlanShadows(Prng random)
+    /// <summary>Ends the safety phase: links and disks work, and all correct replicas are up.</summary>
+    public void Heal()
     {
-        for (var i = random.Between(1, 4); i > 0; i--)
-        {
-            var replica = _cluster.Replicas[random.Between(0, _cluster.Replicas.Count - 1)];
-            if (_plan.Faults.ContainsKey(replica.Id))
-                continue;
-            _time.After(random.Between(TimeSpan.Zero, _plan.SafetyPhase), () =>
-            {
-                if (!replica.IsCrashed)
-                    _observer.Shadows.Check(replica, _time.Now);
-            });
-        }
+        links.Heal();
+        _disks.End();
+        foreach (var replica in Correct)
+            Restart(replica);
     }
 
     private void Begin(Incident incident)
     {
-        _trace?.Note($"-- begins: {incident}");
+        trace?.Note($"-- begins: {incident}");
         switch (incident)
         {
             case PowerLost lost:
                 _disks.Begin(lost);
                 break;
             case Outage outage:
-                if (outage.Replicas == _plan.Options.Cluster.All)
+                if (outage.Replicas == plan.Options.Cluster.All)
                     _report.Count(Occurrence.AllRestarted);
                 TakeDown(outage.Replicas, outage.For);
                 break;
             case PrimaryLost { Notice: { } notice } lost:
-                var resigning = _cluster.Replicas[Primary.Index];
+                var resigning = cluster.Replicas[Primary.Index];
                 resigning.Resign();
                 _time.After(notice, () => Lose(resigning.Id, lost));
                 break;
@@ -82,8 +94,8 @@ internal sealed partial class SimulationRun
     /// </summary>
     private void SetBack(DiskLoss loss)
     {
-        var replica = _cluster.Replicas[loss.Replica.Index];
-        _trace?.Note($"-- begins: {loss}");
+        var replica = cluster.Replicas[loss.Replica.Index];
+        trace?.Note($"-- begins: {loss}");
         if (loss.IsRot)
         {
             replica.Service.Rot();
@@ -94,7 +106,7 @@ internal sealed partial class SimulationRun
             if (!replica.IsCrashed)
                 replica.Crash();
             replica.Disk.Lose();
-            _observer.Shadows.LostDisk(replica.Id);
+            shadows.LostDisk(replica.Id);
             _time.After(loss.For, () => Restart(replica));
         }
 
@@ -139,11 +151,11 @@ internal sealed partial class SimulationRun
     /// True if no replica still has to be set back or to return. It has returned when it takes part again and
     /// everything is on its disk, because it could still forget the rest.
     /// </summary>
-    private bool HasReturned =>
-        _plan.DiskLoss is not { } loss
+    public bool HasReturned =>
+        plan.DiskLoss is not { } loss
         || (
             _isSetBack
-            && _cluster.Replicas[loss.Replica.Index]
+            && cluster.Replicas[loss.Replica.Index]
                 is {
                     IsCrashed: false,
                     IsFlushing: false,
@@ -154,36 +166,9 @@ internal sealed partial class SimulationRun
             && replica.Machine.Condition != ReplicaCondition.Diverged
         );
 
-    /// <summary>
-    /// A learner needs traffic to take part again. So clients send requests until it does, and some more after that.
-    /// </summary>
-    /// <remarks>
-    /// After a while there are pauses between the requests. A learner on a slower machine could never catch up with a
-    /// load that does not end, and the protocol does not promise that it does.
-    /// </remarks>
-    private void AskUntilReturned(Instant patience)
-    {
-        var rounds = 0;
-        for (
-            var more = _plan.RequestsAfterHealing;
-            more > 0 && _plan.DiskLoss is not null && OwesLiveness && _time.Now < patience;
-
-        )
-        {
-            if (HasReturned)
-                more--;
-            foreach (var client in _clients)
-                client.Submit(_workload.Draw(_plan.MaxOperationsPerRequest));
-            while (!IsDone && _time.Now < patience)
-                RunUntil(_time.Now.Plus(Afterwards), orUntilDone: true);
-            if (++rounds > RoundsAtFullSpeed && !HasReturned)
-                RunUntil(_time.Now.Plus(Breather), orUntilDone: false);
-        }
-    }
-
     private void Lose(ReplicaId primary, PrimaryLost lost)
     {
-        if (_time.Elapsed > _plan.SafetyPhase)
+        if (_time.Elapsed > plan.SafetyPhase)
             return;
         _report.Count(Occurrence.PrimaryTakenAway);
         var gone = ReplicaSet.Empty.With(primary);
@@ -193,9 +178,9 @@ internal sealed partial class SimulationRun
             CutOff(new Partition(lost.At, lost.For, gone));
         if (!lost.IsNoticed)
             return;
-        foreach (var replica in _cluster.Replicas)
-            _time.After(_random.Between(TimeSpan.Zero, lost.For), () => replica.OnGone(primary));
-        foreach (var client in _clients)
+        foreach (var replica in cluster.Replicas)
+            _time.After(sharedRandom.Between(TimeSpan.Zero, lost.For), () => replica.OnGone(primary));
+        foreach (var client in clients)
         {
             client.OnLost(gone);
             _time.After(lost.For, () => client.OnLost(ReplicaSet.Empty));
@@ -204,20 +189,20 @@ internal sealed partial class SimulationRun
 
     private void CutOff(Incident incident)
     {
-        _links.Begin(incident);
-        _time.After(incident.For, () => _links.End(incident));
+        links.Begin(incident);
+        _time.After(incident.For, () => links.End(incident));
     }
 
     /// <summary>The primary of the latest view that any correct replica is in.</summary>
-    private ReplicaId Primary => _plan.Options.Cluster.PrimaryOf(Correct.Max(static replica => replica.Machine.View));
+    private ReplicaId Primary => plan.Options.Cluster.PrimaryOf(Correct.Max(static replica => replica.Machine.View));
 
     /// <summary>Crashes those of the replicas that are up and not faulty.</summary>
     private void TakeDown(ReplicaSet replicas, TimeSpan span)
     {
         foreach (var id in replicas)
         {
-            var replica = _cluster.Replicas[id.Index];
-            if (replica.IsCrashed || _plan.Faults.ContainsKey(id))
+            var replica = cluster.Replicas[id.Index];
+            if (replica.IsCrashed || plan.Faults.ContainsKey(id))
                 continue;
             replica.Crash();
             _time.After(span, () => Restart(replica));
@@ -228,14 +213,14 @@ internal sealed partial class SimulationRun
     {
         if (!replica.IsCrashed)
             return;
-        if (_plan.Faults.Count == _plan.Options.Cluster.MaxFaulty && _plan.Faults.Count > 0)
+        if (plan.Faults.Count == plan.Options.Cluster.MaxFaulty && plan.Faults.Count > 0)
             _report.Count(Occurrence.RestartsBesideFaulty);
         replica.Restart();
     }
 
     private void Spoil(SimulatedReplica replica, FaultKind kind, Prng random)
     {
-        _trace?.Note($"-- {replica.Id} is from here on: {kind}");
+        trace?.Note($"-- {replica.Id} is from here on: {kind}");
         switch (kind)
         {
             case FaultKind.CrashStop:
@@ -251,12 +236,12 @@ internal sealed partial class SimulationRun
                 AddTwin(replica, random);
                 break;
             case FaultKind.DamagedDisk:
-                _time.After(random.Between(TimeSpan.Zero, _plan.SafetyPhase / 2), () => _disks.Damage(replica, random));
+                _time.After(random.Between(TimeSpan.Zero, plan.SafetyPhase / 2), () => _disks.Damage(replica, random));
                 break;
             case FaultKind.ClockFarOff:
                 break; // its clock is wrong from the start
             default:
-                replica.Behaviour = Misbehaviour.Of(kind, replica.Id, _cluster, random);
+                replica.Behaviour = Misbehaviour.Of(kind, replica.Id, cluster, random);
                 break;
         }
     }
@@ -266,10 +251,10 @@ internal sealed partial class SimulationRun
     private void AddTwin(SimulatedReplica replica, Prng random)
     {
         var sides = random.Next();
-        var twin = _cluster.AddTwin(
+        var twin = cluster.AddTwin(
             replica.Id,
             static () => new KeyValueStore(),
-            _plan.Loops[replica.Id.Index],
+            plan.Loops[replica.Id.Index],
             address => ((sides >> (address % 64)) & 1) == 0
         );
         twin.Resume();
@@ -283,11 +268,11 @@ internal sealed partial class SimulationRun
     }
 
     /// <summary>Crashes a replica at a moment when it is writing to its disk, if there is one soon.</summary>
-    private void CrashWhenBusy(SimulatedReplica replica, int patience)
+    private void CrashWhenBusy(SimulatedReplica replica, int attempts)
     {
-        if (replica.IsFlushing || patience == 0)
+        if (replica.IsFlushing || attempts == 0)
             replica.Crash();
         else
-            _time.After(TimeSpan.FromMicroseconds(500), () => CrashWhenBusy(replica, patience - 1));
+            _time.After(TimeSpan.FromMicroseconds(500), () => CrashWhenBusy(replica, attempts - 1));
     }
 }

@@ -75,11 +75,11 @@ public sealed class OwedVoteTests
     [InlineData(true)]
     public void When_a_recovering_replica_takes_part_it_votes_for_the_batches_it_executed_before(bool crash)
     {
-        var recovering = Learners.Learner();
-        Learners.Follow(recovering, 3);
+        var recovering = RecoveringReplicas.Recovering();
+        RecoveringReplicas.Follow(recovering, 3);
         if (crash)
             recovering = new ReplicaUnderTest(journal: recovering.Journal);
-        Learners.Vouched(recovering, 0, 2);
+        RecoveringReplicas.Vouched(recovering, 0, 2);
         Assert.Equal(
             [1, 2, 3],
             recovering.Votes.Where(static v => v.Phase == VotePhase.Commit).Select(static v => v.Sequence.Value)

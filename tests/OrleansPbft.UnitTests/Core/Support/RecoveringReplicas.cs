@@ -1,13 +1,13 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>Replicas that began without their journal, and what their peers say to them. K = 4, L = 8.</summary>
-internal static class Learners
+internal static class RecoveringReplicas
 {
     public const long Incarnation = 77;
 
     public static readonly PrePrepare First = Make.PrePrepare(1, Make.Ping());
 
-    public static ReplicaUnderTest Learner(
+    public static ReplicaUnderTest Recovering(
         int self = 1,
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
         long incarnation = Incarnation
@@ -31,10 +31,12 @@ internal static class Learners
             Incarnations = [.. Enumerable.Range(0, 4).Select(i => i == self ? Incarnation : 100 + i)],
         };
 
-    public static void Vouched(ReplicaUnderTest learner, params int[] by)
+    public static void Vouched(ReplicaUnderTest recovering, params int[] by)
     {
-        learner.Remember([.. by.SelectMany(i => learner.Step(Voucher(i, learner.Replica.Snapshot().Id.Index)))]);
-        Assert.False(learner.Replica.IsRecovering);
+        recovering.Remember([
+            .. by.SelectMany(i => recovering.Step(Voucher(i, recovering.Replica.Snapshot().Id.Index))),
+        ]);
+        Assert.False(recovering.Replica.IsRecovering);
     }
 
     public static void Later(ReplicaUnderTest replica) =>
@@ -45,64 +47,64 @@ internal static class Learners
     public static ViewChange At(int sender, CheckpointId held, long view = 1) =>
         new(new(view), Claims.Certificate(held), [], [], new(sender), Make.Bytes($"at {sender} {view}"));
 
-    /// <summary>Others leave view 0, and the learner goes with them.</summary>
-    public static void LeaveWith(ReplicaUnderTest learner, params int[] others)
+    /// <summary>Others leave view 0, and the recovering replica goes with them.</summary>
+    public static void LeaveWith(ReplicaUnderTest recovering, params int[] others)
     {
-        learner.StepAll(others.Select(static i => Claims.Of(i, view: 1)));
-        Assert.Equal((new View(1), false), (learner.Replica.View, learner.Replica.IsActive));
+        recovering.StepAll(others.Select(static i => Claims.Of(i, view: 1)));
+        Assert.Equal((new View(1), false), (recovering.Replica.View, recovering.Replica.IsActive));
     }
 
     /// <summary>
-    /// The others commit everything up to <paramref name="last"/>, and the learner executes it with them.
+    /// The others commit everything up to <paramref name="last"/>, and the recovering replica executes it with them.
     /// </summary>
-    public static Digest Follow(ReplicaUnderTest learner, int last, int from = 1, List<Effect>? said = null)
+    public static Digest Follow(ReplicaUnderTest recovering, int last, int from = 1, List<Effect>? said = null)
     {
         for (var n = from; n <= last; n++)
         {
-            said?.AddRange(learner.Step(Proposal(n)));
+            said?.AddRange(recovering.Step(Proposal(n)));
             if (said is null)
-                learner.Step(Proposal(n));
-            foreach (var i in Enumerable.Range(0, 4).Where(i => i != learner.Replica.Snapshot().Id.Index))
+                recovering.Step(Proposal(n));
+            foreach (var i in Enumerable.Range(0, 4).Where(i => i != recovering.Replica.Snapshot().Id.Index))
             {
-                var effects = learner.Step(Make.Commit(Proposal(n), i));
+                var effects = recovering.Step(Make.Commit(Proposal(n), i));
                 said?.AddRange(effects);
             }
         }
 
-        Assert.Equal(new(last), learner.Replica.LastExecuted);
-        return learner.State.ComputeDigest();
+        Assert.Equal(new(last), recovering.Replica.LastExecuted);
+        return recovering.State.ComputeDigest();
     }
 
-    public static void Stabilise(ReplicaUnderTest learner, int n, List<Effect> said)
+    public static void Stabilise(ReplicaUnderTest recovering, int n, List<Effect> said)
     {
-        Follow(learner, n, from: n - 3, said: said);
-        StabiliseAt(learner, n, said);
+        Follow(recovering, n, from: n - 3, said: said);
+        StabiliseAt(recovering, n, said);
     }
 
-    /// <summary>The others send CHECKPOINTs at <paramref name="n"/>, where the learner stands.</summary>
-    public static void StabiliseAt(ReplicaUnderTest learner, int n, List<Effect> said)
+    /// <summary>The others send CHECKPOINTs at <paramref name="n"/>, where the recovering replica stands.</summary>
+    public static void StabiliseAt(ReplicaUnderTest recovering, int n, List<Effect> said)
     {
-        var digest = learner.State.ComputeDigest();
+        var digest = recovering.State.ComputeDigest();
         var effects = Enumerable
             .Range(0, 4)
-            .Where(i => i != learner.Replica.Snapshot().Id.Index)
-            .SelectMany(i => learner.Step(new Checkpoint(new(n), digest, new(i))))
+            .Where(i => i != recovering.Replica.Snapshot().Id.Index)
+            .SelectMany(i => recovering.Step(new Checkpoint(new(n), digest, new(i))))
             .ToArray();
         said.AddRange(effects);
-        learner.Remember(effects);
-        Assert.Equal(new(n), learner.Replica.StableCheckpoint);
+        recovering.Remember(effects);
+        Assert.Equal(new(n), recovering.Replica.StableCheckpoint);
     }
 
     public static ReplicaUnderTest Returned(out Digest digest)
     {
-        var learner = Learner();
+        var recovering = Recovering();
         foreach (var i in new[] { 0, 2, 3 })
-            learner.Step(Member(i));
-        Stabilise(learner, 4, []);
-        Stabilise(learner, 8, []);
-        digest = learner.State.ComputeDigest();
-        Assert.False(learner.Replica.IsRecovering);
-        return learner;
+            recovering.Step(Member(i));
+        Stabilise(recovering, 4, []);
+        Stabilise(recovering, 8, []);
+        digest = recovering.State.ComputeDigest();
+        Assert.False(recovering.Replica.IsRecovering);
+        return recovering;
     }
 
     public static IEnumerable<T> Said<T>(ReplicaUnderTest replica) =>

@@ -7,7 +7,7 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>
 /// How one Byzantine replica can abuse the re-proposals of a new view, their timestamps and batches, and a client.
 /// </summary>
-public sealed class ChoiceTests
+public sealed class ReproposalTests
 {
     private const int Far = 20;
 

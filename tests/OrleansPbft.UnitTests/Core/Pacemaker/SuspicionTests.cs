@@ -4,7 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// Promise 4, "I do not walk alone": a correct replica leaves a view only for reasons that make the other correct
 /// replicas leave too. A suspicion is a lease.
 /// </summary>
-public sealed class CompanyTests
+public sealed class SuspicionTests
 {
     /// <summary>A backup whose machine stood still blames nobody, because the COMMITs wait in its own queue.</summary>
     [Fact]

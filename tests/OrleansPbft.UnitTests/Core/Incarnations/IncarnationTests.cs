@@ -1,4 +1,4 @@
-using static OrleansPbft.Core.Tests.Learners;
+using static OrleansPbft.Core.Tests.RecoveringReplicas;
 using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
@@ -16,7 +16,7 @@ public sealed class IncarnationTests
     [Fact]
     public void A_recovering_replica_takes_part_at_once_when_enough_peers_vouch_for_it()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         recovering.Step(First);
         recovering.Step(Voucher(0));
         recovering.Step(Voucher(0));
@@ -51,7 +51,7 @@ public sealed class IncarnationTests
     [Fact]
     public void A_recovering_replica_vouched_for_during_a_view_change_sends_its_view_change()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         LeaveWith(recovering, 2, 3);
 
         Vouched(recovering, 0, 2);
@@ -68,7 +68,7 @@ public sealed class IncarnationTests
     [Fact]
     public void A_waiting_request_gets_its_full_time_when_the_recovering_replica_takes_part()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         recovering.Step(Make.Ping());
         recovering.Tick(recovering.Options.RequestTimeout * 0.9);
         Vouched(recovering, 0, 2);
@@ -96,7 +96,7 @@ public sealed class IncarnationTests
     [Fact]
     public void A_replica_vouches_for_only_one_incarnation_of_a_peer()
     {
-        var original = Learner();
+        var original = Recovering();
         Vouched(original, 0, 2);
 
         original.Step(Asking(3, 500));
@@ -145,7 +145,7 @@ public sealed class IncarnationTests
     [Fact]
     public void Recovering_replicas_vouch_for_each_other()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
 
         recovering.Step(Asking(3, 500));
 
@@ -157,7 +157,7 @@ public sealed class IncarnationTests
     [Fact]
     public void A_recovering_replica_knows_where_to_take_part_again_after_answers_from_q_peers()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         recovering.Step(Member(0, prepared: 20, view: 2));
         recovering.Step(Member(2, prepared: 21, view: 3));
         // For another incarnation, or for none.
@@ -184,7 +184,7 @@ public sealed class IncarnationTests
     [Fact]
     public void A_recovering_replica_takes_part_again_beyond_its_bound()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         foreach (var i in new[] { 0, 2, 3 })
             recovering.Step(Member(i, prepared: 0));
         Assert.Equal(new SequenceNumber(8), recovering.Replica.Snapshot().SilentUpTo);
@@ -215,7 +215,7 @@ public sealed class IncarnationTests
     [Fact]
     public void A_recovering_replica_takes_part_at_once_in_a_view_that_it_cannot_have_left()
     {
-        var recovering = Learner(self: 2);
+        var recovering = Recovering(self: 2);
         foreach (var i in new[] { 0, 1, 3 })
             recovering.Step(Member(i));
         Follow(recovering, 4);
@@ -248,7 +248,7 @@ public sealed class IncarnationTests
     [Fact]
     public void A_recovering_replica_does_not_return_in_a_view_that_has_not_begun()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         foreach (var i in new[] { 0, 2, 3 })
             recovering.Step(Member(i, view: 1));
         Stabilise(recovering, 4, []);
@@ -266,7 +266,7 @@ public sealed class IncarnationTests
     [Fact]
     public void A_replica_is_still_recovering_after_a_crash()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         foreach (var i in new[] { 0, 2, 3 })
             recovering.Step(Member(i, prepared: 3));
         Follow(recovering, 6);
@@ -308,7 +308,7 @@ public sealed class IncarnationTests
     public void The_incarnations_of_another_cluster_are_refused()
     {
         var refused = Assert.Throws<ArgumentException>(() =>
-            new ReplicaUnderTest(replicas: 5, journal: Learner().Journal)
+            new ReplicaUnderTest(replicas: 5, journal: Recovering().Journal)
         );
 
         Assert.Contains("of 4 replicas, not of 5", refused.Message, StringComparison.Ordinal);

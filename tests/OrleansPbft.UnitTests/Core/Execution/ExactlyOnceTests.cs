@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>Sessions and exactly-once.</summary>
-public sealed class ClientsTests
+public sealed class ExactlyOnceTests
 {
     /// <summary>A backup forwards a new request to the primary. The primary gives the request to its leader.</summary>
     [Fact]

@@ -4,7 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// ADR 0014: a recovering replica vouches although it lost its memory. Each such recovering replica is faulty at that
 /// time, but their vouches must not add up. n = 7, f = 2.
 /// </summary>
-public sealed class VouchedByLearnersTests
+public sealed class VouchedByRecoveringReplicasTests
 {
     private long _number;
 

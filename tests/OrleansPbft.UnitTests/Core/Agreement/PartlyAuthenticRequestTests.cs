@@ -3,7 +3,7 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>
 /// In mode Macs, a faulty primary can propose a request that looks authentic to some replicas and not to others.
 /// </summary>
-public sealed class DoubtTests
+public sealed class PartlyAuthenticRequestTests
 {
     /// <summary>
     /// A backup does not vote for a request that it cannot authenticate. The proposal is evidence, because a primary

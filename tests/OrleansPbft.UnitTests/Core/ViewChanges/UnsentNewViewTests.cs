@@ -4,7 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// A primary that crashed before its NEW-VIEW could leave has moved its window to the starting checkpoint of that view.
 /// It must be able to bring the others there. n = 4, K = 4; nobody lies.
 /// </summary>
-public sealed class HiddenBaseTests
+public sealed class UnsentNewViewTests
 {
     /// <param name="isCertified">
     /// True if 0 executes 4 too, and only 3 gets the certificate. Otherwise f + 1 replicas have that state, which once

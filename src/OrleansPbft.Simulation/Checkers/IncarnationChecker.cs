@@ -6,7 +6,7 @@ namespace OrleansPbft.Simulation.Checkers;
 /// A replica that lost its journal must send nothing that others count on until it takes part. It may take part only
 /// beyond everything that it ever sent.
 /// </summary>
-internal sealed class LearnerChecker(SimulationReport report)
+internal sealed class IncarnationChecker(SimulationReport report)
 {
     private readonly HashSet<ReplicaId> _learning = [];
     private readonly Dictionary<ReplicaId, SequenceNumber> _said = [];
@@ -25,25 +25,25 @@ internal sealed class LearnerChecker(SimulationReport report)
         if (_said.TryGetValue(replica, out var said) && (isNew || sequence < said))
         {
             throw new SimulationFailedException(
-                $"Learner: {replica} takes part{(isNew ? " as if it were new" : $" beyond {sequence}")}, and spoke at {said}."
+                $"Incarnation: {replica} takes part{(isNew ? " as if it were new" : $" beyond {sequence}")}, and spoke at {said}."
             );
         }
 
         if (view < _leftFor.GetValueOrDefault(replica))
         {
             throw new SimulationFailedException(
-                $"Learner: {replica} takes part in {view}, and sent a VIEW-CHANGE for {_leftFor[replica]}."
+                $"Incarnation: {replica} takes part in {view}, and sent a VIEW-CHANGE for {_leftFor[replica]}."
             );
         }
 
-        report.Count(isNew ? Occurrence.LearnersNew : Occurrence.LearnersReturned);
+        report.Count(isNew ? Occurrence.IncarnationsOriginal : Occurrence.IncarnationsReturned);
     }
 
     /// <summary>Checks a replica that wants to answer a client.</summary>
     public void Answers(ReplicaId replica)
     {
         if (_learning.Contains(replica))
-            throw new SimulationFailedException($"Learner: {replica} does not take part, and answers a client.");
+            throw new SimulationFailedException($"Incarnation: {replica} does not take part, and answers a client.");
     }
 
     /// <summary>Checks a message that a replica wants to send to its peers.</summary>
@@ -59,7 +59,7 @@ internal sealed class LearnerChecker(SimulationReport report)
         // A lease, which binds it to nothing.
         if (message is { Kind: InputKind.Suspect, Suspect.IsFinal: false })
             return;
-        throw new SimulationFailedException($"Learner: {replica} does not take part, and says {message}.");
+        throw new SimulationFailedException($"Incarnation: {replica} does not take part, and says {message}.");
     }
 
     /// <summary>Notes a message that the replica really sent.</summary>

@@ -3,7 +3,7 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>
 /// The journal once had a digest that only this replica ever computed, as if q replicas had certified it.
 /// </summary>
-public sealed class RottenWindowTests
+public sealed class UncertifiedDigestTests
 {
     /// <summary>
     /// The replica's memory rotted before its checkpoint at 4. Nobody noticed, because it was cut off. It comes back,

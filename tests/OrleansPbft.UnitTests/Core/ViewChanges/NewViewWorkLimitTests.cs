@@ -5,7 +5,7 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>One peer can cause only limited work for a primary that has not begun its view yet.</summary>
-public sealed class AskedAgainTests
+public sealed class NewViewWorkLimitTests
 {
     /// <summary>
     /// VIEW-CHANGEs for later views do not help this view to begin, and one Byzantine replica can send any number of

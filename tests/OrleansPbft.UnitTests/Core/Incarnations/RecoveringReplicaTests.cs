@@ -1,4 +1,4 @@
-using static OrleansPbft.Core.Tests.Learners;
+using static OrleansPbft.Core.Tests.RecoveringReplicas;
 
 namespace OrleansPbft.Core.Tests;
 
@@ -6,7 +6,7 @@ namespace OrleansPbft.Core.Tests;
 /// What a replica that started without its journal does while it recovers, and what it does not do (ADR 0014). K = 4, L
 /// = 8.
 /// </summary>
-public sealed class LearnerTests
+public sealed class RecoveringReplicaTests
 {
     /// <summary>
     /// Why a replica must recover first: the lost incarnation voted for one proposal. If it took part at once, the next
@@ -27,7 +27,7 @@ public sealed class LearnerTests
         // This would be evidence against a replica that only lost a disk.
         Assert.NotEqual(before.Votes.Single().Digest, wiped.Votes.Single().Digest);
 
-        var recovering = Learner();
+        var recovering = Recovering();
         recovering.Step(other);
 
         Assert.Empty(recovering.Votes);
@@ -36,7 +36,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_records_its_incarnation_before_it_announces_it()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
 
         var persisted = Array.FindIndex(recovering.Effects, static e =>
             e is { Kind: EffectKind.Persist, Record.Kind: JournalRecordKind.Incarnations }
@@ -61,15 +61,15 @@ public sealed class LearnerTests
     [InlineData(-1)]
     [InlineData(WireLimits.MaxNumber + 1)]
     public void An_invalid_incarnation_number_is_refused(long incarnation) =>
-        Assert.Throws<ArgumentOutOfRangeException>(() => Learner(incarnation: incarnation));
+        Assert.Throws<ArgumentOutOfRangeException>(() => Recovering(incarnation: incarnation));
 
     [Fact]
     public void The_smallest_and_the_largest_incarnation_numbers_are_accepted()
     {
-        Assert.Equal(1, Learner(incarnation: 1).Broadcast<Status>().Single().Incarnation);
+        Assert.Equal(1, Recovering(incarnation: 1).Broadcast<Status>().Single().Incarnation);
         Assert.Equal(
             WireLimits.MaxNumber,
-            Learner(incarnation: WireLimits.MaxNumber).Broadcast<Status>().Single().Incarnation
+            Recovering(incarnation: WireLimits.MaxNumber).Broadcast<Status>().Single().Incarnation
         );
     }
 
@@ -80,7 +80,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_executes_committed_batches_without_voting_or_replying()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         recovering.Step(Make.Ping());
         var all = new List<Effect>(recovering.Step(First));
         foreach (var i in new[] { 2, 3 })
@@ -107,7 +107,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_keeps_asking_its_peers_under_load()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         var asked = 0;
         for (var n = 1; n <= 8; n++)
         {
@@ -122,7 +122,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_answers_no_client()
     {
-        var recovering = Learner(configure: static o => o with { MaxPendingRequests = 1 });
+        var recovering = Recovering(configure: static o => o with { MaxPendingRequests = 1 });
         Follow(recovering, 4);
 
         recovering.Step(Make.Request(1));
@@ -140,7 +140,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_forwards_requests_to_the_primary_and_suspects_nobody()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
 
         recovering.Step(Make.Ping());
 
@@ -154,7 +154,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_sends_no_checkpoint()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         var digest = Follow(recovering, 4);
         Assert.Empty(recovering.Broadcast<Checkpoint>());
 
@@ -178,7 +178,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_leaves_a_view_with_the_others_but_sends_no_view_change()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         recovering.StepAll(Claims.GivesUp(2), Claims.GivesUp(3));
         Assert.True(recovering.Replica.IsActive);
         LeaveWith(recovering, 2, 3);
@@ -202,7 +202,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_votes_for_the_reproposals_of_a_new_view_only_when_it_takes_part()
     {
-        var recovering = Learner(self: 3);
+        var recovering = Recovering(self: 3);
         recovering.Step(First);
         LeaveWith(recovering, 0, 2);
         recovering.Step(NewViewTests.Choosing(recovering, First.Digest));
@@ -224,7 +224,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_executes_a_committed_reproposal_without_voting_for_it()
     {
-        var recovering = Learner(self: 3);
+        var recovering = Recovering(self: 3);
         LeaveWith(recovering, 0, 2);
         recovering.Step(NewViewTests.Choosing(recovering, First.Digest));
         var reproposal = new PrePrepare(new(1), new(1), First.Batch, new(1));
@@ -242,7 +242,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_serves_no_state_and_no_batches()
     {
-        var recovering = Learner();
+        var recovering = Recovering();
         Follow(recovering, 5);
 
         recovering.Step(new FetchChunks(new(4), [ChunkId.Header], new(2)));
@@ -255,7 +255,7 @@ public sealed class LearnerTests
     [Fact]
     public void A_recovering_replica_leads_as_the_primary_only_when_it_takes_part()
     {
-        var recovering = Learner(self: 0);
+        var recovering = Recovering(self: 0);
         Assert.False(recovering.Effects.Last(static e => e.Kind == EffectKind.InformLeader).LeaderUpdate.IsPrimary);
         recovering.Step(Make.Ping());
         Assert.Single(recovering.Effects, static e => e.Kind == EffectKind.Order); // its leader does not lead yet

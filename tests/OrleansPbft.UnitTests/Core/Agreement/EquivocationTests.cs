@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>What a backup keeps if a primary proposes several batches at one (v, n).</summary>
-public sealed class ContradictionTests
+public sealed class EquivocationTests
 {
     /// <summary>
     /// Among the proposals that contradict the accepted one, a backup keeps the one with the most COMMITs. If these are
@@ -59,7 +59,7 @@ public sealed class ContradictionTests
     {
         var (backup, peer) = (new ReplicaUnderTest(1), new ReplicaUnderTest(2));
         var (told, other) = (Make.PrePrepare(1, Make.Ping()), Make.PrePrepare(1, Make.Ping(client: 2)));
-        backup.Step(told with { Envelope = Make.Bytes("signed by the primary") });
+        backup.Step(told);
         peer.Step(other);
         backup.Step(Make.Commit(other, 0));
         backup.Step(Make.Commit(other, 2));
