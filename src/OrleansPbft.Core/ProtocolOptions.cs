@@ -46,7 +46,8 @@ public sealed record ProtocolOptions
     public int Pipeline { get; init; } = 4;
 
     /// <summary>
-    /// The most sessions at a time. One client may have a quarter of them. A client's session lasts two minutes.
+    /// The most sessions at a time. One client may have a quarter of them, or with a list of clients a quarter of
+    /// the share of one client in the cluster file. A client's session lasts two minutes.
     /// </summary>
     /// <remarks>Beyond that, requests that need a new session wait until an old one expires.</remarks>
     /// <value>32,768 by default; 1 to 1,000,000.</value>

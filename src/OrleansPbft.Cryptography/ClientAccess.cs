@@ -9,34 +9,29 @@ namespace OrleansPbft.Cryptography;
 /// </summary>
 internal sealed class ClientAccess
 {
-    private volatile IClientList? _list;
+    private volatile Func<ClientId, bool>? _isListed; // null if access is open
 
-    private ClientAccess(IClientList? list) => _list = list;
+    private ClientAccess(Func<ClientId, bool>? isListed) => _isListed = isListed;
 
     /// <summary>Allows every client that has a key.</summary>
     public static ClientAccess Open { get; } = new(null);
 
     /// <summary>Allows only these clients, until there is a replicated list to <see cref="Follow"/>.</summary>
-    public static ClientAccess Listed(IEnumerable<ClientId> clients) => new(new FixedList(clients.ToFrozenSet()));
+    public static ClientAccess Listed(IEnumerable<ClientId> clients) => new(clients.ToFrozenSet().Contains);
 
     /// <summary>Allows the clients that the replicated list allows, from now on.</summary>
     public void Follow(IClientList list)
     {
-        if (_list is null)
+        if (_isListed is null)
             throw new InvalidOperationException("An open cluster has no list.");
-        _list = list;
+        _isListed = list.Allows;
     }
 
     /// <summary>True if there is a list and the client is on it. So its key was not invented just now.</summary>
-    public bool Lists(ClientId client) => _list is { } list && list.Allows(client);
+    public bool Lists(ClientId client) => _isListed?.Invoke(client) ?? false;
 
     /// <summary>True if the client may use the cluster.</summary>
-    public bool Allows(ClientId client) => _list?.Allows(client) ?? true;
-
-    private sealed class FixedList(FrozenSet<ClientId> clients) : IClientList
-    {
-        public bool Allows(ClientId client) => clients.Contains(client);
-    }
+    public bool Allows(ClientId client) => _isListed?.Invoke(client) ?? true;
 }
 
 /// <summary>Which clients a cluster serves.</summary>

@@ -53,7 +53,9 @@ internal sealed class ClientRegister : IStateMachine, IClientList
 
     // How many clients each of those in the cluster file has allowed.
     private readonly Dictionary<string, int> _places = new(StringComparer.Ordinal);
-    private volatile ConcurrentDictionary<ClientId, bool> _allowed = []; // what the store has, for other threads
+
+    // What the store has, for other threads: each client, and who allowed it.
+    private volatile ConcurrentDictionary<ClientId, ClientId> _allowed = [];
 
     /// <summary>Starts with the clients in the cluster file, which must be the same at all replicas.</summary>
     public ClientRegister(IEnumerable<(ClientId Client, string Name)> first)
@@ -69,6 +71,12 @@ internal sealed class ClientRegister : IStateMachine, IClientList
 
     /// <inheritdoc/>
     public StateTree State => _store.State;
+
+    /// <inheritdoc/>
+    public int PermanentClients => _places.Count;
+
+    /// <inheritdoc/>
+    public ClientId AllowedBy(ClientId client) => _allowed.GetValueOrDefault(client);
 
     /// <inheritdoc/>
     public bool Allows(ClientId client) => _allowed.ContainsKey(client);
@@ -133,7 +141,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
         if (!isNew)
             return;
         _places[client.By]++;
-        _allowed[id] = true;
+        _allowed[id] = Parse(client.By);
     }
 
     private void Remove(string client, string by, IBufferWriter<byte> result)
@@ -193,6 +201,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList
         _places.Clear();
         foreach (var first in all.Where(static one => one.MayChange))
             _places[first.Client] = all.Count(one => one.By == first.Client);
-        _allowed = new(all.Select(static one => KeyValuePair.Create(Parse(one.Client), true)));
+        _allowed = new(
+            all.Select(static one => KeyValuePair.Create(Parse(one.Client), one.MayChange ? default : Parse(one.By)))
+        );
     }
 }

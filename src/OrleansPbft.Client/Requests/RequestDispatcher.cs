@@ -143,7 +143,13 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         }
         catch (CryptographicException failure)
         {
-            FailAll(_ => failure); // the caller's key cannot sign
+            // The caller's key cannot sign. Calls that were sent before may still be executed, so they go on waiting.
+            lock (_gate)
+            {
+                foreach (var call in Calls.Where(static call => !call.WasSent).ToArray())
+                    Fail(call, failure);
+            }
+
             return;
         }
 

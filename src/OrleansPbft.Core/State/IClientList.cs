@@ -26,6 +26,12 @@ internal interface IClientList
     /// <param name="isListed">True if the cluster serves only the clients on its list.</param>
     static string AddTo(string services, bool isListed) => isListed ? $"{services},{ServiceName}" : services;
 
+    /// <summary>How many clients are in the cluster file. They always stay on the list, and may allow others.</summary>
+    int PermanentClients { get; }
+
+    /// <summary>The client that put this one on the list. Zero if it is in the cluster file, or not listed.</summary>
+    ClientId AllowedBy(ClientId client);
+
     /// <summary>True if the client may use the cluster. Any thread may ask.</summary>
     bool Allows(ClientId client);
 }

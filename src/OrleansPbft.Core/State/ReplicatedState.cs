@@ -277,7 +277,7 @@ internal sealed class ReplicatedState
         var before = _workInBatch.GetValueOrDefault(request.Id.Client);
         if (before >= _options.MaxClientWork)
             return null;
-        session ??= _sessions.TryOpen(request.Id);
+        session ??= _sessions.TryOpen(request.Id, _clients);
         if (session is null)
             return Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
 

@@ -41,13 +41,18 @@ internal sealed class CachedReply(long number, SequenceNumber sequence, Digest r
 }
 
 /// <summary>One session: its window of executed requests, and their results. Part of the replicated state.</summary>
-internal sealed class Session(SessionId id, ClientId client, int window)
+internal sealed class Session(SessionId id, ClientId client, int window, ClientId allowedBy = default)
 {
     private readonly CachedReply?[] _replies = new CachedReply[window];
 
     public SessionId Id => id;
 
     public ClientId Client => client;
+
+    /// <summary>
+    /// <see cref="IClientList.AllowedBy"/> when the session began. It is kept here because the list may change.
+    /// </summary>
+    public ClientId AllowedBy => allowedBy;
 
     /// <summary>
     /// The highest number executed. The window is the W numbers up to it. One request can move it up by at most W.
@@ -105,13 +110,13 @@ internal sealed class Session(SessionId id, ClientId client, int window)
                 kept[--count] = reply;
         }
 
-        return new(Id, Client, Highest, kept);
+        return new(Id, Client, AllowedBy, Highest, kept);
     }
 
     /// <summary>Restores the session from its image.</summary>
     public static Session From(SessionImage image, int window)
     {
-        var session = new Session(image.Id, image.Client, window) { Highest = image.Highest };
+        var session = new Session(image.Id, image.Client, window, image.AllowedBy) { Highest = image.Highest };
         foreach (var reply in image.Kept)
         {
             session._replies[reply.Number % window] = reply;

@@ -13,7 +13,7 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal sealed class SessionImage : StateLeaf
 {
-    private const int HeaderBytes = ClientId.Bytes + (2 * sizeof(long)) + sizeof(uint);
+    private const int HeaderBytes = (2 * ClientId.Bytes) + (2 * sizeof(long)) + sizeof(uint);
     private const int MinKeptBytes = (2 * sizeof(long)) + Digest.Bytes + sizeof(byte);
     private const int DigestedBytes = MinKeptBytes + Digest.Bytes;
 
@@ -23,11 +23,12 @@ internal sealed class SessionImage : StateLeaf
     /// Makes the image of a session. <paramref name="kept"/> is in the order of the numbers, and must not change any
     /// more.
     /// </summary>
-    public SessionImage(SessionId id, ClientId client, long highest, CachedReply[] kept)
-        : base(KeyOf(client, id), DigestOf(id, client, highest, kept))
+    public SessionImage(SessionId id, ClientId client, ClientId allowedBy, long highest, CachedReply[] kept)
+        : base(KeyOf(client, id), DigestOf(id, client, allowedBy, highest, kept))
     {
         Id = id;
         Client = client;
+        AllowedBy = allowedBy;
         Highest = highest;
         _kept = kept;
         var bytes = HeaderBytes;
@@ -39,6 +40,9 @@ internal sealed class SessionImage : StateLeaf
     public SessionId Id { get; }
 
     public ClientId Client { get; }
+
+    /// <inheritdoc cref="Session.AllowedBy"/>
+    public ClientId AllowedBy { get; }
 
     public long Highest { get; }
 
@@ -71,7 +75,8 @@ internal sealed class SessionImage : StateLeaf
         if (!reader.TryReadInt64(out var id) || id < 1 || !reader.TryReadIdentifier(out var client))
             return null;
         if (
-            !reader.TryReadInt64(out var highest)
+            !reader.TryReadIdentifier(out var allowedBy)
+            || !reader.TryReadInt64(out var highest)
             || highest < 1
             || !reader.TryReadLength(out var count)
             || count > window
@@ -90,13 +95,14 @@ internal sealed class SessionImage : StateLeaf
             before = reply.Number;
         }
 
-        return new(new(id), new(client), highest, kept);
+        return new(new(id), new(client), new(allowedBy), highest, kept);
     }
 
     internal override void Write(ref WireWriter writer)
     {
         writer.WriteInt64(Id.Value);
         writer.WriteIdentifier(Client.Value);
+        writer.WriteIdentifier(AllowedBy.Value);
         writer.WriteInt64(Highest);
         writer.WriteLength(_kept.Length);
         foreach (var reply in _kept)
@@ -113,7 +119,13 @@ internal sealed class SessionImage : StateLeaf
     }
 
     internal override StateLeaf Rehashed() =>
-        new SessionImage(Id, Client, Highest, Array.ConvertAll(_kept, static reply => reply.WithoutDigest()));
+        new SessionImage(
+            Id,
+            Client,
+            AllowedBy,
+            Highest,
+            Array.ConvertAll(_kept, static reply => reply.WithoutDigest())
+        );
 
     private static CachedReply? ReadKept(ref WireReader reader)
     {
@@ -128,15 +140,22 @@ internal sealed class SessionImage : StateLeaf
         return new(number, new(sequence), request, results.ToArray());
     }
 
-    private static Digest DigestOf(SessionId id, ClientId client, long highest, ReadOnlySpan<CachedReply> kept)
+    private static Digest DigestOf(
+        SessionId id,
+        ClientId client,
+        ClientId allowedBy,
+        long highest,
+        ReadOnlySpan<CachedReply> kept
+    )
     {
         var rented = ArrayPool<byte>.Shared.Rent(Domain.Length + HeaderBytes + (kept.Length * DigestedBytes));
         Domain.CopyTo(rented);
         var head = rented.AsSpan(Domain.Length);
         BinaryPrimitives.WriteInt64LittleEndian(head, id.Value);
         BinaryPrimitives.WriteUInt128LittleEndian(head[8..], client.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(head[24..], highest);
-        var length = Domain.Length + ClientId.Bytes + (2 * sizeof(long));
+        BinaryPrimitives.WriteUInt128LittleEndian(head[24..], allowedBy.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(head[40..], highest);
+        var length = Domain.Length + (2 * ClientId.Bytes) + (2 * sizeof(long));
         foreach (var reply in kept)
         {
             var entry = rented.AsSpan(length, DigestedBytes);

@@ -23,6 +23,7 @@ internal sealed class SessionTable(ProtocolOptions options)
     private readonly SortedSet<Session> _live = new(ByExpiry);
     private readonly SortedSet<Session> _expired = new(ByExpiry);
     private readonly Dictionary<ClientId, int> _liveByClient = [];
+    private readonly Dictionary<ClientId, int> _liveByAllowedBy = [];
     private readonly HashSet<Session> _changed = []; // since the tree was last brought up to date
     private StateTree _tree = new();
     private long _resultBytes;
@@ -82,6 +83,7 @@ internal sealed class SessionTable(ProtocolOptions options)
             _expired.Add(session);
             if (--_liveByClient[session.Client] == 0)
                 _liveByClient.Remove(session.Client);
+            _liveByAllowedBy[session.AllowedBy]--;
         }
 
         var retention = options.MaxSessionLifetime / 2;
@@ -91,19 +93,26 @@ internal sealed class SessionTable(ProtocolOptions options)
             Remove(oldest);
     }
 
-    /// <summary>
-    /// Opens a session. Returns null if live sessions fill the table, or a quarter of it are this client's.
-    /// </summary>
-    public Session? TryOpen(RequestId id)
+    /// <summary>Opens a session. Returns null if there is no room for this client.</summary>
+    /// <remarks>
+    /// Each client in the cluster file has an equal share of the table; without a list, the table is one share. One
+    /// client may use a quarter of a share. The clients that another has allowed may together use the three quarters
+    /// that it does not need itself. So no organisation can keep another out, however many keys it makes.
+    /// </remarks>
+    public Session? TryOpen(RequestId id, IClientList? clients = null)
     {
+        var share = Math.Max(1, options.MaxSessions / Math.Max(1, clients?.PermanentClients ?? 1));
+        var quarter = (share + 3) / 4;
+        var allowedBy = clients?.AllowedBy(id.Client) ?? default;
         if (
             _live.Count >= options.MaxSessions
-            || _liveByClient.GetValueOrDefault(id.Client) >= (options.MaxSessions + 3) / 4
+            || _liveByClient.GetValueOrDefault(id.Client) >= quarter
+            || (allowedBy != default && _liveByAllowedBy.GetValueOrDefault(allowedBy) >= Math.Max(1, share - quarter))
         )
             return null;
         if (Count >= options.MaxSessions)
             Remove(_expired.Min!);
-        return Add(new(id.Session, id.Client, options.SessionWindow));
+        return Add(new(id.Session, id.Client, options.SessionWindow, allowedBy));
     }
 
     /// <summary>Records that a request was executed, with its results.</summary>
@@ -133,6 +142,7 @@ internal sealed class SessionTable(ProtocolOptions options)
         _sessions.Add((session.Client, session.Id), session);
         _live.Add(session);
         _liveByClient[session.Client] = _liveByClient.GetValueOrDefault(session.Client) + 1;
+        _liveByAllowedBy[session.AllowedBy] = _liveByAllowedBy.GetValueOrDefault(session.AllowedBy) + 1;
         _resultBytes += session.ResultBytes;
         return session;
     }

@@ -102,7 +102,7 @@ public sealed class LargestEnvelopeTests : IDisposable
 
         Assert.Equal(403, limits.MaxCertificateBytes);
         Assert.Equal(
-            (61_859, 256_056, 265_573, 530_225, 1_050_777),
+            (61_859, 256_056, 265_589, 530_241, 1_050_777),
             (
                 limits.MaxViewChangeBodyBytes,
                 limits.MaxNewViewBodyBytes,

@@ -235,7 +235,7 @@ public sealed class StateChunkTests
         var put = KeyValueOperation.Put("key", "value"u8);
         var request = Sha([.. U32(1), .. U32(put.Length), .. put]);
         var id = I64(Make.Session().Value);
-        byte[] sessionFields = [.. id, .. new byte[15], 1, .. I64(1)];
+        byte[] sessionFields = [.. id, .. new byte[15], 1, .. new byte[16], .. I64(1)];
         Assert.Equal(
             [2, .. sessionFields, .. U32(1), .. I64(1), .. I64(1), .. request, 1, .. U32(results.Length), .. results],
             session
