@@ -177,7 +177,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
             return SuspicionCause.Equivocation;
         if (Replica.IsActive && _wanted[Primary.Index] > Replica.View)
         {
-            return _timers.IsTermEnding(Now) ? SuspicionCause.TermEnded : SuspicionCause.PrimaryResigned;
+            return _timers.IsRotationExpected(Now) ? SuspicionCause.TermEnded : SuspicionCause.PrimaryResigned;
         }
 
         return _timers.FindExpired(IsPrimary ? null : Primary, Now);
@@ -217,7 +217,8 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     /// </summary>
     private void GiveUpBefore(View wanted)
     {
-        var cause = _cause == SuspicionCause.None && _timers.IsTermEnding(Now) ? SuspicionCause.TermEnded : _cause;
+        var cause =
+            _cause == SuspicionCause.None && _timers.IsRotationExpected(Now) ? SuspicionCause.TermEnded : _cause;
         NoteWanted(Self, wanted);
         Emit(Effect.Persist(JournalRecordKind.ViewsGivenUp, wanted, SequenceNumber.Zero, Digest.Zero));
         Emit(

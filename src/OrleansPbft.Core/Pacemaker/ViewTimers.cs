@@ -73,6 +73,11 @@ internal sealed class ViewTimers(ProtocolOptions options)
     /// <summary>Returns true in the last fifth of the term, and after it.</summary>
     public bool IsTermEnding(Instant now) => WasBusySince(_termBegan.Plus(options.PrimaryTerm * 0.8), now);
 
+    /// <summary>
+    /// Returns true if the term may be ending at other replicas, where it may have begun a little earlier.
+    /// </summary>
+    public bool IsRotationExpected(Instant now) => WasBusySince(_termBegan.Plus(options.PrimaryTerm * 0.6), now);
+
     /// <summary>Returns the time-out that has expired, if any.</summary>
     /// <param name="primary">The primary; null if it is this replica.</param>
     /// <param name="now">The time.</param>

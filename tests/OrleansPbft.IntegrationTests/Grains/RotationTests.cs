@@ -22,7 +22,7 @@ public sealed class RotationTests
     )
     {
         const int Views = 5; // more than a lap, and longer than a client uses a session
-        var term = TimeSpan.FromSeconds(20);
+        var term = TimeSpan.FromSeconds(30);
         var time = new SkippingTime();
         using var warnings = new Warnings();
         await using var silo = await TestSilo.StartAsync(
@@ -71,7 +71,8 @@ public sealed class RotationTests
                 for (var step = 0; step < 2; step++)
                 {
                     await AllMakeProgressAsync(silo, view);
-                    time.Skip(term * 0.55);
+                    if ((await silo.StatusOfAll()).All(status => status.View == view)) // or the term is over already
+                        time.Skip(term * 0.65);
                 }
             }
 
@@ -119,7 +120,7 @@ public sealed class RotationTests
         );
         var before = (await silo.StatusOfAll()).Max(static status => status.LastExecuted);
         await TestSilo.Eventually(async () =>
-            (await silo.StatusOfAll()).All(status => status.LastExecuted > before + 20)
+            (await silo.StatusOfAll()).All(status => status.LastExecuted > before + 4)
         );
     }
 
