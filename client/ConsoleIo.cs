@@ -1,5 +1,5 @@
 using OrleansPbft.ClientConsole.Prompt;
-using OrleansPbft.Telemetry;
+using OrleansPbft.Exporters;
 
 namespace OrleansPbft.ClientConsole;
 

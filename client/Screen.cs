@@ -1,5 +1,5 @@
 using System.Globalization;
-using OrleansPbft.Telemetry;
+using OrleansPbft.Exporters;
 using Spectre.Console;
 using Spectre.Console.Rendering;
 

@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using OrleansPbft.Telemetry;
+using OrleansPbft.Exporters;
 using Spectre.Console.Rendering;
 
 namespace OrleansPbft.ClientConsole;

@@ -29,4 +29,20 @@ internal sealed class BenchProgress(ConsoleIo io, TimeProvider time)
             io.ShowProgress("");
         }
     }
+
+    /// <summary>Shows the progress until the work has ended, and passes its exception on.</summary>
+    public async Task ShowWhileAsync(ProgressLine line, BenchTally[] tallies, Task work)
+    {
+        using var done = new CancellationTokenSource();
+        var progress = ShowAsync(line, tallies, done.Token);
+        try
+        {
+            await work;
+        }
+        finally
+        {
+            await done.CancelAsync();
+            await progress;
+        }
+    }
 }

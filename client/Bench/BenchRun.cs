@@ -4,10 +4,13 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.ClientConsole.Bench;
 
 /// <summary>Runs a benchmark, from the first connection to the report.</summary>
-internal sealed partial class BenchRun : IAsyncDisposable
+internal sealed class BenchRun : IAsyncDisposable
 {
-    /// <summary>How many clients connect at a time.</summary>
-    private const int OpenedAtOnce = 32;
+    /// <summary>
+    /// How many requests can wait in one client beside those in flight. The client refuses more at once, because they
+    /// would wait too long.
+    /// </summary>
+    private const int MaxWaitingCalls = 1;
 
     /// <summary>How long the replicas may take to execute all requests after the last one was sent.</summary>
     private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(15);
@@ -49,7 +52,7 @@ internal sealed partial class BenchRun : IAsyncDisposable
         Require(options.Problems(cluster));
         await using var run = new BenchRun(target, options, io);
         run.Connect(cluster, timeout);
-        return await run.MeasureAsync(cancellationToken);
+        return await run.ReportAsync(await run.MeasureAsync(cancellationToken));
     }
 
     public async ValueTask DisposeAsync()
@@ -96,29 +99,28 @@ internal sealed partial class BenchRun : IAsyncDisposable
         }
     }
 
-    private async Task<BenchReport> MeasureAsync(CancellationToken cancellationToken)
+    private async Task<BenchMeasurement> MeasureAsync(CancellationToken cancellationToken)
     {
-        var loops = _clients
+        var callers = _clients
             .SelectMany(client => Enumerable.Repeat(client, _options.Concurrency))
-            .Select((client, index) => new BenchClient(client, new(_options, index), _time))
-            .ToArray();
-        await Parallel.ForEachAsync(
-            loops,
-            new ParallelOptions { MaxDegreeOfParallelism = OpenedAtOnce, CancellationToken = cancellationToken },
-            static async (loop, cancelled) => await loop.OpenAsync(cancelled)
-        );
+            .Select((client, index) => new BenchClient(client, new(_options, index), _time));
+        var loops = new ClosedLoops([.. callers], _io, _time);
+        await loops.OpenAsync(cancellationToken);
 
         var warmup =
             _options.Warmup > TimeSpan.Zero
-                ? await RunAllAsync(
+                ? await loops.RunAsync(
                     new("warming up", _options.Warmup, null),
-                    loops,
                     BenchGate.For(_options.Warmup, _time),
                     cancellationToken
                 )
                 : [];
         if (_options.OpenLoop is { } rate)
-            return await MeasureOpenLoopAsync(rate, loops, warmup, cancellationToken);
+            return await new OpenLoopRun(_options, _clients, loops, _io, _time).MeasureAsync(
+                rate,
+                warmup,
+                cancellationToken
+            );
 
         var began = _time.GetTimestamp();
         var gate = _options.Requests is { } requests
@@ -129,30 +131,18 @@ internal sealed partial class BenchRun : IAsyncDisposable
             _options.Requests is null ? _options.Duration : null,
             _options.Requests * _options.Bundle
         );
-        var tallies = await RunAllAsync(line, loops, gate, cancellationToken);
-        var elapsed = _time.GetElapsedTime(began);
-        return await ReportAsync(
-            tallies,
-            warmup,
-            elapsed,
-            overload: null,
-            EndedEarly(tallies, cancellationToken.IsCancellationRequested)
-        );
+        var tallies = await loops.RunAsync(line, gate, cancellationToken);
+        var endedEarly = ClosedLoops.EndedEarly(tallies, cancellationToken.IsCancellationRequested);
+        return new(tallies, warmup, _time.GetElapsedTime(began), Overload: null, endedEarly);
     }
 
-    private async Task<BenchReport> ReportAsync(
-        BenchTally[] tallies,
-        BenchTally[] warmup,
-        TimeSpan elapsed,
-        BenchOverload? overload,
-        string? endedEarly
-    )
+    private async Task<BenchReport> ReportAsync(BenchMeasurement measurement)
     {
         var tally = new BenchTally();
-        foreach (var measured in tallies)
+        foreach (var measured in measurement.Tallies)
             tally.Add(measured);
-        foreach (var warming in warmup)
-            tally.AddErrors(warming); // the warm-up is not measured, but its errors count
+        foreach (var unmeasured in measurement.Unmeasured)
+            tally.AddErrors(unmeasured);
 
         var (status, problem) = await SettleAsync();
         return new()
@@ -163,7 +153,7 @@ internal sealed partial class BenchRun : IAsyncDisposable
             Payload = _options.Payload,
             ReadPercent = _options.Reads,
             Connections = _connections.Count,
-            Seconds = elapsed.TotalSeconds,
+            Seconds = measurement.Elapsed.TotalSeconds,
             Reads = tally.Reads,
             Writes = tally.Writes,
             Ordered = _options.Ordered,
@@ -172,8 +162,8 @@ internal sealed partial class BenchRun : IAsyncDisposable
             LatencyMs = BenchLatency.Of(tally.Latency),
             Errors = tally.Errors,
             Busy = tally.Busy,
-            Overload = overload,
-            EndedEarly = endedEarly,
+            Overload = measurement.Overload,
+            EndedEarly = measurement.EndedEarly,
             N = _clients[0].Cluster.Cluster.Replicas,
             View = status?.View,
             Replicas = [.. (status?.Replicas ?? []).Select(BenchReplica.Of)],
@@ -181,46 +171,15 @@ internal sealed partial class BenchRun : IAsyncDisposable
         };
     }
 
-    private async Task<BenchTally[]> RunAllAsync(
-        ProgressLine line,
-        BenchClient[] loops,
-        BenchGate gate,
-        CancellationToken cancellationToken
-    )
-    {
-        var tallies = loops.Select(static _ => new BenchTally()).ToArray();
-        using var done = new CancellationTokenSource();
-        var progress = new BenchProgress(_io, _time).ShowAsync(line, tallies, done.Token);
-        try
-        {
-            await Task.WhenAll(
-                loops.Select(
-                    (loop, index) =>
-                        Task.Run(() => loop.RunAsync(gate, tallies[index], cancellationToken), CancellationToken.None)
-                )
-            );
-        }
-        finally
-        {
-            await done.CancelAsync();
-            await progress;
-        }
-
-        return tallies;
-    }
-
-    /// <summary>Says why a run ended early; null if it did not.</summary>
-    internal static string? EndedEarly(IReadOnlyCollection<BenchTally> tallies, bool wasCancelled)
-    {
-        var gaveUp = tallies.Where(static tally => tally.GaveUpBecause is not null).ToArray();
-        if (gaveUp.Length > 0)
-        {
-            return $"{gaveUp.Length} of {tallies.Count} clients stopped after {BenchClient.MaxFailuresInARow} failures in a row, "
-                + $"one of them with: {gaveUp[0].GaveUpBecause}";
-        }
-
-        return wasCancelled ? "It was stopped before its end." : null;
-    }
+    private PbftClientOptions BehaviourOf(TimeSpan timeout) =>
+        _options.OpenLoop is null
+            ? new() { RequestTimeout = timeout }
+            : new()
+            {
+                RequestTimeout = timeout,
+                MaxWaitingCalls = MaxWaitingCalls,
+                SharesRequests = false,
+            };
 
     /// <summary>
     /// Waits until all replicas have executed all requests. The answers needed only f + 1 of them, so the others may be

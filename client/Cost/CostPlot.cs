@@ -74,7 +74,7 @@ internal static class CostPlot
         );
         Line(
             svg,
-            $"<text class=\"label\" x=\"{Margin + 8}\" y=\"56\">n = {first} to {last}, simulated with real seals; {Conditions}</text>"
+            $"<text class=\"label\" x=\"{Margin + 8}\" y=\"56\">n = {first} to {last}, simulated with real signatures and MACs; {Conditions}</text>"
         );
     }
 

@@ -25,7 +25,6 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     public DemoClient(ClusterConnection connection, TimeSpan timeout, TimeProvider time)
     {
         _time = time;
-        RequestTimeout = timeout;
         _client = connection.CreateClient(
             _keys,
             new()
@@ -38,9 +37,6 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     }
 
     public ClientId Id => _client.Id;
-
-    /// <summary>How long it waits for an answer.</summary>
-    public TimeSpan RequestTimeout { get; }
 
     /// <summary>The last request, which may still be under way; null before the first one.</summary>
     public Exchange? Current

@@ -29,9 +29,6 @@ internal sealed class DemoStage(
 
     public ClusterSize Cluster => connection.Cluster.Cluster;
 
-    /// <summary>How long clients wait for an answer that must come.</summary>
-    public TimeSpan RequestTimeout => requestTimeout;
-
     /// <summary>The key of an entry that nobody else uses.</summary>
     public string Key { get; private set; } = "demo";
 

@@ -9,7 +9,7 @@ internal sealed class LieDemo : BackupFaultDemo
 
     public override string Point =>
         "A replica that tells everybody a different lie convinces nobody. Decisions need a quorum, and any two quorums share a correct replica. "
-        + "Contradictions are evidence against the liar.";
+        + "Contradictions are evidence against their sender.";
 
     protected override string Mode => "lie";
 

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using OrleansPbft.Telemetry;
+using OrleansPbft.Exporters;
 
 namespace OrleansPbft.ClientConsole.Demos;
 

@@ -1,4 +1,4 @@
-using OrleansPbft.Telemetry;
+using OrleansPbft.Exporters;
 
 namespace OrleansPbft.ClientConsole.Prompt;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using OrleansPbft.Client;
-using OrleansPbft.Telemetry;
+using OrleansPbft.Exporters;
 
 namespace OrleansPbft.ClientConsole.Verbs;
 

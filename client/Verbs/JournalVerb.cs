@@ -116,12 +116,12 @@ internal static class JournalVerb
             yield return $"... more with --from {next}";
         if (records.Count > 0)
             yield return "";
-        yield return $"{report.Directory}: {report.Replica} of cluster {report.Cluster}, epoch {report.Epoch}";
+        yield return $"{report.Directory}: {report.Replica} of cluster {report.Cluster}, fencing token {report.FencingToken}";
         if (report.Owner is not null)
             yield return $"current or last owner: {report.Owner}";
         foreach (var segment in report.Segments)
         {
-            yield return $"{segment.File}: epoch {segment.Epoch}, {segment.Records} records from {segment.FirstRecord} on, {segment.UsedBytes} of {segment.Bytes} bytes used";
+            yield return $"{segment.File}: fencing token {segment.FencingToken}, {segment.Records} records from {segment.FirstRecord} on, {segment.UsedBytes} of {segment.Bytes} bytes used";
         }
 
         if (report.Snapshot is { } snapshot)
@@ -145,7 +145,7 @@ internal static class JournalVerb
             ["problem"] = report.Problem,
             ["cluster"] = report.Cluster?.ToString(),
             ["replica"] = report.Replica?.Index,
-            ["epoch"] = report.Epoch,
+            ["fencingToken"] = report.FencingToken,
             ["owner"] = report.Owner,
             ["records"] = report.Records,
             ["segments"] = new JsonArray([.. report.Segments.Select(static one => (JsonNode)ToJson(one))]),
@@ -163,7 +163,7 @@ internal static class JournalVerb
         new JsonObject
         {
             ["file"] = segment.File,
-            ["epoch"] = segment.Epoch,
+            ["fencingToken"] = segment.FencingToken,
             ["firstRecord"] = segment.FirstRecord,
             ["records"] = segment.Records,
             ["bytes"] = segment.Bytes,

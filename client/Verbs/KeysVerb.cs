@@ -69,7 +69,7 @@ internal static class KeysVerb
         };
         var authentication = new Option<AuthenticationMode>("--authentication")
         {
-            Description = "How replicas authenticate votes, checkpoints and replies.",
+            Description = "How replicas authenticate votes and replies.",
             DefaultValueFactory = static _ => AuthenticationMode.Macs,
         };
         var client = new Option<string>("--client")
@@ -130,7 +130,7 @@ internal static class KeysVerb
                 );
             }
 
-            return Task.FromResult(FederationMaker.Make(plan, DateTimeOffset.UtcNow));
+            return Task.FromResult(FederationGenerator.Make(plan, DateTimeOffset.UtcNow));
         });
         return verb;
     }
@@ -163,7 +163,7 @@ internal static class KeysVerb
         {
             var called = NameOf(parse.GetValue(name)!);
             var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
-            return Task.FromResult(FederationMaker.MakeClient(parse.GetValue(output) ?? new(called), called, file));
+            return Task.FromResult(FederationGenerator.MakeClient(parse.GetValue(output) ?? new(called), called, file));
         });
         return verb;
     }
@@ -279,7 +279,7 @@ internal static class KeysVerb
         var verb = new Command("renew", "Make a new certificate for a replica's key.") { folder, days };
         context.SetAction(verb, (parse, _) =>
             Task.FromResult(
-                FederationMaker.Renew(parse.GetValue(folder)!, TimeOf(parse.GetValue(days)), DateTimeOffset.UtcNow)
+                FederationGenerator.Renew(parse.GetValue(folder)!, TimeOf(parse.GetValue(days)), DateTimeOffset.UtcNow)
             )
         );
         return verb;

@@ -3,8 +3,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
 using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Silo;
 
 // Run four replicas in this process.
 var builder = Host.CreateApplicationBuilder(

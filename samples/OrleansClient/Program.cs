@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Grains;
+using OrleansPbft.Silo;
 
 // Start the silos:  eng/cluster start 4 orleans
 // Then:             dotnet run --project samples/OrleansClient -- orleans

@@ -5,8 +5,8 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
 using OrleansPbft.Journal;
+using OrleansPbft.Silo;
 using Warehouse;
 
 // Make a folder for each replica once:  dotnet run --project client -- keys init --access Open --out warehouse

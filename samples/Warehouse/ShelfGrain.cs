@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
+using OrleansPbft.Silo;
 
 namespace Warehouse;
 

@@ -66,8 +66,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
 
         (Cluster, _keyPair, _mailboxes) = (cluster, keyPair, mailboxes);
         var mailbox = mailboxes.Take(keyPair);
-        var sealer = new ClientSealer(cluster.Id, keyPair, mailbox.Limits, sessions: mailbox.Sessions);
-        _context = new(cluster, options, transport, mailbox, sealer, time ?? TimeProvider.System);
+        var signer = new ClientSigner(cluster.Id, keyPair, mailbox.Limits, sessions: mailbox.Sessions);
+        _context = new(cluster, options, transport, mailbox, signer, time ?? TimeProvider.System);
         _requests = new(_context);
         _reads = new(_context);
     }
@@ -110,7 +110,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     }
 
     /// <summary>The id of this client.</summary>
-    public ClientId Id => _context.Sealer.Client;
+    public ClientId Id => _context.Signer.Client;
 
     /// <summary>The cluster that it talks to.</summary>
     public ClusterInfo Cluster { get; }

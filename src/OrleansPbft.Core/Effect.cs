@@ -11,23 +11,23 @@ internal enum EffectKind : byte
     Persist,
 
     /// <summary>
-    /// Seal the vote or message and send it to all other replicas. A proposal also goes to this replica's own
+    /// Authenticate the vote or message and send it to all other replicas. A proposal also goes to this replica's own
     /// <c>Replica</c>.
     /// </summary>
     Broadcast,
 
-    /// <summary>Seal the vote or message and send it to <see cref="Effect.To"/>.</summary>
+    /// <summary>Authenticate the vote or message and send it to <see cref="Effect.To"/>.</summary>
     Send,
 
     /// <summary>
-    /// Send <see cref="Effect.Envelope"/> to <see cref="Effect.To"/> unchanged: somebody else sealed it.
+    /// Send <see cref="Effect.Envelope"/> to <see cref="Effect.To"/> unchanged: somebody else authenticated it.
     /// </summary>
     Relay,
 
-    /// <summary>Seal <see cref="Effect.ReplyMessage"/> and send it to its client.</summary>
+    /// <summary>Authenticate <see cref="Effect.ReplyMessage"/> and send it to its client.</summary>
     Reply,
 
-    /// <summary>Seal <see cref="Effect.ReadReplyMessage"/> and send it to its client.</summary>
+    /// <summary>Authenticate <see cref="Effect.ReadReplyMessage"/> and send it to its client.</summary>
     AnswerRead,
 
     /// <summary>Hand <see cref="Effect.Request"/> to this replica's own <c>Leader</c>.</summary>
@@ -97,7 +97,7 @@ internal readonly struct Effect
         : _subject is Request request ? Input.Of(request)
         : Message.AsInput();
 
-    /// <summary>The sealed bytes to pass on unchanged, of a <see cref="EffectKind.Relay"/>.</summary>
+    /// <summary>The authenticated bytes to pass on unchanged, of a <see cref="EffectKind.Relay"/>.</summary>
     public ReadOnlyMemory<byte> Envelope => Request?.Envelope ?? Message.Envelope;
 
     /// <summary>The request that is ordered or relayed, or null.</summary>

@@ -47,9 +47,9 @@ public sealed record ProtocolOptions
 
     /// <summary>
     /// The most sessions at a time. One client may have a quarter of them, or with a list of clients a quarter of
-    /// the share of one client in the cluster file. A client's session lasts two minutes.
+    /// the share of one client in the cluster file. A client's session lasts two minutes, and counts for five more.
     /// </summary>
-    /// <remarks>Beyond that, requests that need a new session wait until an old one expires.</remarks>
+    /// <remarks>Beyond that, requests that need a new session wait until an old one no longer counts.</remarks>
     /// <value>32,768 by default; 1 to 1,000,000.</value>
     public int MaxSessions { get; init; } = 32_768;
 

@@ -240,6 +240,7 @@ internal sealed class Replica : IReplicaState
             InFlight,
             Sessions,
             _context.Accusations,
+            _executor.AgreedTime,
             IsRecovering ? _incarnations.SilentUpTo : null
         );
 

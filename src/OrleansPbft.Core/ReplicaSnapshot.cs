@@ -37,6 +37,7 @@ internal enum ReplicaCondition
 /// <param name="InFlight">How many sequence numbers were proposed or voted on, and are not executed yet.</param>
 /// <param name="Sessions">Open sessions.</param>
 /// <param name="Evidence">How much evidence against peers it has reported since it started.</param>
+/// <param name="AgreedTime">The agreed time of the last executed batch with requests; zero before the first.</param>
 /// <param name="SilentUpTo">
 /// For a recovering replica: the sequence number beyond which it takes part again. Null until it knows that, and for
 /// all other replicas.
@@ -53,5 +54,6 @@ internal sealed record ReplicaSnapshot(
     int InFlight,
     int Sessions,
     int Evidence,
+    Instant AgreedTime,
     SequenceNumber? SilentUpTo = null
 );

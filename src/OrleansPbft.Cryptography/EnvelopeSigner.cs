@@ -14,7 +14,7 @@ internal sealed class EnvelopeSigner(KeyPair keyPair, SignatureCache? signatures
     /// <summary>
     /// Signs what was written of an envelope, and adds the signature. The type differs if MACs follow.
     /// </summary>
-    public void Sign(ReadOnlySpan<byte> envelope, ref WireWriter writer, SealType type = SealType.Signature)
+    public void Sign(ReadOnlySpan<byte> envelope, ref WireWriter writer, TagType type = TagType.Signature)
     {
         Span<byte> signature = stackalloc byte[EnvelopeEncoding.SignatureBytes];
         Sign(SigningHash.OfEnvelope(envelope[..writer.Position]), signature);

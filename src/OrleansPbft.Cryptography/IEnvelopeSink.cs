@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Sends sealed envelopes. Never waits and never throws. What is lost is repeated by the protocol.</summary>
+/// <summary>
+/// Sends authenticated envelopes. Never waits and never throws. What is lost is repeated by the protocol.
+/// </summary>
 internal interface IEnvelopeSink
 {
     /// <summary>Sends an envelope to a replica.</summary>

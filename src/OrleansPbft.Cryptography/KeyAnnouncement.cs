@@ -3,13 +3,13 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>
-/// The body of a SESSION-KEY: epoch (i64) ‖ key (64 bytes) ‖ to (16 bytes) ‖ asks (u8). The seal names the sender.
+/// The body of a SESSION-KEY: generation (i64) ‖ key (64 bytes) ‖ to (16 bytes) ‖ asks (u8). The tag names the sender.
 /// </summary>
-/// <param name="Epoch">1 or more. Of one sender's keys, the one with the higher epoch is newer.</param>
+/// <param name="Generation">1 or more. Of one sender's keys, the one with the higher generation is newer.</param>
 /// <param name="Key">The public half of a key that is used only for this session.</param>
 /// <param name="To">The client that a replica answers; zero for all replicas.</param>
 /// <param name="Asks">True if the receiver should announce its own key.</param>
-internal readonly record struct KeyAnnouncement(long Epoch, PublicKey Key, ClientId To, bool Asks)
+internal readonly record struct KeyAnnouncement(long Generation, PublicKey Key, ClientId To, bool Asks)
 {
     /// <summary>Reads the body. False if it is not valid.</summary>
     public static bool TryRead(ReadOnlyMemory<byte> body, out KeyAnnouncement announcement)
@@ -17,8 +17,8 @@ internal readonly record struct KeyAnnouncement(long Epoch, PublicKey Key, Clien
         announcement = default;
         var reader = new WireReader(body);
         if (
-            !reader.TryReadInt64(out var epoch)
-            || epoch is < 1 or > WireLimits.MaxNumber
+            !reader.TryReadInt64(out var generation)
+            || generation is < 1 or > WireLimits.MaxNumber
             || !reader.TryReadBytes(PublicKey.Bytes, out var key)
             || !reader.TryReadIdentifier(out var to)
             || !reader.TryReadByte(out var asks)
@@ -26,7 +26,7 @@ internal readonly record struct KeyAnnouncement(long Epoch, PublicKey Key, Clien
             || reader.Remaining > 0
         )
             return false;
-        announcement = new(epoch, new(key.Span), new(to), asks == 1);
+        announcement = new(generation, new(key.Span), new(to), asks == 1);
         return true;
     }
 
@@ -34,7 +34,7 @@ internal readonly record struct KeyAnnouncement(long Epoch, PublicKey Key, Clien
     {
         Span<byte> key = stackalloc byte[PublicKey.Bytes];
         Key.CopyTo(key);
-        writer.WriteInt64(Epoch);
+        writer.WriteInt64(Generation);
         writer.WriteBytes(key);
         writer.WriteIdentifier(To.Value);
         writer.WriteByte(Asks ? (byte)1 : (byte)0);

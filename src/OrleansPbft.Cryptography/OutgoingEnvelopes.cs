@@ -3,20 +3,21 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>
-/// Seals everything that a correct replica sends, in the cluster's mode of authentication. One caller at a time.
+/// Authenticates everything that a correct replica sends, in the cluster's mode of authentication. One caller at a
+/// time.
 /// </summary>
 /// <remarks>
-/// In mode Signatures, an envelope is sealed once for all its receivers, and leaves at once. In mode Macs, messages
-/// that never serve as evidence wait until <see cref="Flush()"/>. Then those for one receiver leave in one envelope,
-/// under one MAC. Each receiver gets all messages in the order in which they were sent. A receiver without a session
-/// gets signatures.
+/// In mode Signatures, an envelope is authenticated once for all its receivers, and leaves at once. In mode Macs,
+/// messages that never serve as evidence wait until <see cref="Flush()"/>. Then those for one receiver leave in one
+/// envelope, under one MAC. Each receiver gets all messages in the order in which they were sent. A receiver without a
+/// session gets signatures.
 /// </remarks>
-/// <param name="sealer">Signs the envelopes.</param>
+/// <param name="signer">Signs the envelopes.</param>
 /// <param name="cluster">How many replicas there are.</param>
 /// <param name="sessions">The replica's session keys in mode Macs; null in mode Signatures.</param>
 /// <param name="sink">Sends the envelopes.</param>
 internal sealed class OutgoingEnvelopes(
-    ReplicaSealer sealer,
+    ReplicaSigner signer,
     ClusterSize cluster,
     SessionKeys? sessions,
     IEnvelopeSink sink
@@ -28,10 +29,10 @@ internal sealed class OutgoingEnvelopes(
     private readonly OutgoingPack?[] _packs = new OutgoingPack?[cluster.Replicas];
 
     // One for each program: several may share a client's key, but not its session key.
-    private readonly Dictionary<(ClientId Client, long Epoch), OutgoingPack> _toClients = [];
+    private readonly Dictionary<(ClientId Client, long Generation), OutgoingPack> _toClients = [];
 
     // The keys of _toClients, in the order of their first reply.
-    private readonly List<(ClientId Client, long Epoch)> _clients = [];
+    private readonly List<(ClientId Client, long Generation)> _clients = [];
     private readonly Stack<OutgoingPack> _idle = new();
     private readonly List<Reply> _signedReplies = [];
     private readonly List<ReadReply> _signedReads = [];
@@ -54,14 +55,14 @@ internal sealed class OutgoingEnvelopes(
         var withoutSession = to;
         if (sessions is not null)
         {
-            sealer.RequireOwn(vote.Sender);
+            signer.RequireOwn(vote.Sender);
             var writer = new WireWriter(Scratch(MessageEncoding.ProposalBodyBytes));
             MessageEncoding.WriteProposal(ref writer, vote.View, vote.Sequence, vote.Digest);
             withoutSession = Gather(to, (MessageKind)vote.Phase, _scratch.AsSpan(0, writer.Position));
         }
 
         if (withoutSession.Count > 0)
-            SendSigned(withoutSession, sealer.Seal(vote), traceParent: null);
+            SendSigned(withoutSession, signer.Sign(vote), traceParent: null);
     }
 
     /// <summary>Sends a message to each of <paramref name="to"/>.</summary>
@@ -72,7 +73,7 @@ internal sealed class OutgoingEnvelopes(
         var withoutSession = to;
         if (sessions is not null && EnvelopeEncoding.IsMaced(message.Kind))
         {
-            sealer.RequireOwn(message.Sender);
+            signer.RequireOwn(message.Sender);
             var writer = new WireWriter(Scratch(message.BodyBytes));
             message.WriteBody(ref writer);
             var body = _scratch.AsSpan(0, writer.Position);
@@ -83,7 +84,7 @@ internal sealed class OutgoingEnvelopes(
 
         if (withoutSession.Count == 0)
             return;
-        var envelope = sealer.Seal(message);
+        var envelope = signer.Sign(message);
         if (message is PrePrepare own && to.Contains(own.Sender))
         {
             sink.ToSelf(new(own.View, own.Sequence, own.Batch, own.Sender, envelope), traceParent);
@@ -115,8 +116,8 @@ internal sealed class OutgoingEnvelopes(
 
         foreach (var reply in replies)
         {
-            sealer.RequireOwn(reply.Sender);
-            if (PackFor(reply.Request.Client, reply.KeyEpoch) is not { } pack)
+            signer.RequireOwn(reply.Sender);
+            if (PackFor(reply.Request.Client, reply.KeyGeneration) is not { } pack)
             {
                 _signedReplies.Add(reply);
                 continue;
@@ -127,7 +128,7 @@ internal sealed class OutgoingEnvelopes(
             Add(
                 pack,
                 SessionParty.Of(reply.Request.Client),
-                reply.KeyEpoch,
+                reply.KeyGeneration,
                 MessageKind.Reply,
                 _scratch.AsSpan(0, writer.Position)
             );
@@ -135,8 +136,8 @@ internal sealed class OutgoingEnvelopes(
 
         foreach (var read in reads)
         {
-            sealer.RequireOwn(read.Sender);
-            if (PackFor(read.Client, read.KeyEpoch) is not { } pack)
+            signer.RequireOwn(read.Sender);
+            if (PackFor(read.Client, read.KeyGeneration) is not { } pack)
             {
                 _signedReads.Add(read);
                 continue;
@@ -147,7 +148,7 @@ internal sealed class OutgoingEnvelopes(
             Add(
                 pack,
                 SessionParty.Of(read.Client),
-                read.KeyEpoch,
+                read.KeyGeneration,
                 MessageKind.ReadReply,
                 _scratch.AsSpan(0, writer.Position)
             );
@@ -175,7 +176,7 @@ internal sealed class OutgoingEnvelopes(
     {
         if (_packs[to.Index] is not { Count: > 0 } pack)
             return;
-        Flush(pack, SessionParty.Of(to), epoch: 0);
+        Flush(pack, SessionParty.Of(to), generation: 0);
     }
 
     private void FlushClients()
@@ -183,7 +184,7 @@ internal sealed class OutgoingEnvelopes(
         foreach (var asker in _clients)
         {
             var pack = _toClients[asker];
-            Flush(pack, SessionParty.Of(asker.Client), asker.Epoch);
+            Flush(pack, SessionParty.Of(asker.Client), asker.Generation);
             if (_idle.Count < MaxIdlePacks)
                 _idle.Push(pack);
         }
@@ -192,37 +193,39 @@ internal sealed class OutgoingEnvelopes(
         _toClients.Clear();
     }
 
-    private OutgoingPack? PackFor(ClientId client, long epoch)
+    private OutgoingPack? PackFor(ClientId client, long generation)
     {
-        if (epoch == 0)
+        if (generation == 0)
             return null;
-        if (_toClients.TryGetValue((client, epoch), out var known))
+        if (_toClients.TryGetValue((client, generation), out var known))
             return known;
-        if (!sessions!.Knows(client, epoch))
+        if (!sessions!.Knows(client, generation))
             return null;
         var pack = _idle.TryPop(out var idle) ? idle : new();
-        _toClients.Add((client, epoch), pack);
-        _clients.Add((client, epoch));
+        _toClients.Add((client, generation), pack);
+        _clients.Add((client, generation));
         return pack;
     }
 
-    private void Add(OutgoingPack pack, in SessionParty to, long epoch, MessageKind kind, ReadOnlySpan<byte> body)
+    private void Add(OutgoingPack pack, in SessionParty to, long generation, MessageKind kind, ReadOnlySpan<byte> body)
     {
         if (!pack.HasRoom(body.Length))
-            Flush(pack, to, epoch);
+            Flush(pack, to, generation);
         pack.Add(kind, body);
     }
 
-    private void Flush(OutgoingPack pack, in SessionParty to, long epoch)
+    private void Flush(OutgoingPack pack, in SessionParty to, long generation)
     {
         if (pack.Count == 0)
             return;
         var kind = pack.Count == 1 ? pack.FirstKind : MessageKind.Pack;
         var body = pack.Count == 1 ? pack.FirstBody : pack.Body;
-        var envelope = new byte[EnvelopeEncoding.HeaderBytes(kind) + body.Length + EnvelopeEncoding.MacSealBytes];
-        var writer = sealer.Start(envelope, kind, body.Length);
+        var envelope = new byte[EnvelopeEncoding.HeaderBytes(kind) + body.Length + EnvelopeEncoding.MacTagBytes];
+        var writer = signer.Start(envelope, kind, body.Length);
         writer.WriteBytes(body);
-        if (sessions!.TrySeal(to, epoch, envelope.AsSpan(0, writer.Position), envelope.AsSpan(writer.Position)))
+        if (
+            sessions!.TryWriteTag(to, generation, envelope.AsSpan(0, writer.Position), envelope.AsSpan(writer.Position))
+        )
             Send(to, envelope);
         else
             SignEach(pack, to);
@@ -233,7 +236,7 @@ internal sealed class OutgoingEnvelopes(
     private void SignEach(OutgoingPack pack, in SessionParty to)
     {
         foreach (var (kind, body) in pack.Messages)
-            Send(to, sealer.Seal(kind, body.Span));
+            Send(to, signer.Sign(kind, body.Span));
     }
 
     /// <summary>Adds a message to what waits for each receiver. Returns the receivers without a session.</summary>
@@ -243,7 +246,7 @@ internal sealed class OutgoingEnvelopes(
         foreach (var replica in to)
         {
             if (sessions!.Knows(replica))
-                Add(_packs[replica.Index] ??= new(), SessionParty.Of(replica), epoch: 0, kind, body);
+                Add(_packs[replica.Index] ??= new(), SessionParty.Of(replica), generation: 0, kind, body);
             else
                 withoutSession = withoutSession.With(replica);
         }
@@ -261,19 +264,19 @@ internal sealed class OutgoingEnvelopes(
             var envelope = new byte[
                 EnvelopeEncoding.HeaderBytes(message.Kind)
                     + body.Length
-                    + EnvelopeEncoding.MacSealBytes
+                    + EnvelopeEncoding.MacTagBytes
                     + sizeof(uint)
                     + payload.Length
             ];
-            var writer = sealer.Start(envelope, message.Kind, body.Length);
+            var writer = signer.Start(envelope, message.Kind, body.Length);
             writer.WriteBytes(body);
             var signed = writer.Position;
             if (
-                !sessions!.TrySeal(
+                !sessions!.TryWriteTag(
                     SessionParty.Of(replica),
-                    epoch: 0,
+                    generation: 0,
                     envelope.AsSpan(0, signed),
-                    envelope.AsSpan(signed, EnvelopeEncoding.MacSealBytes)
+                    envelope.AsSpan(signed, EnvelopeEncoding.MacTagBytes)
                 )
             )
             {
@@ -281,7 +284,7 @@ internal sealed class OutgoingEnvelopes(
                 continue;
             }
 
-            var rest = new WireWriter(envelope.AsSpan(signed + EnvelopeEncoding.MacSealBytes));
+            var rest = new WireWriter(envelope.AsSpan(signed + EnvelopeEncoding.MacTagBytes));
             rest.WriteLength(payload.Length);
             rest.WriteBytes(payload.Span);
             sink.ToReplica(replica, envelope, traceParent: null);
@@ -301,7 +304,7 @@ internal sealed class OutgoingEnvelopes(
 
     private void SendSigned(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
     {
-        var envelopes = sealer.SealReplies(replies, reads);
+        var envelopes = signer.SignReplies(replies, reads);
         for (var i = 0; i < envelopes.Length; i++)
         {
             sink.ToClient(

@@ -8,22 +8,22 @@ namespace OrleansPbft.Cryptography;
 internal sealed class OwnSessionKey : IDisposable
 {
     private readonly ECDiffieHellman _secret;
-    private readonly Dictionary<(SessionParty Party, long Epoch), PairKeys> _pairs = [];
+    private readonly Dictionary<(SessionParty Party, long Generation), PairKeys> _pairs = [];
 
     /// <summary>Takes over a key.</summary>
-    /// <param name="epoch">Its epoch.</param>
+    /// <param name="generation">Its generation.</param>
     /// <param name="secret">The key, on P-256. It is disposed with this.</param>
     /// <param name="madeAt">The current time, by the monotonic clock.</param>
-    public OwnSessionKey(long epoch, ECDiffieHellman secret, long madeAt)
+    public OwnSessionKey(long generation, ECDiffieHellman secret, long madeAt)
     {
-        Epoch = epoch;
+        Generation = generation;
         _secret = secret;
         MadeAt = madeAt;
         var point = secret.ExportParameters(includePrivateParameters: false).Q;
         PublicKey = new([.. point.X!, .. point.Y!]);
     }
 
-    public long Epoch { get; }
+    public long Generation { get; }
 
     public PublicKey PublicKey { get; }
 
@@ -32,7 +32,7 @@ internal sealed class OwnSessionKey : IDisposable
     /// <summary>When the key ends, by the monotonic clock: a while after a newer one was made.</summary>
     public long EndsAt { get; set; } = long.MaxValue;
 
-    /// <summary>The SESSION-KEY that announces this key to replicas. It is sealed when it is first sent.
+    /// <summary>The SESSION-KEY that announces this key to replicas. It is authenticated when it is first sent.
     /// <see cref="Asking"/> also asks for their keys.</summary>
     public byte[]? Telling { get; set; }
 
@@ -42,15 +42,15 @@ internal sealed class OwnSessionKey : IDisposable
     public int Pairs => _pairs.Count;
 
     /// <summary>Finds the pair of keys with another party's key, if it was derived already.</summary>
-    public bool TryFind(in SessionParty party, long epoch, out PairKeys? keys) =>
-        _pairs.TryGetValue((party, epoch), out keys);
+    public bool TryFind(in SessionParty party, long generation, out PairKeys? keys) =>
+        _pairs.TryGetValue((party, generation), out keys);
 
-    public void Keep(in SessionParty party, long epoch, PairKeys keys) => _pairs.Add((party, epoch), keys);
+    public void Keep(in SessionParty party, long generation, PairKeys keys) => _pairs.Add((party, generation), keys);
 
     /// <summary>Zeroes and drops the pair of keys with another party's key.</summary>
-    public void Forget(in SessionParty party, long epoch)
+    public void Forget(in SessionParty party, long generation)
     {
-        if (_pairs.Remove((party, epoch), out var keys))
+        if (_pairs.Remove((party, generation), out var keys))
             keys.Zero();
     }
 

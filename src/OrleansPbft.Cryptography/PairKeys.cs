@@ -27,10 +27,10 @@ internal sealed class PairKeys
         writer.WriteBytes(Tag);
         writer.WriteIdentifier(cluster.Value);
         if (selfIsFirst)
-            Write(ref writer, self, own.Epoch, own.PublicKey);
-        Write(ref writer, peer, theirs.Epoch, theirs.PublicKey);
+            Write(ref writer, self, own.Generation, own.PublicKey);
+        Write(ref writer, peer, theirs.Generation, theirs.PublicKey);
         if (!selfIsFirst)
-            Write(ref writer, self, own.Epoch, own.PublicKey);
+            Write(ref writer, self, own.Generation, own.PublicKey);
         var secret = own.Agree(theirs.PublicKey);
         // Pinned, so that the garbage collector leaves no copies behind.
         var keys = GC.AllocateUninitializedArray<byte>(2 * KeyBytes, pinned: true);
@@ -56,12 +56,12 @@ internal sealed class PairKeys
         Receiving.Dispose();
     }
 
-    private static void Write(ref WireWriter writer, in SessionParty party, long epoch, in PublicKey key)
+    private static void Write(ref WireWriter writer, in SessionParty party, long generation, in PublicKey key)
     {
         Span<byte> bytes = stackalloc byte[PublicKey.Bytes];
         key.CopyTo(bytes);
         party.Write(ref writer);
-        writer.WriteInt64(epoch);
+        writer.WriteInt64(generation);
         writer.WriteBytes(bytes);
     }
 }

@@ -1,14 +1,14 @@
 namespace OrleansPbft.Cryptography;
 
 /// <summary>A session key that another party has announced.</summary>
-/// <param name="epoch">Its epoch.</param>
+/// <param name="generation">Its generation.</param>
 /// <param name="publicKey">A point of the curve.</param>
 /// <param name="envelope">
 /// The announcement as it came. It is shown to its sender if the sender has forgotten it.
 /// </param>
-internal sealed class PeerSessionKey(long epoch, PublicKey publicKey, byte[] envelope)
+internal sealed class PeerSessionKey(long generation, PublicKey publicKey, byte[] envelope)
 {
-    public long Epoch { get; } = epoch;
+    public long Generation { get; } = generation;
 
     public PublicKey PublicKey { get; } = publicKey;
 

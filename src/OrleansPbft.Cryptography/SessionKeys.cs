@@ -3,41 +3,21 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>The session keys of one replica or client, which make and check MACs (ADR 0013). Thread-safe.</summary>
+/// <summary>Makes and checks the MACs of one replica or client (ADR 0013). Thread-safe.</summary>
 /// <remarks>
-/// <para>Each side has a Diffie-Hellman key that lasts as long as a session, and announces it in a signed SESSION-KEY.
-/// From two announced keys, both sides derive one MAC key for each direction. A key is replaced after its lifetime, and
-/// the one before is still accepted for a while. Secrets are never shown, and are zeroed when they are dropped.</para>
-/// <para>Two parties find each other without help. A party that lacks the other's key, or gets a MAC under an unknown
-/// one, announces its own key and asks for the other's, but not too often. Only a key with a higher epoch replaces a
-/// sender's older one. A party whose clock went back announces a lower epoch. It is shown the highest one that it has
-/// signed, and goes on from there.</para>
+/// Each side has a short-lived Diffie-Hellman key, which <see cref="KeyExchange"/> announces. From two announced keys,
+/// <see cref="SessionKeyRing"/> derives one MAC key for each direction. This class guards both with one lock, and
+/// computes MACs outside it.
 /// </remarks>
-internal sealed partial class SessionKeys : IDisposable
+internal sealed class SessionKeys : IDisposable
 {
-    private const int MaxReplicaKeys = 2;
-    private const int MaxClientKeys = 4; // this many programs may share one client's key
-
-    // Our key is announced to a party no more often than this, because everything that is sent to one that is down is
-    // lost.
-    private static readonly TimeSpan TellEvery = TimeSpan.FromMilliseconds(200);
-
-    private readonly ClusterId _cluster;
     private readonly SessionParty _self;
-    private readonly byte[] _publicKey = new byte[PublicKey.Bytes];
-    private readonly EnvelopeSigner _signer;
-    private readonly SessionKeyOptions _options;
+    private readonly int _replicas;
     private readonly TimeProvider _time;
     private readonly Lock _gate = new();
-    private readonly SessionPeer[] _replicas; // gate, as everything below
-    private readonly GenerationalMap<ClientId, SessionPeer> _clients;
-    private readonly TokenBucket _clientKeys;
-    private readonly TokenBucket _replacements; // limits how often somebody can make us replace our own key
-    private OwnSessionKey _current;
-    private OwnSessionKey? _previous;
-    private long _agreements;
+    private readonly SessionKeyRing _keys;
+    private readonly KeyExchange _exchange;
     private bool _isDisposed;
-    private volatile IEnvelopeSink? _sink;
 
     private SessionKeys(
         ClusterId cluster,
@@ -47,51 +27,44 @@ internal sealed partial class SessionKeys : IDisposable
         SessionKeyOptions? options,
         TimeProvider? time,
         ECDiffieHellman? secret,
-        long epoch
+        long generation
     )
     {
-        _cluster = cluster;
-        _self = self;
-        keyPair.PublicKey.CopyTo(_publicKey);
-        _signer = new(keyPair, signatures: null);
-        _options = options ?? new();
-        if (_options.Problems() is [var problem, ..])
+        options ??= new();
+        if (options.Problems() is [var problem, ..])
             throw new ArgumentException(problem, nameof(options));
-        _time = time ?? TimeProvider.System;
-        _replicas =
-        [
-            .. Enumerable
-                .Range(0, replicas)
-                .Select(i => new SessionPeer(SessionParty.Of(new ReplicaId(i)), MaxReplicaKeys, Bucket(8, 1))),
-        ];
-        _clients = new(_options.MaxClients, Drop);
-        _clientKeys = Bucket(5 * _options.ClientKeysEachSecond, _options.ClientKeysEachSecond);
-        _replacements = Bucket(4, 0.1);
-        _current = secret is null ? Make(above: 0) : new(epoch, secret, Now);
+        (_self, _replicas, _time) = (self, replicas, time ?? TimeProvider.System);
+        _keys = new(cluster, replicas, self, options, _time, secret is null ? null : new(generation, secret, Now));
+        _exchange = new(cluster, self, keyPair, _keys, options, _time.TimestampFrequency);
     }
 
     /// <summary>The owner of the sessions.</summary>
     internal SessionParty Self => _self;
 
-    /// <summary>How often keys were derived, which is the expensive part. For metrics.</summary>
-    public long Agreements => Interlocked.Read(ref _agreements);
-
-    /// <summary>How many clients are known.</summary>
-    internal int Clients => _clients.Count;
-
-    /// <summary>The epoch of the key in use.</summary>
-    public long Epoch
+    /// <summary>How often keys were derived, which is the expensive part.</summary>
+    public long Agreements
     {
         get
         {
             lock (_gate)
-                return _current.Epoch;
+                return _keys.Agreements;
+        }
+    }
+
+    /// <summary>How many clients are known.</summary>
+    internal int Clients => _keys.Clients;
+
+    /// <summary>The generation of the key in use.</summary>
+    public long Generation
+    {
+        get
+        {
+            lock (_gate)
+                return _keys.Current.Generation;
         }
     }
 
     private long Now => _time.GetTimestamp();
-
-    private long Overlap => Ticks(_options.Overlap < _options.Lifetime ? _options.Overlap : _options.Lifetime);
 
     /// <summary>Makes the session keys of a replica.</summary>
     /// <param name="cluster">The cluster. The keys are bound to it.</param>
@@ -101,7 +74,7 @@ internal sealed partial class SessionKeys : IDisposable
     /// The replica's own keys, which sign the announcements. They are not disposed with this.
     /// </param>
     /// <param name="options">How long keys live.</param>
-    /// <param name="time">The clocks. Lifetimes use the monotonic one. Epochs start from the date.</param>
+    /// <param name="time">The clocks. Lifetimes use the monotonic one. Generations start from the date.</param>
     public static SessionKeys OfReplica(
         ClusterId cluster,
         int replicas,
@@ -109,7 +82,7 @@ internal sealed partial class SessionKeys : IDisposable
         KeyPair keyPair,
         SessionKeyOptions? options = null,
         TimeProvider? time = null
-    ) => new(cluster, replicas, SessionParty.Of(self), keyPair, options, time, secret: null, epoch: 0);
+    ) => new(cluster, replicas, SessionParty.Of(self), keyPair, options, time, secret: null, generation: 0);
 
     /// <summary>Makes the session keys of a client.</summary>
     /// <inheritdoc cref="OfReplica"/>
@@ -130,7 +103,7 @@ internal sealed partial class SessionKeys : IDisposable
             options,
             time,
             secret: null,
-            epoch: 0
+            generation: 0
         );
     }
 
@@ -141,32 +114,236 @@ internal sealed partial class SessionKeys : IDisposable
         SessionParty self,
         KeyPair keyPair,
         ECDiffieHellman secret,
-        long epoch,
+        long generation,
         TimeProvider? time = null
-    ) => new(cluster, replicas, self, keyPair, options: null, time, secret, epoch);
+    ) => new(cluster, replicas, self, keyPair, options: null, time, secret, generation);
 
     /// <summary>Sets where announcements are sent from now on.</summary>
-    public void Attach(IEnvelopeSink sink) => _sink = sink;
+    public void Attach(IEnvelopeSink sink)
+    {
+        lock (_gate)
+            _exchange.Sink = sink;
+    }
 
     /// <summary>Announces the key in use to all replicas, and asks for theirs. For the start of a replica.</summary>
-    public void Announce() => Announce(ReplicaSet.FirstN(_replicas.Length));
+    public void Announce() => Announce(ReplicaSet.FirstN(_replicas));
 
     /// <summary>Announces the key in use to some replicas, and asks for theirs. For a new connection to them.</summary>
     public void Announce(ReplicaSet to)
     {
-        var said = new Said();
+        using var scope = new Scope(this);
+        foreach (var replica in to)
+        {
+            if (!_isDisposed && SessionParty.Of(replica) != _self)
+                _exchange.Announce(_keys.Replicas[replica.Index], asks: true, Now);
+        }
+    }
+
+    /// <summary>Checks a SESSION-KEY before its signature is verified, because most need no verification.</summary>
+    /// <remarks>If it is new, verify its signature, and then call <see cref="Accept"/>.</remarks>
+    internal RejectReason Screen(in SessionParty from, in KeyAnnouncement announced, out bool isNew)
+    {
+        isNew = false;
+        if (_self.IsClient && from.IsClient && from != _self)
+            return RejectReason.WrongSender;
+        using var scope = new Scope(this);
+        return _isDisposed ? RejectReason.WrongMode : _exchange.Screen(from, announced, Now, out isNew);
+    }
+
+    /// <summary>Accepts a key whose signature was verified.</summary>
+    internal RejectReason Accept(in SessionParty from, in KeyAnnouncement announced, ReadOnlySpan<byte> envelope)
+    {
+        if (!announced.Key.IsValid())
+            return RejectReason.BadKey;
+        using var scope = new Scope(this);
+        return _isDisposed ? RejectReason.WrongMode : _exchange.Accept(from, announced, envelope, Now);
+    }
+
+    /// <summary>Tells somebody our key and asks for theirs, because a message had no good MAC for us.</summary>
+    internal void Remind(in SessionParty party)
+    {
+        using var scope = new Scope(this);
+        if (!_isDisposed)
+            _exchange.RequestKey(_keys.FindOrAdd(party), Now);
+    }
+
+    /// <summary>True if messages to a replica can have MACs. If not, this asks for the replica's key.</summary>
+    internal bool Knows(ReplicaId replica)
+    {
+        using var scope = new Scope(this);
+        var peer = _keys.Replicas[replica.Index];
+        if (peer.Newest is null && !_isDisposed)
+            _exchange.RequestKey(peer, Now);
+        return peer.Newest is not null;
+    }
+
+    /// <summary>
+    /// True if the client's program with the session key of this generation can be answered under MACs. It must have
+    /// shown, by a MAC, that it knows one of our keys.
+    /// </summary>
+    internal bool Knows(ClientId client, long generation)
+    {
         lock (_gate)
+            return _keys.IsOwn(_keys.Find(SessionParty.Of(client))?.Find(generation, Now)?.Confirmed);
+    }
+
+    /// <summary>Writes the tag with the MAC of a signed part. False if there is no session with the receiver.</summary>
+    /// <param name="to">The receiver.</param>
+    /// <param name="generation">Which of a client's session keys to use. For a replica it is always the newest.</param>
+    /// <param name="signed">The signed part.</param>
+    /// <param name="tag">Gets the tag.</param>
+    internal bool TryWriteTag(in SessionParty to, long generation, ReadOnlySpan<byte> signed, Span<byte> tag)
+    {
+        SessionMacKey? key;
+        OwnSessionKey own;
+        PeerSessionKey? theirs;
+        using (new Scope(this))
         {
             if (_isDisposed)
-                return;
-            foreach (var replica in to)
+                return false;
+            var now = Now;
+            _exchange.RotateIfDue(now);
+            theirs = to.IsClient ? _keys.Find(to)?.Find(generation, now) : _keys.Find(to)?.Newest;
+            if (theirs is null || (to.IsClient && !_keys.IsOwn(theirs.Confirmed)))
+                return false;
+
+            // Prefer the key that the receiver has shown to know.
+            own = _keys.IsOwn(theirs.Confirmed) ? theirs.Confirmed! : _keys.Current;
+            key = _keys.PairOf(own, to, theirs).Sending;
+        }
+
+        if (key is null)
+            return false;
+        var writer = new WireWriter(tag);
+        writer.WriteByte((byte)TagType.Mac);
+        writer.WriteInt64(own.Generation);
+        writer.WriteInt64(theirs.Generation);
+        return key.TryCompute(to, own.Generation, theirs.Generation, signed, tag[writer.Position..]);
+    }
+
+    /// <summary>
+    /// Writes generation ‖ count ‖ a MAC for each replica, which a client adds to its signature. The MAC is zero for a
+    /// replica without a session, and all are zero once this is disposed.
+    /// </summary>
+    internal void WriteAuthenticator(ReadOnlySpan<byte> signed, Span<byte> destination)
+    {
+        var keys = new SessionMacKey?[_replicas];
+        Span<long> generations = stackalloc long[_replicas];
+        long own;
+        using (new Scope(this))
+        {
+            var now = Now;
+            if (!_isDisposed)
+                _exchange.RotateIfDue(now);
+            own = _keys.Current.Generation;
+            for (var i = 0; i < _replicas && !_isDisposed; i++)
             {
-                if (SessionParty.Of(replica) != _self)
-                    Tell(_replicas[replica.Index], asks: true, evenIfJustTold: true, Now, ref said);
+                var peer = _keys.Replicas[i];
+                if (peer.Newest is { } theirs)
+                    (keys[i], generations[i]) = (
+                        _keys.PairOf(_keys.Current, peer.Party, theirs).Sending,
+                        theirs.Generation
+                    );
+                else
+                    _exchange.RequestKey(peer, now);
             }
         }
 
-        Send(said);
+        var writer = new WireWriter(destination);
+        writer.WriteInt64(own);
+        writer.WriteByte((byte)_replicas);
+        for (var i = 0; i < _replicas; i++)
+        {
+            var mac = destination.Slice(writer.Position + (i * EnvelopeEncoding.MacBytes), EnvelopeEncoding.MacBytes);
+            if (keys[i]?.TryCompute(SessionParty.Of(new ReplicaId(i)), own, generations[i], signed, mac) is not true)
+                mac.Clear();
+        }
+    }
+
+    /// <summary>Checks the MAC of a replica's envelope.</summary>
+    internal RejectReason Verify(in EnvelopeFrame frame)
+    {
+        var from = SessionParty.Of(frame.Replica);
+        if (from == _self)
+            return RejectReason.WrongSender; // our own message to another replica, sent back to us
+        SessionMacKey? key;
+        PeerSessionKey? theirs;
+        OwnSessionKey? own;
+        using (new Scope(this))
+        {
+            if (_isDisposed)
+                return RejectReason.UnknownSessionKey;
+            var now = Now;
+            _exchange.RotateIfDue(now);
+            var peer = _keys.Replicas[frame.Replica.Index];
+            theirs = peer.Find(frame.SenderGeneration, now);
+            own = _keys.FindOwn(frame.ReceiverGeneration);
+            if (theirs is null || own is null)
+            {
+                _exchange.RequestKey(peer, now);
+                return RejectReason.UnknownSessionKey;
+            }
+
+            key = _keys.PairOf(own, from, theirs).Receiving;
+        }
+
+        if (!IsMac(key, theirs.Generation, own.Generation, frame.Signed.Span, frame.Macs.Span))
+        {
+            Remind(from); // after a restart it may have another key of the same generation
+            return RejectReason.BadMac;
+        }
+
+        if (theirs.Confirmed != own)
+        {
+            lock (_gate)
+                theirs.Confirmed = own;
+        }
+
+        return RejectReason.None;
+    }
+
+    /// <summary>True if a client's MAC for this replica is good. If not, the signature decides.</summary>
+    internal bool VerifyAuthenticator(in EnvelopeFrame frame, ClientId client)
+    {
+        var mac = frame.Macs.Span.Slice((int)_self.Id * EnvelopeEncoding.MacBytes, EnvelopeEncoding.MacBytes);
+        if (!mac.ContainsAnyExcept((byte)0))
+            return false; // the client has no session with us yet
+        var from = SessionParty.Of(client);
+        SessionMacKey? key;
+        SessionMacKey? previousKey;
+        PeerSessionKey? theirs;
+        OwnSessionKey current;
+        OwnSessionKey? previous;
+        using (new Scope(this))
+        {
+            if (_isDisposed)
+                return false;
+            var now = Now;
+            _exchange.RotateIfDue(now);
+            theirs = _keys.Find(from)?.Find(frame.SenderGeneration, now);
+            if (theirs is null)
+                return false;
+            (current, previous) = (_keys.Current, _keys.Previous);
+            key = _keys.PairOf(current, from, theirs).Receiving;
+            previousKey = previous is null ? null : _keys.PairOf(previous, from, theirs).Receiving;
+        }
+
+        var signed = frame.Signed.Span;
+        var own =
+            IsMac(key, theirs.Generation, current.Generation, signed, mac) ? current
+            : previous is not null && IsMac(previousKey, theirs.Generation, previous.Generation, signed, mac) ? previous
+            : null;
+        if (own is null)
+            return false;
+        lock (_gate)
+        {
+            theirs.Confirmed = own;
+            _keys.Extend(theirs, Now);
+        }
+
+        if (own != current)
+            Remind(from); // it does not know our new key yet
+        return true;
     }
 
     /// <inheritdoc/>
@@ -174,102 +351,56 @@ internal sealed partial class SessionKeys : IDisposable
     {
         lock (_gate)
         {
-            if (_isDisposed)
-                return;
+            if (!_isDisposed)
+                _keys.Dispose();
             _isDisposed = true;
-            _current.Dispose();
-            _previous?.Dispose();
-            _previous = null;
         }
     }
 
-    /// <summary>Shows only the epoch, never a secret.</summary>
+    /// <summary>Shows only the generation, never a secret.</summary>
     public override string ToString() =>
-        $"session keys of {(_self.IsClient ? _self.Client : _self.Replica)}, epoch {Epoch}";
+        $"session keys of {(_self.IsClient ? _self.Client : _self.Replica)}, generation {Generation}";
 
-    private TokenBucket Bucket(int burst, double eachSecond) => new(burst, eachSecond, _time.TimestampFrequency);
-
-    private long Ticks(TimeSpan span) => (long)(span.TotalSeconds * _time.TimestampFrequency);
-
-    private SessionPeer? Find(in SessionParty party)
+    private bool IsMac(
+        SessionMacKey? key,
+        long senderGeneration,
+        long receiverGeneration,
+        ReadOnlySpan<byte> signed,
+        ReadOnlySpan<byte> mac
+    )
     {
-        if (!party.IsClient)
-            return party.Id < (UInt128)_replicas.Length ? _replicas[(int)party.Id] : null;
-        return _clients.TryGet(party.Client, out var known) ? known : null;
-    }
-
-    /// <summary>Finds what is known of a party that has proven who it is, or starts a new record.</summary>
-    private SessionPeer FindOrAdd(in SessionParty party)
-    {
-        if (Find(party) is { } known)
-            return known;
-        var added = new SessionPeer(party, MaxClientKeys, Bucket(4, 1));
-        _clients.Set(party.Client, added);
-        return added;
-    }
-
-    private void Drop(SessionPeer client)
-    {
-        foreach (var key in client.Keys)
-            Forget(client.Party, key);
-    }
-
-    private void Forget(in SessionParty party, PeerSessionKey key)
-    {
-        _current.Forget(party, key.Epoch);
-        _previous?.Forget(party, key.Epoch);
-    }
-
-    private PairKeys PairOf(OwnSessionKey own, in SessionParty party, PeerSessionKey theirs)
-    {
-        if (own.TryFind(party, theirs.Epoch, out var known))
-            return known!;
-        var derived = new PairKeys(_cluster, _self, own, party, theirs);
-        Interlocked.Increment(ref _agreements);
-        own.Keep(party, theirs.Epoch, derived);
-        return derived;
-    }
-
-    /// <summary>Drops or replaces keys whose time is over.</summary>
-    private void Turn(long now, ref Said said)
-    {
-        if (_previous is { } previous && previous.EndsAt <= now)
-        {
-            previous.Dispose();
-            _previous = null;
-        }
-
-        if (now - _current.MadeAt >= Ticks(_options.Lifetime))
-            Replace(above: 0, now, ref said);
-    }
-
-    private void Replace(long above, long now, ref Said said)
-    {
-        _previous?.Dispose();
-        _previous = _current;
-        _previous.EndsAt = now + Overlap;
-        _current = Make(Math.Max(above, _previous.Epoch));
-        foreach (var replica in _replicas)
-        {
-            if (replica.Party != _self)
-                Tell(replica, asks: replica.Newest is null, evenIfJustTold: true, now, ref said);
-        }
+        Span<byte> expected = stackalloc byte[EnvelopeEncoding.MacBytes];
+        return key is not null
+            && key.TryCompute(_self, senderGeneration, receiverGeneration, signed, expected)
+            && CryptographicOperations.FixedTimeEquals(expected, mac);
     }
 
     /// <summary>
-    /// Makes a new key. Its epoch is the time in microseconds, but always higher than <paramref name="above"/>.
+    /// Holds the lock. Announcements are sent after its release, because sinks have locks of their own.
     /// </summary>
-    private OwnSessionKey Make(long above)
+    private readonly ref struct Scope
     {
-        var microseconds = (_time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
-        var epoch = Math.Clamp(microseconds, Math.Min(above + 1, WireLimits.MaxNumber), WireLimits.MaxNumber);
-        return new(Math.Max(1, epoch), ECDiffieHellman.Create(ECCurve.NamedCurves.nistP256), Now);
+        private readonly SessionKeys _owner;
+
+        public Scope(SessionKeys owner)
+        {
+            _owner = owner;
+            owner._gate.Enter();
+        }
+
+        public void Dispose()
+        {
+            var (sink, outgoing) = (_owner._exchange.Sink, _owner._exchange.TakeOutgoing());
+            _owner._gate.Exit();
+            if (sink is null || outgoing is null)
+                return;
+            foreach (var (to, envelope) in outgoing)
+            {
+                if (to.IsClient)
+                    sink.ToClient(to.Client, envelope);
+                else
+                    sink.ToReplica(to.Replica, envelope, traceParent: null);
+            }
+        }
     }
-
-    private bool IsOurs(OwnSessionKey? key) => key is not null && (key == _current || key == _previous);
-
-    private OwnSessionKey? OwnOf(long epoch) =>
-        epoch == _current.Epoch ? _current
-        : epoch == _previous?.Epoch ? _previous
-        : null;
 }

@@ -32,15 +32,15 @@ internal sealed class SessionMacKey : IDisposable
     /// own (docs/reference/wire-format.md).
     /// </summary>
     /// <param name="receiver">The receiver.</param>
-    /// <param name="senderEpoch">Which session key of the sender is used.</param>
-    /// <param name="receiverEpoch">Which session key of the receiver is used.</param>
+    /// <param name="senderGeneration">Which session key of the sender is used.</param>
+    /// <param name="receiverGeneration">Which session key of the receiver is used.</param>
     /// <param name="signed">The signed part.</param>
     /// <param name="mac">Gets the 16 bytes of the MAC.</param>
     /// <returns>False if the key was disposed meanwhile. Then nothing is written.</returns>
     public bool TryCompute(
         in SessionParty receiver,
-        long senderEpoch,
-        long receiverEpoch,
+        long senderGeneration,
+        long receiverGeneration,
         ReadOnlySpan<byte> signed,
         Span<byte> mac
     )
@@ -58,8 +58,8 @@ internal sealed class SessionMacKey : IDisposable
         var writer = new WireWriter(context);
         writer.WriteBytes(Tag);
         receiver.Write(ref writer);
-        writer.WriteInt64(senderEpoch);
-        writer.WriteInt64(receiverEpoch);
+        writer.WriteInt64(senderGeneration);
+        writer.WriteInt64(receiverGeneration);
         hmac.AppendData(context);
         hmac.AppendData(signed);
         Span<byte> full = stackalloc byte[HMACSHA256.HashSizeInBytes];

@@ -13,20 +13,20 @@ internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket b
     public TokenBucket Bucket => bucket;
 
     /// <summary>When this side last announced its own key to the party, by the monotonic clock.</summary>
-    public long ToldAt { get; set; } = long.MinValue;
+    public long AnnouncedAt { get; set; } = long.MinValue;
 
-    /// <summary>When this side last showed the party how far its epochs have come.</summary>
+    /// <summary>When this side last showed the party how far its generations have come.</summary>
     public long ShownAt { get; set; } = long.MinValue;
 
     /// <summary>The newest of its keys; null if none is known.</summary>
     public PeerSessionKey? Newest => _keys.Count == 0 ? null : _keys[^1];
 
     /// <summary>Finds one of its keys that is still valid.</summary>
-    public PeerSessionKey? Find(long epoch, long now)
+    public PeerSessionKey? Find(long generation, long now)
     {
         foreach (var key in _keys)
         {
-            if (key.Epoch == epoch)
+            if (key.Generation == generation)
                 return key.EndsAt > now ? key : null;
         }
 
@@ -34,23 +34,23 @@ internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket b
     }
 
     /// <summary>Finds one of its keys, valid or not.</summary>
-    public PeerSessionKey? Recall(long epoch) => _keys.Find(key => key.Epoch == epoch);
+    public PeerSessionKey? Recall(long generation) => _keys.Find(key => key.Generation == generation);
 
     /// <summary>
     /// True if an unknown key would be accepted. A replica is a single program, so its new key must be newer than all
-    /// others. Several programs may use one client's key without knowing each other's epochs, so a client's new key
-    /// needs only to be among the newest.
+    /// others. Several programs may use one client's key without knowing each other's generations, so a client's new
+    /// key needs only to be among the newest.
     /// </summary>
-    public bool Takes(long epoch) =>
+    public bool Takes(long generation) =>
         _keys.Count == 0
-        || epoch > _keys[^1].Epoch
-        || (party.IsClient && (_keys.Count < maxKeys || epoch > _keys[0].Epoch));
+        || generation > _keys[^1].Generation
+        || (party.IsClient && (_keys.Count < maxKeys || generation > _keys[0].Generation));
 
     /// <summary>Adds a key. All older ones end soon.</summary>
     /// <returns>The key that was removed to make room; null if none was.</returns>
     public PeerSessionKey? Add(PeerSessionKey key, long olderEndAt)
     {
-        var place = _keys.FindIndex(known => known.Epoch > key.Epoch);
+        var place = _keys.FindIndex(known => known.Generation > key.Generation);
         _keys.Insert(place < 0 ? _keys.Count : place, key);
         foreach (var older in _keys.Take(_keys.Count - 1))
             older.EndsAt = Math.Min(older.EndsAt, olderEndAt);

@@ -7,7 +7,7 @@ namespace OrleansPbft.Cryptography;
 /// Verifies signatures for a whole process. It keeps imported keys and valid signatures, both within limits.
 /// Thread-safe.
 /// </summary>
-/// <param name="signatures">The cache of valid signatures. Sealers of the same process add theirs.</param>
+/// <param name="signatures">The cache of valid signatures. Signers of the same process add theirs.</param>
 /// <param name="maxKeys">
 /// How many imported keys are kept. Each takes a few KiB. Beyond that, the least recently used are dropped.
 /// </param>

@@ -78,7 +78,7 @@ internal abstract class Behaviour
         ArgumentNullException.ThrowIfNull(envelopes);
         // A replica never lies to itself.
         if (to.Contains(Context.Self))
-            envelopes.Add(new(Context.Self, Context.Seals.Seal(effect)));
+            envelopes.Add(new(Context.Self, Context.Signer.Sign(effect)));
         var others = to.Without(Context.Self);
         if (others.Count > 0)
             Distort(others, effect, envelopes);
@@ -91,7 +91,7 @@ internal abstract class Behaviour
         DistortRelay(to, envelope, envelopes);
     }
 
-    /// <summary>Adds the envelopes that leave instead of replies. They are sealed together.</summary>
+    /// <summary>Adds the envelopes that leave instead of replies. They are authenticated together.</summary>
     public void Reply(ReadOnlySpan<Reply> replies, ICollection<ClientEnvelope> envelopes)
     {
         ArgumentNullException.ThrowIfNull(envelopes);
@@ -105,10 +105,10 @@ internal abstract class Behaviour
         if (_replies.Count == 0)
             return;
         var told = CollectionsMarshal.AsSpan(_replies);
-        var sealedReplies = Context.Seals.Seal(told);
-        for (var i = 0; i < sealedReplies.Length; i++)
+        var signedReplies = Context.Signer.Sign(told);
+        for (var i = 0; i < signedReplies.Length; i++)
         {
-            if (OnLeaving(sealedReplies[i]) is { } leaving)
+            if (OnLeaving(signedReplies[i]) is { } leaving)
                 envelopes.Add(new(told[i].Request.Client, leaving));
         }
 
@@ -128,10 +128,10 @@ internal abstract class Behaviour
 
         if (told.Count == 0)
             return;
-        var sealedReplies = Context.Seals.Seal(CollectionsMarshal.AsSpan(told));
-        for (var i = 0; i < sealedReplies.Length; i++)
+        var signedReplies = Context.Signer.Sign(CollectionsMarshal.AsSpan(told));
+        for (var i = 0; i < signedReplies.Length; i++)
         {
-            if (OnLeaving(sealedReplies[i]) is { } leaving)
+            if (OnLeaving(signedReplies[i]) is { } leaving)
                 envelopes.Add(new(told[i].Client, leaving));
         }
     }
@@ -139,7 +139,7 @@ internal abstract class Behaviour
     /// <summary>Adds the envelopes that go to other replicas instead of a message.</summary>
     protected virtual void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
     {
-        var honest = Context.Seals.Seal(effect);
+        var honest = Context.Signer.Sign(effect);
         foreach (var peer in to)
             Post(peer, honest, envelopes);
     }

@@ -46,7 +46,7 @@ internal enum FaultMode : byte
     Censor,
 
     /// <summary>
-    /// It also sends votes and replies in the names of others, sealed with its own key. Nobody may believe them.
+    /// It also sends votes and replies in the names of others, authenticated with its own key. Nobody may believe them.
     /// </summary>
     Forge,
 

@@ -27,7 +27,7 @@ internal sealed class JournalAccessException(string directory, Exception cause)
 /// <param name="problem">What is wrong there, as the end of a sentence.</param>
 internal sealed class JournalDamagedException(string file, long offset, string problem)
     : JournalException(
-        $"The journal is damaged in {file} at byte {offset}: {problem}. Nothing was changed. {Advice.FetchFromOthers}"
+        $"The journal is damaged in {file} at byte {offset}: {problem}. Nothing was changed. {ErrorHints.FetchFromOthers}"
     )
 {
     /// <summary>The file, with its path.</summary>
@@ -61,15 +61,15 @@ internal sealed class JournalFailedException(string directory, Exception innerEx
 /// The journal was opened again, so this earlier opening can append nothing more. Nobody may hear what its holder still
 /// wants to say.
 /// </summary>
-/// <param name="epoch">The epoch of the opening that is over.</param>
-/// <param name="newest">The newest epoch.</param>
-internal sealed class JournalFencedException(long epoch, long newest)
+/// <param name="fencingToken">The fencingToken of the opening that is over.</param>
+/// <param name="newest">The newest fencingToken.</param>
+internal sealed class JournalFencedException(long fencingToken, long newest)
     : JournalException(
-        $"The journal was opened again: epoch {epoch} is over, and {newest} has begun. Whoever still holds the earlier one must not send anything more."
+        $"The journal was opened again: fencing token {fencingToken} is over, and {newest} has begun. Whoever still holds the earlier one must not send anything more."
     )
 {
-    /// <summary>The epoch of the opening that is over.</summary>
-    public long Epoch { get; } = epoch;
+    /// <summary>The fencing token of the opening that is over.</summary>
+    public long FencingToken { get; } = fencingToken;
 }
 
 /// <summary>Another process has the journal. A journal has only one owner.</summary>

@@ -26,7 +26,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     private readonly JournalMetrics _metrics;
     private readonly RecordCodec _codec;
     private readonly LogWriter _log; // writing
-    private readonly SnapshotKeeper _snapshots;
+    private readonly SnapshotManager _snapshots;
     private readonly Lock _writing = new(); // guards what is marked "writing"; taken before the gate if both are
     private readonly object _gate = new(); // guards what is marked "gate"
     private readonly Thread? _thread;
@@ -44,7 +44,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     internal ReplicaJournal(
         IJournalStorage storage,
         LogWriter log,
-        SnapshotKeeper snapshots,
+        SnapshotManager snapshots,
         ClusterId cluster,
         ReplicaId replica,
         JournalOptions options
@@ -63,7 +63,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     }
 
     /// <summary>Which opening of the journal this is: 1, 2, 3 ...</summary>
-    public long Epoch => _log.Epoch;
+    public long FencingToken => _log.FencingToken;
 
     /// <summary>Whether the journal can make anything durable.</summary>
     public JournalState State
@@ -110,7 +110,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
                 throw Refusal();
             var body = _collecting.Add((byte)record.Kind, bodyBytes, record.Sequence.Value);
             _codec.Write(body, record, message);
-            _collecting.Seal();
+            _collecting.Sign();
             _collecting.SetsJournalAside |= record.Kind == JournalRecordKind.StateDiverged;
             _recordsAppended++;
             _bytesAppended += RecordHead.FrameBytesOf(bodyBytes);
@@ -178,7 +178,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     {
         // Opening is synchronous, and must not begin before the last write of the opening that it ends.
         _snapshots.StopAsync().GetAwaiter().GetResult();
-        End(JournalState.Fenced, new JournalFencedException(Epoch, newest));
+        End(JournalState.Fenced, new JournalFencedException(FencingToken, newest));
     }
 
     /// <summary>Appends the journal's own record that names a snapshot.</summary>
@@ -189,7 +189,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             if (IsOver)
                 return;
             snapshot.Write(_collecting.Add(RecordKinds.Snapshot, SnapshotReference.Bytes, snapshot.Sequence.Value));
-            _collecting.Seal();
+            _collecting.Sign();
         }
     }
 

@@ -27,8 +27,8 @@ internal sealed class ClientPort : IHostedLifecycleService
 
     private readonly ClientPortMetrics _metrics;
     private readonly RejectBudget _rejects;
-    private readonly AddressPace _offenders;
-    private readonly ClientPace _pace;
+    private readonly AddressRateLimiter _offenders;
+    private readonly ClientRateLimiter _pace;
     private readonly TimeProvider _time;
     private readonly ILogger<ClientPort> _log;
     private readonly ConcurrentDictionary<ClientPortConnection, bool> _connections = new();
@@ -53,7 +53,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         _rejects = new(Math.Max(1, _options.MaxRejectsPerSecond), time);
         _offenders = new(Math.Max(1, _options.MaxOffencesPerSecond), time);
         _pace = new(_options.MaxRefusalsPerSecond, MaxClients, time);
-        var limits = gateway.Opener.Limits;
+        var limits = gateway.Verifier.Limits;
         Require(
             nameof(_options.MaxMessageBytes),
             _options.MaxMessageBytes,

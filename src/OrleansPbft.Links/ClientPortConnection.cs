@@ -17,7 +17,7 @@ internal sealed class ClientPortConnection(
     IClientGateway gateway,
     ClientPortOptions options,
     RejectBudget budget,
-    ClientPace pace,
+    ClientRateLimiter pace,
     SemaphoreSlim turns,
     ClientPortMetrics metrics,
     TimeProvider time
@@ -40,8 +40,8 @@ internal sealed class ClientPortConnection(
     // share.
     private const int HeldStep = 64 << 10;
 
-    private readonly WireLimits _limits = gateway.Opener.Limits;
-    private readonly AskedRequests _asked = new(new(gateway.Opener.Limits.Replicas));
+    private readonly WireLimits _limits = gateway.Verifier.Limits;
+    private readonly AskedRequests _asked = new(new(gateway.Verifier.Limits.Replicas));
     private readonly FramePump _pump = new(options.MaxReplyBytes, options.PackedBytes);
     private readonly CancellationTokenSource _abort = new(Timeout.InfiniteTimeSpan, time);
 
@@ -139,7 +139,7 @@ internal sealed class ClientPortConnection(
 
     private void Greet(ClientId client)
     {
-        if (gateway.Opener.Allows(client))
+        if (gateway.Verifier.Allows(client))
         {
             Register(client);
             _hasRequested = true;
@@ -326,7 +326,7 @@ internal sealed class ClientPortConnection(
 
             _heldBack = Math.Max(0, _heldBack - HeldBackMadeUp);
             ReadOnlyMemory<byte> copy = envelope.ToArray(); // replicas keep it, but the buffer is reused
-            reason = gateway.OpenerOf(to).TryOpenOfClient(copy, out var client, out opened);
+            reason = gateway.VerifierOf(to).TryVerifyOfClient(copy, out var client, out opened);
             if (reason == RejectReason.ClientNotAllowed)
                 SayNotListed(claimed);
             if (reason != RejectReason.None)

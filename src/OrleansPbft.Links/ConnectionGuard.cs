@@ -82,7 +82,7 @@ internal sealed class ConnectionGuard
             var connected = ConnectionIdentity.OfTls(
                 connection,
                 _services.GetService<LinkIdentity>()?.Membership,
-                _services.GetService<IClientGateway>()?.Opener,
+                _services.GetService<IClientGateway>()?.Verifier,
                 _time.GetUtcNow()
             );
             if (connected.Replica is not { } peer)

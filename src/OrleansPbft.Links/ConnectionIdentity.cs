@@ -51,12 +51,12 @@ internal sealed class ConnectionIdentity
     /// <summary>Describes a connection after its TLS handshake.</summary>
     /// <param name="connection">The connection.</param>
     /// <param name="membership">Has the replicas' keys; null where there are none.</param>
-    /// <param name="opener">Knows which clients are allowed; null where there are none.</param>
+    /// <param name="verifier">Knows which clients are allowed; null where there are none.</param>
     /// <param name="now">The time to compare the certificate's dates with.</param>
     public static ConnectionIdentity OfTls(
         ConnectionContext connection,
         Membership? membership,
-        EnvelopeOpener? opener,
+        EnvelopeVerifier? verifier,
         DateTimeOffset now
     )
     {
@@ -85,9 +85,9 @@ internal sealed class ConnectionIdentity
             Client = client,
             Kind =
                 replica is not null ? CallerKind.Replica
-                : opener?.Allows(client) == true ? CallerKind.Client
+                : verifier?.Allows(client) == true ? CallerKind.Client
                 : CallerKind.Stranger,
-            Owner = opener?.Lists(client) == true ? client : NetworkOf(address),
+            Owner = verifier?.Lists(client) == true ? client : NetworkOf(address),
         };
     }
 

@@ -11,12 +11,12 @@ internal interface IClientGateway
 
     /// <summary>Opens envelopes of this cluster. It shares the process's cache of verified
     /// signatures, so the replicas need not verify them again.</summary>
-    EnvelopeOpener Opener { get; }
+    EnvelopeVerifier Verifier { get; }
 
     /// <summary>
     /// Opens envelopes for one of the node's replicas, with that replica's session keys if it has any.
     /// </summary>
-    EnvelopeOpener OpenerOf(ReplicaId replica) => Opener;
+    EnvelopeVerifier VerifierOf(ReplicaId replica) => Verifier;
 
     /// <summary>
     /// True if this replica runs on the node. Requests for other replicas must go to their own nodes.

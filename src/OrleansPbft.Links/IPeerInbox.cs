@@ -11,7 +11,7 @@ internal interface IPeerInbox
 
     /// <summary>Takes an envelope that nobody has checked yet.</summary>
     /// <param name="from">
-    /// The peer, proven by its certificate. The envelope itself may be sealed by another replica.
+    /// The peer, proven by its certificate. The envelope itself may be authenticated by another replica.
     /// </param>
     /// <param name="envelope">The envelope. It no longer changes.</param>
     /// <param name="traceParent">

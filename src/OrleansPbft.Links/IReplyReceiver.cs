@@ -10,6 +10,6 @@ internal interface IReplyReceiver
     /// ask again.
     /// </summary>
     /// <param name="from">The replica that answers.</param>
-    /// <param name="envelope">The sealed reply. It must not change any more.</param>
+    /// <param name="envelope">The authenticated reply. It must not change any more.</param>
     void Send(ReplicaId from, ReadOnlyMemory<byte> envelope);
 }

@@ -60,7 +60,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         // The replicas did not agree on the read in time, so it was ordered.
         if (IsReadOnly(command))
             return Query(command, state);
-        return command.Id is null ? Execute(command, context) : new CallLedger(state, context).Once(command, Execute);
+        return command.Id is null
+            ? Execute(command, context)
+            : new IdempotencyStore(state, context).Once(command, Execute);
     }
 
     private JsonElement Execute(GrainCall call, OperationContext context) =>

@@ -19,9 +19,9 @@ internal sealed class CheckedObserver : Observer
     private readonly BoundsChecker _bounds;
     private readonly RealTimeChecker _realTime = new();
     private readonly DoubleVoteChecker _doubleVotes;
-    private readonly VoteAccountChecker _accounts;
+    private readonly ViewChangeVotesChecker _accounts;
     private readonly IncarnationChecker _incarnations;
-    private readonly CompanyChecker _company;
+    private readonly ViewSynchronizationChecker _company;
     private readonly ReplyChecker _replies;
     private readonly LinearizabilityChecker _linearizability;
     private readonly VirtualTime _time;
@@ -55,7 +55,13 @@ internal sealed class CheckedObserver : Observer
         _accounts = new(report);
         _incarnations = new(report);
         _company = new(plan.Options.Cluster, IsHonest);
-        Shadows = new(plan.Options, cluster, hasIncarnations: plan.DiskLoss is { IsRot: false }, _accounts, report);
+        Shadows = new(
+            plan.Options,
+            cluster,
+            hasIncarnations: plan.DiskLoss is { IsCorruption: false },
+            _accounts,
+            report
+        );
         for (var i = 0; i < plan.Options.Cluster.Replicas; i++)
         {
             _applied[new(i)] = [];
@@ -75,7 +81,7 @@ internal sealed class CheckedObserver : Observer
 
     /// <summary>True if the replica is honest and its state never becomes corrupt.</summary>
     private bool MustBeRight(ReplicaId replica) =>
-        IsHonest(replica) && !(_plan.DiskLoss is { IsRot: true } rot && rot.Replica == replica);
+        IsHonest(replica) && !(_plan.DiskLoss is { IsCorruption: true } rot && rot.Replica == replica);
 
     /// <summary>After the run, compares the results that clients accepted with the agreed order,
     /// and with what a single store could have returned.</summary>
@@ -111,7 +117,7 @@ internal sealed class CheckedObserver : Observer
                 _accusations.Accused(replica.Id, effect.Evidence);
                 break;
             case EffectKind.Broadcast
-                when !effect.IsVote && effect.Message is Checkpoint own && replica.Service.IsRotten:
+                when !effect.IsVote && effect.Message is Checkpoint own && replica.Service.IsCorrupted:
                 _rotten.Add(own);
                 break;
             case EffectKind.Broadcast when !effect.IsVote && effect.Message is Checkpoint own && IsHonest(replica.Id):
@@ -216,7 +222,7 @@ internal sealed class CheckedObserver : Observer
         if (
             !_plan.ComparesEveryState
             || !IsHonest(replica.Id)
-            || replica.Service.IsRotten
+            || replica.Service.IsCorrupted
             || executed == _digested[replica.Id]
         )
             return;
@@ -315,7 +321,7 @@ internal sealed class CheckedObserver : Observer
         if (!_madeUp.TryGetValue(request.Id, out var calls))
             return null;
         _report.Count(Occurrence.FaultyRequestsExecuted);
-        return calls.Find(one => SealedPart.Of(one.Request).SequenceEqual(SealedPart.Of(request))).Call;
+        return calls.Find(one => SignedPart.Of(one.Request).SequenceEqual(SignedPart.Of(request))).Call;
     }
 
     private void Complete(ClientCall call, ReadOnlyMemory<byte> encoding)

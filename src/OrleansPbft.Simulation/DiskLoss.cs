@@ -10,7 +10,9 @@ namespace OrleansPbft.Simulation;
 /// <param name="At">When it happens.</param>
 /// <param name="For">How long the replica is down.</param>
 /// <param name="Replica">The replica. It has no other fault.</param>
-/// <param name="IsRot">True if its state becomes corrupt. Then its disk is fine, and it does not go down.</param>
+/// <param name="IsCorruption">
+/// True if its state becomes corrupt. Then its disk is fine, and it does not go down.
+/// </param>
 /// <param name="DownAgain">How long after its return it crashes again; null if it does not.</param>
 /// <param name="HeldBack">A replica whose fault must wait until this one takes part again, because f others
 /// would be faulty at the same time; null if fewer are.</param>
@@ -18,7 +20,7 @@ internal sealed record DiskLoss(
     TimeSpan At,
     TimeSpan For,
     ReplicaId Replica,
-    bool IsRot,
+    bool IsCorruption,
     TimeSpan? DownAgain,
     ReplicaId? HeldBack
 )
@@ -37,7 +39,7 @@ internal sealed record DiskLoss(
         var at = random.Between(TimeSpan.Zero, safetyPhase / 2);
         var span = random.Between(TimeSpan.FromMilliseconds(5), TimeSpan.FromMilliseconds(500));
         var drawn = random.Between(0, options.Cluster.Replicas - 1);
-        var isRot = random.Chance(400) && wanted is null;
+        var isCorruption = random.Chance(400) && wanted is null;
         TimeSpan? downAgain = random.Chance(500)
             ? random.Between(TimeSpan.Zero, TimeSpan.FromMilliseconds(random.Pick(1, 20, 200)))
             : null;
@@ -65,7 +67,7 @@ internal sealed record DiskLoss(
 
         while (faults.ContainsKey(new(drawn)))
             drawn = (drawn + 1) % options.Cluster.Replicas;
-        return new(at, span, new(drawn), isRot, downAgain, heldBack);
+        return new(at, span, new(drawn), isCorruption, downAgain, heldBack);
     }
 
     // A recovering replica may have to pass up to four checkpoints before it takes part, and each of them takes this
@@ -74,8 +76,8 @@ internal sealed record DiskLoss(
 
     public override string ToString() =>
         (
-            IsRot
-                ? $"the state of {Replica} rots at {At.TotalMilliseconds} ms"
+            IsCorruption
+                ? $"the state of {Replica} is corrupted at {At.TotalMilliseconds} ms"
                 : $"{Replica} loses its disk at {At.TotalMilliseconds} ms, down for {For.TotalMilliseconds} ms"
         )
         + $"{(DownAgain is { } after ? $", down again {after.TotalMilliseconds} ms after its return" : "")}{(HeldBack is { } late ? $"; {late} faulty only when it is back" : "")}";

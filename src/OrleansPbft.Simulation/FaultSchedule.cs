@@ -96,9 +96,9 @@ internal sealed class FaultSchedule(
     {
         var replica = cluster.Replicas[loss.Replica.Index];
         trace?.Note($"-- begins: {loss}");
-        if (loss.IsRot)
+        if (loss.IsCorruption)
         {
-            replica.Service.Rot();
+            replica.Service.Corrupt();
         }
         else
         {
@@ -122,7 +122,7 @@ internal sealed class FaultSchedule(
             return;
         }
 
-        if (loss.IsRot)
+        if (loss.IsCorruption)
             _report.Count(Occurrence.StatesRepaired);
         if (loss.DownAgain is not { } after)
             return;
@@ -161,7 +161,7 @@ internal sealed class FaultSchedule(
                     IsFlushing: false,
                     Disk.IsWriting: false,
                     Machine.IsRecovering: false,
-                    Service.IsRotten: false
+                    Service.IsCorrupted: false
                 } replica
             && replica.Machine.Condition != ReplicaCondition.Diverged
         );
@@ -227,7 +227,7 @@ internal sealed class FaultSchedule(
                 CrashWhenBusy(replica, random.Between(1, 200));
                 break;
             case FaultKind.CorruptState:
-                replica.Service.Rot();
+                replica.Service.Corrupt();
                 break;
             case FaultKind.OrderTwice:
                 replica.OrdersAgain = random;

@@ -168,7 +168,7 @@ internal enum Occurrence
     /// <summary>The network flipped a bit.</summary>
     MessagesCorrupted,
 
-    /// <summary>An envelope was rejected because its seal was wrong or its contents were not valid.</summary>
+    /// <summary>An envelope was rejected because its tag was wrong or its contents were not valid.</summary>
     EnvelopesRejected,
 
     /// <summary>A correct replica found that a faulty one contradicted itself.</summary>

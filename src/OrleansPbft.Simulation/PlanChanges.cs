@@ -33,7 +33,7 @@ internal sealed record PlanChanges
         ),
         new("clients", static c => Text(c.Clients), static (c, text) => c with { Clients = Number(text, 1, 64) }),
         new(
-            "liars",
+            "faulty-clients",
             static c => Text(c.FaultyClients),
             static (c, text) => c with { FaultyClients = Number(text, 0, 16) }
         ),
@@ -150,7 +150,8 @@ internal sealed record PlanChanges
     public bool? IsDurable { get; init; }
 
     /// <summary>
-    /// The mode in which envelopes get real seals in every run. Null leaves it to the seed, and then few runs sign.
+    /// The mode in which envelopes get real signatures and MACs in every run. Null leaves it to the seed, and then few
+    /// runs sign.
     /// </summary>
     public AuthenticationMode? Authentication { get; init; }
 

@@ -110,7 +110,7 @@ internal sealed record SimulationPlan
     /// <param name="changes">Values that replace drawn ones; by default none.</param>
     /// <exception cref="ArgumentException">The changes contradict each other or the protocol's limits.</exception>
     public static SimulationPlan Draw(ulong seed, PlanChanges? changes = null) =>
-        PlanDrawing.Draw(seed, changes ?? PlanChanges.None);
+        PlanGenerator.Draw(seed, changes ?? PlanChanges.None);
 
     /// <summary>Reads the text of <see cref="Argument"/>.</summary>
     /// <exception cref="ArgumentException">The text is not a plan. The message says why.</exception>

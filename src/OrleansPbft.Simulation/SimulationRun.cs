@@ -79,7 +79,7 @@ internal sealed class SimulationRun : IDisposable
                     : new JournalDisk(wire.Cluster, id, plan.Disks, disks.Fork())
         )
         {
-            HasIncarnations = plan.DiskLoss is { IsRot: false },
+            HasIncarnations = plan.DiskLoss is { IsCorruption: false },
         };
         _clients =
         [

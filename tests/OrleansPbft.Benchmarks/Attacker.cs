@@ -35,13 +35,13 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
     /// <summary>Requests with invalid signatures.</summary>
     public Func<CancellationToken, Task> Signatures(KeyPair key)
     {
-        var sealer = new ClientSealer(cluster.Id, key, _limits);
+        var signer = new ClientSigner(cluster.Id, key, _limits);
         var session = NewSession();
         var envelopes = Enumerable
             .Range(1, 512)
             .Select(i =>
             {
-                var envelope = sealer.SealRequest(session, i, [Put]).Envelope.ToArray();
+                var envelope = signer.SignRequest(session, i, [Put]).Envelope.ToArray();
                 envelope[^1] ^= 1;
                 return (ReadOnlyMemory<byte>)envelope;
             });
@@ -52,10 +52,10 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
     /// <summary>Different valid requests at full speed, and then all of them again.</summary>
     public Func<CancellationToken, Task> Requests(KeyPair key)
     {
-        var sealer = new ClientSealer(cluster.Id, key, _limits);
+        var signer = new ClientSigner(cluster.Id, key, _limits);
         var session = NewSession();
         var messages = Pack(
-            Enumerable.Range(1, Prepared).Select(i => sealer.SealRequest(session, i, [Put]).Envelope),
+            Enumerable.Range(1, Prepared).Select(i => signer.SignRequest(session, i, [Put]).Envelope),
             to: 0
         );
         return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, messages, stop);
@@ -67,10 +67,10 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
     /// </summary>
     public Func<CancellationToken, Task> Verifications(KeyPair key)
     {
-        var sealer = new ClientSealer(cluster.Id, key, _limits);
+        var signer = new ClientSigner(cluster.Id, key, _limits);
         var session = NewSession();
         var messages = Pack(
-            Enumerable.Range(1, 10 * Prepared).Select(i => sealer.SealRequest(session, Prepared + i, [Put]).Envelope),
+            Enumerable.Range(1, 10 * Prepared).Select(i => signer.SignRequest(session, Prepared + i, [Put]).Envelope),
             to: 0
         );
         return stop =>
@@ -80,9 +80,9 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
     /// <summary>Valid requests, each of which begins a new session.</summary>
     public Func<CancellationToken, Task> Sessions(KeyPair key)
     {
-        var sealer = new ClientSealer(cluster.Id, key, _limits);
+        var signer = new ClientSigner(cluster.Id, key, _limits);
         var messages = Pack(
-            Enumerable.Range(1, Prepared).Select(i => sealer.SealRequest(NewSession(), 1, [Put]).Envelope),
+            Enumerable.Range(1, Prepared).Select(i => signer.SignRequest(NewSession(), 1, [Put]).Envelope),
             to: 0
         );
         return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, messages, stop);
@@ -164,12 +164,12 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
         IReadOnlyList<ReplicaAddress> addresses
     )
     {
-        var sealer = new ReplicaSealer(cluster.Id, self, key);
+        var signer = new ReplicaSigner(cluster.Id, self, key);
         var envelopes = Enumerable
             .Range(1, what == "votes" ? Prepared : 512)
             .Select(i =>
             {
-                var envelope = sealer.Seal(
+                var envelope = signer.Sign(
                     new Vote(
                         VotePhase.Prepare,
                         View.Initial,

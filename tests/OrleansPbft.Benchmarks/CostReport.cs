@@ -39,7 +39,7 @@ internal static class CostReport
 
     private static Cost Measure(AuthenticationMode authentication, int replicas, int payload, int batch)
     {
-        using var cluster = new SealedCluster(replicas, batch, authentication);
+        using var cluster = new AuthenticatedCluster(replicas, batch, authentication);
         var rounds = Math.Max(20, 2000 / batch);
         var number = 0L;
         var operation = new byte[payload];

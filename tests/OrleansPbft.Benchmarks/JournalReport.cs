@@ -203,7 +203,7 @@ internal static class JournalReport
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, Cluster, ClientKey, bodyBytes);
         MessageEncoding.WriteRequest(ref writer, Session, number, operations);
-        writer.WriteByte((byte)SealType.Signature);
+        writer.WriteByte((byte)TagType.Signature);
         return new(new(ClientId.Of(ClientKey), Session, number), [.. operations], envelope);
     }
 

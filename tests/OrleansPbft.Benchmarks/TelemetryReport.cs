@@ -7,7 +7,7 @@ using Microsoft.Extensions.Configuration;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole;
 using OrleansPbft.ClientConsole.Bench;
-using OrleansPbft.Telemetry;
+using OrleansPbft.Exporters;
 
 namespace OrleansPbft.Benchmarks;
 

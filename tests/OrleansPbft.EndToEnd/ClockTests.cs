@@ -31,7 +31,7 @@ public sealed partial class ClockTests
         await federation.EndAsync(load); // the replica with the wrong clock executes what the others commit
 
         Assert.True(status.View > 0, "The primary of view 0 was not replaced.");
-        var times = await AgreedTimesAsync(federation, replica: 1);
+        var times = await BatchTimesAsync(federation, replica: 1);
         Assert.True(times.Count > 20, $"{times.Count} batches");
         AssertForward(times);
         Assert.All(times, time => Assert.InRange(time, began - MaxSkew, DateTimeOffset.UtcNow + MaxSkew));
@@ -49,16 +49,19 @@ public sealed partial class ClockTests
             await federation.StartAsync(i, OffBy("01:00:00"));
         await using var load = federation.BeginLoad(clients: 2);
         await load.GoesOnAsync(40);
+        var before = await AgreedTimeAsync(federation);
 
         await federation.KillAllAsync();
         await federation.StartAllAsync();
         await load.GoesOnAsync(40);
         await federation.EndAsync(load);
 
-        var times = await AgreedTimesAsync(federation, replica: 1);
-        AssertForward(times);
-        Assert.True(times[^1] > DateTimeOffset.UtcNow.AddMinutes(50), $"{times[^1]:O}");
+        var after = await AgreedTimeAsync(federation);
+        AssertForward([DateTimeOffset.UtcNow.AddMinutes(50), before, after]);
     }
+
+    private static async Task<DateTimeOffset> AgreedTimeAsync(Federation federation) =>
+        (await federation.StatusAsync()).Replicas.Max(static replica => replica.AgreedTime)!.Value;
 
     private static string[] OffBy(string offset) =>
         ["--Pbft:FaultInjection:Enabled=true", $"--Pbft:FaultInjection:ClockOffset={offset}"];
@@ -70,7 +73,7 @@ public sealed partial class ClockTests
     }
 
     /// <summary>The times of the batches that a replica committed, in order, read from its journal.</summary>
-    private static async Task<List<DateTimeOffset>> AgreedTimesAsync(Federation federation, int replica)
+    private static async Task<List<DateTimeOffset>> BatchTimesAsync(Federation federation, int replica)
     {
         var (exitCode, output) = await Federation.RunAsync(
             "journal",

@@ -2,7 +2,7 @@ using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
-using OrleansPbft.Grains.Replicated;
+using OrleansPbft.Silo.Replicated;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -20,7 +20,7 @@ public sealed class DifferenceTests
     [InlineData("Lamp: Tone { Warm = 0, Cold = 1 }", "Lamp: Tone { Cold = 0, Warm = 1 }")]
     public void What_differs_is_named(string before, string after)
     {
-        var (mine, theirs) = GrainsKeeper
+        var (mine, theirs) = GrainsBackgroundService
             .FindDifference(ContractsOf(typeof(Old.Lamp)), ContractsOf(typeof(Next.Lamp)))!
             .Value;
 
@@ -30,7 +30,9 @@ public sealed class DifferenceTests
 
     [Fact]
     public void Equal_grains_do_not_differ() =>
-        Assert.Null(GrainsKeeper.FindDifference(ContractsOf(typeof(Old.Lamp)), ContractsOf(typeof(Old.Lamp))));
+        Assert.Null(
+            GrainsBackgroundService.FindDifference(ContractsOf(typeof(Old.Lamp)), ContractsOf(typeof(Old.Lamp)))
+        );
 
     /// <summary>
     /// Any client could otherwise split the replicas' states while the silos are replaced, because sessions keep

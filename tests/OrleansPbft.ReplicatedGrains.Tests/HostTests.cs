@@ -5,8 +5,8 @@ using Microsoft.Extensions.Options;
 using Orleans.Serialization.Configuration;
 using Orleans.TestingHost;
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
-using OrleansPbft.Observation;
+using OrleansPbft.Instrumentation;
+using OrleansPbft.Silo;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 using Orleans.TestingHost;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Grains;
 using OrleansPbft.Links.Tests;
+using OrleansPbft.Silo;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

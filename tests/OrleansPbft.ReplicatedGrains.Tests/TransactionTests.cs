@@ -4,9 +4,9 @@ using Microsoft.Extensions.Options;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Grains;
-using OrleansPbft.Grains.Hosts;
 using OrleansPbft.Links.Tests;
+using OrleansPbft.Silo;
+using OrleansPbft.Silo.Hosts;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -222,7 +222,7 @@ public sealed class TransactionTests
                 await GrainFactory.GetGrain<ITill>("b").WithCallId("a").Add(1);
             if (how == "uses a client")
                 await services
-                    .GetRequiredKeyedService<Grains.Clients.SiloClient>(GrainCall.Service)
+                    .GetRequiredKeyedService<Silo.Clients.SiloClient>(GrainCall.Service)
                     .GetGrain<IKettle>("kitchen")
                     .Fill(2);
             var call = services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen").Fill(2);

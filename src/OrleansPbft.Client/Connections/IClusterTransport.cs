@@ -21,7 +21,8 @@ internal interface IClusterTransport
     string? Problem { get; }
 
     /// <summary>
-    /// Sends a sealed request or read. If there is no connection, the transport makes one and tells every receiver.
+    /// Sends an authenticated request or read. If there is no connection, the transport makes one and tells every
+    /// receiver.
     /// </summary>
     /// <param name="to">The replicas that get it.</param>
     /// <param name="envelope">The envelope. It must not change afterwards.</param>

@@ -131,6 +131,12 @@ public sealed record ReplicaStatusDocument
     /// <summary>Sequence numbers that were proposed or voted on, and are not executed yet.</summary>
     public required int InFlight { get; init; }
 
+    /// <summary>
+    /// The time that services were told in the last executed batch, in UTC. It never goes back. Null before the first
+    /// request, and if it is not known.
+    /// </summary>
+    public DateTimeOffset? AgreedTime { get; init; }
+
     /// <summary>Open sessions.</summary>
     public int Sessions { get; init; }
 

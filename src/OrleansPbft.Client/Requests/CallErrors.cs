@@ -56,7 +56,7 @@ internal sealed class CallErrors(ClientContext context)
                 "The cluster executed another request under this one's number. Read what the operations would have changed before you repeat them."
             ),
             ReplyStatus.ResultDropped => new PbftResultDroppedException(accepted.Reply.Sequence),
-            ReplyStatus.NotListed => new PbftNotListedException(context.Sealer.Client, mayHaveExecuted: true),
+            ReplyStatus.NotListed => new PbftNotListedException(context.Signer.Client, mayHaveExecuted: true),
             ReplyStatus.ExpiryTooFar => new PbftSessionLostException(
                 $"This machine's clock is ahead. {Clocks(accepted.Reply)} Set the clock. The operations were not executed, "
                     + "but a faulty replica could replay them when that time comes."
@@ -74,5 +74,5 @@ internal sealed class CallErrors(ClientContext context)
         };
 
     private string Clocks(Reply refusal) =>
-        $"It is {context.WallTime.ToDateTimeOffset():u} here, and {TimeHint.Decode(refusal)?.ToDateTimeOffset():u} in the cluster.";
+        $"It is {context.WallTime.ToDateTimeOffset():u} here, and {AgreedTimeEncoding.Decode(refusal)?.ToDateTimeOffset():u} in the cluster.";
 }

@@ -9,7 +9,7 @@ internal sealed class ClientContext(
     PbftClientOptions options,
     IClusterTransport transport,
     ClientMailbox mailbox,
-    ClientSealer sealer,
+    ClientSigner signer,
     TimeProvider time
 )
 {
@@ -27,7 +27,7 @@ internal sealed class ClientContext(
     /// <summary>Shared by all clients with the same key.</summary>
     public ClientMailbox Mailbox => mailbox;
 
-    public ClientSealer Sealer => sealer;
+    public ClientSigner Signer => signer;
 
     public TimeProvider Time => time;
 
@@ -39,7 +39,7 @@ internal sealed class ClientContext(
 
     /// <summary>The size of a request's envelope, with this many operations of this many bytes in all.</summary>
     public long RequestBytes(int operations, long operationBytes) =>
-        MessageEncoding.RequestEnvelopeBytes(operations, operationBytes) + sealer.AuthenticatorBytes;
+        MessageEncoding.RequestEnvelopeBytes(operations, operationBytes) + signer.AuthenticatorBytes;
 
     private static Instant ToInstant(DateTimeOffset time) =>
         new((time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);

@@ -12,7 +12,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
 {
     private readonly ClusterInfo _cluster;
     private readonly ClientId _client;
-    private readonly EnvelopeOpener _opener;
+    private readonly EnvelopeVerifier _verifier;
     private readonly Func<MessageKind, RequestId, bool> _isWanted;
     private readonly Lock _gate = new();
     private readonly IDisposable _attachment;
@@ -39,7 +39,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
         _cluster = cluster;
         _client = keyPair.PublicKey.ClientId;
         Sessions = sessions;
-        _opener = new(cluster.Membership, cluster.Options, verifier, sessions: sessions);
+        _verifier = new(cluster.Membership, cluster.Options, verifier, sessions: sessions);
         _isWanted = IsWanted;
         _attachment = transport.Attach(_client, this);
     }
@@ -51,7 +51,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     public ReplicaSet Lost => new(Volatile.Read(ref _lost));
 
     /// <summary>The limits for messages.</summary>
-    public WireLimits Limits => _opener.Limits;
+    public WireLimits Limits => _verifier.Limits;
 
     /// <inheritdoc/>
     public bool IsWaiting => Array.Exists(_handlers, static handler => handler.IsWaiting);
@@ -101,7 +101,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
         // This makes a copy, because the transport reuses the bytes, but a session keeps the reply until f + 1 are
         // equal.
         var opened = new List<Input>(1);
-        var reason = _opener.TryOpen(envelope.ToArray(), opened);
+        var reason = _verifier.TryVerify(envelope.ToArray(), opened);
         if (reason != RejectReason.None)
         {
             ClientMetrics.OnRejected(reason);

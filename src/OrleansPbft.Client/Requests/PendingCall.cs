@@ -61,8 +61,8 @@ internal sealed class PendingCall(
 /// dispatcher guards its fields.
 /// </summary>
 /// <remarks>
-/// It is also the work item that seals the request. Signing takes longer than everything else here, so it has its own
-/// turn on the thread pool.
+/// It is also the work item that authenticates the request. Signing takes longer than everything else here, so it has
+/// its own turn on the thread pool.
 /// </remarks>
 internal sealed class OpenRequest(SessionInUse session, long number, PendingCall[] calls) : IThreadPoolWorkItem
 {
@@ -87,8 +87,8 @@ internal sealed class OpenRequest(SessionInUse session, long number, PendingCall
         Spans.TraceParentOf(Array.Find(calls, static call => call.Activity?.Recorded == true)?.Activity);
 
     /// <summary>
-    /// The signed request; null until it is sealed. This is the only field that is also used without the lock. That is
-    /// safe because it is a reference.
+    /// The signed request; null until it is authenticated. This is the only field that is also used without the lock.
+    /// That is safe because it is a reference.
     /// </summary>
     public Request? Signed { get; set; }
 
@@ -109,7 +109,7 @@ internal sealed class OpenRequest(SessionInUse session, long number, PendingCall
         Operations = Calls is [var only] ? only.Operations : Array.ConvertAll(Calls, static call => call.Operations[0]);
     }
 
-    void IThreadPoolWorkItem.Execute() => Calls[0].Dispatcher.SealAndSend(this);
+    void IThreadPoolWorkItem.Execute() => Calls[0].Dispatcher.AuthenticateAndSend(this);
 }
 
 /// <summary>

@@ -42,7 +42,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     {
         // The number is random, because nobody could count across restarts, or among several users of one key.
         var number = Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
-        var (signed, options, now) = (_context.Sealer.SealRead(number, operations), _context.Options, _context.Now);
+        var (signed, options, now) = (_context.Signer.SignRead(number, operations), _context.Options, _context.Now);
         var readTimeout =
             timeout == Timeout.InfiniteTimeSpan || options.RetransmitAfter < timeout
                 ? options.RetransmitAfter
@@ -85,7 +85,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 
     public void OnReply(in Input reply)
     {
-        if (reply.Kind != InputKind.ReadReply || reply.ReadReply.Client != _context.Sealer.Client)
+        if (reply.Kind != InputKind.ReadReply || reply.ReadReply.Client != _context.Signer.Client)
             return;
         PendingRead? read;
         lock (_gate)
@@ -112,7 +112,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 
     public void OnNotListed() =>
         EndAll(read =>
-            read.TrySetException(new PbftNotListedException(_context.Sealer.Client, mayHaveExecuted: false))
+            read.TrySetException(new PbftNotListedException(_context.Signer.Client, mayHaveExecuted: false))
         );
 
     public void OnClosed() => EndAll(static read => read.TrySetResult(null)); // ordering fails with the reason

@@ -87,7 +87,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             timeout,
             CallSpans.Start(SpanNames.Client, operations.Length, parent)
         );
-        OpenRequest? sealHere;
+        OpenRequest? authenticateHere;
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(PbftClient));
@@ -97,9 +97,9 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             if (call.Deadline <= now)
                 return TimeOut(call);
             if (!_isGathering)
-                StartRequests(now, sealedByCaller: call);
-            sealHere = call.Request;
-            if (sealHere is null && _context.Options.MaxWaitingCalls is var most && _queue.Count > most)
+                StartRequests(now, authenticatedByCaller: call);
+            authenticateHere = call.Request;
+            if (authenticateHere is null && _context.Options.MaxWaitingCalls is var most && _queue.Count > most)
             {
                 return Fail(
                     call,
@@ -118,13 +118,13 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             );
         }
 
-        if (sealHere is not null)
-            SealAndSend(sealHere);
+        if (authenticateHere is not null)
+            AuthenticateAndSend(authenticateHere);
         return call.Task;
     }
 
     /// <summary>Signs a request that has a number, and sends it.</summary>
-    public void SealAndSend(OpenRequest request)
+    public void AuthenticateAndSend(OpenRequest request)
     {
         lock (_gate)
         {
@@ -135,7 +135,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 
         try
         {
-            request.Signed = _context.Sealer.SealRequest(
+            request.Signed = _context.Signer.SignRequest(
                 request.Session.Machine.Id,
                 request.Number,
                 request.Operations
@@ -164,7 +164,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 
     public void OnReply(in Input reply)
     {
-        if (reply.Kind != InputKind.Reply || reply.Reply.Request.Client != _context.Sealer.Client)
+        if (reply.Kind != InputKind.Reply || reply.Reply.Request.Client != _context.Signer.Client)
             return;
         _context.Options.Observer?.OnReply(reply.Reply);
         var now = _context.Now;
@@ -213,7 +213,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             _errors.LastFailure = (failure, _context.Now);
     }
 
-    public void OnNotListed() => FailAll(call => new PbftNotListedException(_context.Sealer.Client, call.WasSent));
+    public void OnNotListed() => FailAll(call => new PbftNotListedException(_context.Signer.Client, call.WasSent));
 
     public void OnClosed() => FailAll(call => _errors.Closed(call.WasSent));
 
@@ -230,7 +230,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>Makes requests of the waiting calls, as far as there is room.</summary>
-    private void StartRequests(Instant now, PendingCall? sealedByCaller = null)
+    private void StartRequests(Instant now, PendingCall? authenticatedByCaller = null)
     {
         while (_queue.Count > 0 && CurrentSession(now) is { HasRoom: true } session)
         {
@@ -238,7 +238,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             var request = new OpenRequest(session, session.Machine.Begin(now, _effects), calls);
             session.Add(request, isShared);
             TakeEffects(session, now, resend: null);
-            if (sealedByCaller?.Request != request)
+            if (authenticatedByCaller?.Request != request)
                 ThreadPool.UnsafeQueueUserWorkItem(request, preferLocal: false);
         }
     }
@@ -255,7 +255,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         )
             return last;
         var id = _sessionIds.Next(wallTime, RandomNumberGenerator.GetInt32(int.MaxValue));
-        var session = new SessionInUse(new(_context.Sealer.Client, _sessionOptions, id, last?.Machine));
+        var session = new SessionInUse(new(_context.Signer.Client, _sessionOptions, id, last?.Machine));
         session.Machine.OnLost(now, _context.Mailbox.Lost, _effects);
         _context.Mailbox.Open(id, this);
         _sessions.Add(session);
@@ -293,7 +293,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             request.TimesSent++;
         }
 
-        var signed = request.Signed = _context.Sealer.Renew(request.Signed);
+        var signed = request.Signed = _context.Signer.Renew(request.Signed);
         _context.Options.Observer?.OnSent(signed.Id, replicas); // before sending, because replies may come at once
         if (_context.Transport.Send(replicas, signed.Envelope, request.TraceParent))
             return;

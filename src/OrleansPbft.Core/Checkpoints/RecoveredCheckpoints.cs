@@ -30,7 +30,7 @@ internal sealed record RecoveredCheckpoints(
 
         return saved?.Sequence > stable.Sequence
             ? throw new ArgumentException(
-                $"The journal has the state at {saved.Sequence}, but not its certificate. {Advice.FetchFromOthers}",
+                $"The journal has the state at {saved.Sequence}, but not its certificate. {ErrorHints.FetchFromOthers}",
                 nameof(records)
             )
             : new(stable, digests, saved);

@@ -52,9 +52,10 @@ internal sealed record AcceptedRead(
 /// began. It sees none that began after it ended, because nothing is executed before it is asked for. If each read is
 /// placed right behind the e of that correct replica, the order of execution is a linearization.</para> <para><b>Any q
 /// answers will do.</b> The argument works for any q answers and any f + 1 equal results. So if more than q replicas
-/// answered, the q smallest p count. f liars that name absurd numbers are then ignored; until q others answer, they
-/// only cost the short cut. Answers to the first asking still count after the second, because they came after the read
-/// began. So the replicas must only catch up with what they named then, not with everything prepared since.</para>
+/// answered, the q smallest p count. f Byzantine replicas that name absurd numbers are then ignored; until q others
+/// answer, they only cost the short cut. Answers to the first asking still count after the second, because they came
+/// after the read began. So the replicas must only catch up with what they named then, not with everything prepared
+/// since.</para>
 /// </remarks>
 internal sealed class QuorumRead
 {

@@ -25,7 +25,7 @@ internal sealed class SessionIdSource(TimeSpan maxLifetime)
     /// <summary>Learns the agreed time from a reply on which f + 1 replicas agree, if it has one.</summary>
     public void Learn(Reply accepted, Instant wallTime)
     {
-        if (TimeHint.Decode(accepted) is not { } agreed)
+        if (AgreedTimeEncoding.Decode(accepted) is not { } agreed)
             return;
 
         // An expired session is refused without ordering, so its time may be as old as the cluster has been idle.

@@ -13,25 +13,27 @@ internal static class EnvelopeEncoding
     public const int SignatureBytes = 64;
 
     /// <summary>The most envelopes that one batch signature covers.</summary>
-    public const int MaxBatchSealLeaves = ushort.MaxValue;
+    public const int MaxBatchSignatureLeaves = ushort.MaxValue;
 
     /// <summary>Bytes of a plain signature with its type.</summary>
-    public const int SignatureSealBytes = sizeof(byte) + SignatureBytes;
+    public const int SignatureTagBytes = sizeof(byte) + SignatureBytes;
 
     /// <summary>The most bytes a batch signature takes, with its type.</summary>
-    public const int MaxBatchSealBytes = SignatureSealBytes + BatchSealHeaderBytes + (16 * Digest.Bytes);
+    public const int MaxBatchTagBytes = SignatureTagBytes + BatchTagHeaderBytes + (16 * Digest.Bytes);
 
     /// <summary>Bytes of a batch signature before its path: leaf index and leaf count.</summary>
-    public const int BatchSealHeaderBytes = sizeof(ushort) + sizeof(ushort);
+    public const int BatchTagHeaderBytes = sizeof(ushort) + sizeof(ushort);
 
     /// <summary>Bytes of a MAC: the first half of an HMAC-SHA256.</summary>
     public const int MacBytes = 16;
 
-    /// <summary>Bytes of a MAC's seal with its type: the sender's epoch ‖ the receiver's epoch ‖ MAC.</summary>
-    public const int MacSealBytes = sizeof(byte) + (2 * sizeof(long)) + MacBytes;
+    /// <summary>
+    /// Bytes of a MAC's tag with its type: the sender's generation ‖ the receiver's generation ‖ MAC.
+    /// </summary>
+    public const int MacTagBytes = sizeof(byte) + (2 * sizeof(long)) + MacBytes;
 
     /// <summary>
-    /// Bytes of a SESSION-KEY body: epoch ‖ key ‖ the client it is for, or zero ‖ whether the sender asks for the
+    /// Bytes of a SESSION-KEY body: generation ‖ key ‖ the client it is for, or zero ‖ whether the sender asks for the
     /// receiver's key.
     /// </summary>
     public const int SessionKeyBodyBytes = sizeof(long) + KeyBytes + ClientId.Bytes + sizeof(byte);
@@ -57,13 +59,13 @@ internal static class EnvelopeEncoding
     /// <summary>Bytes of an envelope before its body.</summary>
     public static int HeaderBytes(MessageKind kind) => IsOfClients(kind) ? ClientHeaderBytes : ReplicaHeaderBytes;
 
-    /// <summary>Returns true for the kinds that clients send. Replicas never seal these.</summary>
+    /// <summary>Returns true for the kinds that clients send. Replicas never authenticate these.</summary>
     public static bool IsOfClients(MessageKind kind) => kind is MessageKind.Request or MessageKind.Read;
 
     /// <summary>
     /// Returns true for the kinds that can share one signature of their replica: its answers to clients.
     /// </summary>
-    public static bool IsSealedTogether(MessageKind kind) => kind is MessageKind.Reply or MessageKind.ReadReply;
+    public static bool IsAuthenticatedTogether(MessageKind kind) => kind is MessageKind.Reply or MessageKind.ReadReply;
 
     /// <summary>
     /// Returns true for the kinds that need only a MAC: they are no evidence, and nobody passes them on.
@@ -119,12 +121,12 @@ internal static class EnvelopeEncoding
                 or MessageKind.Chunks;
 
     /// <summary>
-    /// How many bytes a client's seal grows when it has a MAC for each of n replicas beside the signature.
+    /// How many bytes a client's tag grows when it has a MAC for each of n replicas beside the signature.
     /// </summary>
     public static int AuthenticatorBytes(int replicas) => sizeof(long) + sizeof(byte) + (replicas * MacBytes);
 
     /// <summary>Bytes of an envelope of a plain signature, without its payload.</summary>
-    public static int SignedBytes(MessageKind kind) => HeaderBytes(kind) + SignatureSealBytes;
+    public static int SignedBytes(MessageKind kind) => HeaderBytes(kind) + SignatureTagBytes;
 
     /// <summary>Writes everything before the body in an envelope of a replica.</summary>
     public static void WriteHeader(

@@ -11,7 +11,7 @@ internal readonly struct EnvelopeFrame
     /// <summary>
     /// The envelope, or nothing if it is not signed. A journal stores its replica's own messages unsigned.
     /// </summary>
-    public ReadOnlyMemory<byte> SignedEnvelope => SealType == SealType.None ? default : Envelope;
+    public ReadOnlyMemory<byte> SignedEnvelope => TagType == TagType.None ? default : Envelope;
 
     /// <summary>The kind that it claims to be.</summary>
     public MessageKind Kind { get; private init; }
@@ -28,16 +28,16 @@ internal readonly struct EnvelopeFrame
     /// <summary>True when it claims that a client sent it.</summary>
     public bool IsFromClient => !ClientKey.IsEmpty;
 
-    /// <summary>What the seal authenticates: version, kind, cluster, sender and body, as received.</summary>
+    /// <summary>What the tag authenticates: version, kind, cluster, sender and body, as received.</summary>
     public ReadOnlyMemory<byte> Signed { get; private init; }
 
     /// <summary>The body.</summary>
     public ReadOnlyMemory<byte> Body { get; private init; }
 
-    /// <summary>How it is sealed.</summary>
-    public SealType SealType { get; private init; }
+    /// <summary>How it is authenticated.</summary>
+    public TagType TagType { get; private init; }
 
-    /// <summary>The signature; empty in an envelope without a seal.</summary>
+    /// <summary>The signature; empty in an envelope without a tag.</summary>
     public ReadOnlyMemory<byte> Signature { get; private init; }
 
     /// <summary>The index of this envelope among those that one batch signature covers.</summary>
@@ -49,11 +49,11 @@ internal readonly struct EnvelopeFrame
     /// <summary>The hashes from the leaf to the root, 32 bytes each. Empty without a batch signature.</summary>
     public ReadOnlyMemory<byte> Path { get; private init; }
 
-    /// <summary>The epoch of the sender's session key that the MACs use. Meaningless without a MAC.</summary>
-    public long SenderEpoch { get; private init; }
+    /// <summary>The generation of the sender's session key that the MACs use. Meaningless without a MAC.</summary>
+    public long SenderGeneration { get; private init; }
 
-    /// <summary>The epoch of the receiver's session key that the MAC uses. Meaningless in any other seal.</summary>
-    public long ReceiverEpoch { get; private init; }
+    /// <summary>The generation of the receiver's session key that the MAC uses. Meaningless in any other tag.</summary>
+    public long ReceiverGeneration { get; private init; }
 
     /// <summary>
     /// The MAC of a replica's message, or the MACs beside a client's signature: one for each replica, in the order of
@@ -64,10 +64,10 @@ internal readonly struct EnvelopeFrame
     /// <summary>The encoding of the batch behind a PRE-PREPARE or a BATCH; empty in every other kind.</summary>
     public ReadOnlyMemory<byte> Payload { get; private init; }
 
-    /// <summary>Returns true for the kinds that carry the encoding of a batch behind their seal.</summary>
+    /// <summary>Returns true for the kinds that carry the encoding of a batch behind their tag.</summary>
     public static bool HasPayload(MessageKind kind) => kind is MessageKind.PrePrepare or MessageKind.Batch;
 
-    /// <summary>Returns one message of a PACK as if it had come by itself. The seal of the PACK proves it.</summary>
+    /// <summary>Returns one message of a PACK as if it had come by itself. The tag of the PACK proves it.</summary>
     public EnvelopeFrame InPack(MessageKind kind, ReadOnlyMemory<byte> body) => this with { Kind = kind, Body = body };
 
     /// <summary>Splits an envelope into its parts, and checks every length against its limit first.</summary>
@@ -106,7 +106,7 @@ internal readonly struct EnvelopeFrame
             Signed = envelope[..reader.Position],
             Body = body,
         };
-        reason = TryReadSeal(ref reader, ref read);
+        reason = TryReadTag(ref reader, ref read);
         if (reason != RejectReason.None)
             return reason;
         reason = TryReadPayload(ref reader, limits, ref read);
@@ -160,41 +160,41 @@ internal readonly struct EnvelopeFrame
         return reader.TryReadBytes(length, out body) ? RejectReason.None : RejectReason.Truncated;
     }
 
-    private static RejectReason TryReadSeal(ref WireReader reader, ref EnvelopeFrame frame)
+    private static RejectReason TryReadTag(ref WireReader reader, ref EnvelopeFrame frame)
     {
         if (!reader.TryReadByte(out var type))
             return RejectReason.Truncated;
-        frame = frame with { SealType = (SealType)type };
-        switch (frame.SealType)
+        frame = frame with { TagType = (TagType)type };
+        switch (frame.TagType)
         {
-            case SealType.None:
+            case TagType.None:
                 return RejectReason.None;
-            case SealType.Mac:
+            case TagType.Mac:
                 return TryReadMac(ref reader, ref frame);
-            case SealType.Signature:
-            case SealType.SignatureAndMacs:
+            case TagType.Signature:
+            case TagType.SignatureAndMacs:
                 break;
-            case SealType.BatchSignature:
+            case TagType.BatchSignature:
                 var reason = TryReadPath(ref reader, ref frame);
                 if (reason != RejectReason.None)
                     return reason;
                 break;
             default:
-                return RejectReason.UnknownSeal;
+                return RejectReason.UnknownTag;
         }
 
         if (!reader.TryReadBytes(EnvelopeEncoding.SignatureBytes, out var signature))
             return RejectReason.Truncated;
         frame = frame with { Signature = signature };
-        return frame.SealType == SealType.SignatureAndMacs
+        return frame.TagType == TagType.SignatureAndMacs
             ? TryReadAuthenticator(ref reader, ref frame)
             : RejectReason.None;
     }
 
     private static RejectReason TryReadPath(ref WireReader reader, ref EnvelopeFrame frame)
     {
-        if (!EnvelopeEncoding.IsSealedTogether(frame.Kind))
-            return RejectReason.SealNotAllowed;
+        if (!EnvelopeEncoding.IsAuthenticatedTogether(frame.Kind))
+            return RejectReason.TagNotAllowed;
         if (!reader.TryReadUInt16(out var leafIndex) || !reader.TryReadUInt16(out var leafCount))
             return RejectReason.Truncated;
         // A single envelope is signed plainly.
@@ -210,28 +210,28 @@ internal readonly struct EnvelopeFrame
     private static RejectReason TryReadMac(ref WireReader reader, ref EnvelopeFrame frame)
     {
         if (!EnvelopeEncoding.IsMaced(frame.Kind))
-            return RejectReason.SealNotAllowed;
+            return RejectReason.TagNotAllowed;
         if (
-            !reader.TryReadInt64(out var senderEpoch)
-            || !reader.TryReadInt64(out var receiverEpoch)
+            !reader.TryReadInt64(out var senderGeneration)
+            || !reader.TryReadInt64(out var receiverGeneration)
             || !reader.TryReadBytes(EnvelopeEncoding.MacBytes, out var mac)
         )
             return RejectReason.Truncated;
-        frame = frame with { SenderEpoch = senderEpoch, ReceiverEpoch = receiverEpoch, Macs = mac };
+        frame = frame with { SenderGeneration = senderGeneration, ReceiverGeneration = receiverGeneration, Macs = mac };
         return RejectReason.None;
     }
 
     private static RejectReason TryReadAuthenticator(ref WireReader reader, ref EnvelopeFrame frame)
     {
         if (!EnvelopeEncoding.IsOfClients(frame.Kind))
-            return RejectReason.SealNotAllowed;
+            return RejectReason.TagNotAllowed;
         if (
-            !reader.TryReadInt64(out var epoch)
+            !reader.TryReadInt64(out var generation)
             || !reader.TryReadByte(out var replicas)
             || !reader.TryReadBytes((uint)(replicas * EnvelopeEncoding.MacBytes), out var macs)
         )
             return RejectReason.Truncated;
-        frame = frame with { SenderEpoch = epoch, Macs = macs };
+        frame = frame with { SenderGeneration = generation, Macs = macs };
         return RejectReason.None;
     }
 

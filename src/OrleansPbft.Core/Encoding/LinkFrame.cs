@@ -7,7 +7,7 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// One binary message of the link holds one or more whole frames. The replica in a frame is only for routing: on the
 /// way to the silo it is the destination, on the way to the client it is the origin. The envelope itself says who
-/// sealed it.
+/// authenticated it.
 /// </remarks>
 internal static class LinkFrame
 {

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// An unsealed notice from one end of a link to the other: a client is not served, or the next envelope belongs to a
+/// An unsigned notice from one end of a link to the other: a client is not served, or the next envelope belongs to a
 /// trace (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>

@@ -7,7 +7,7 @@ namespace OrleansPbft.Core;
 /// Writes and reads the canonical bodies of all messages (docs/reference/wire-format.md). Reading trusts nothing and
 /// copies nothing.
 /// </summary>
-/// <remarks>A body never repeats its sender: the only identity is the one the envelope's seal proves.</remarks>
+/// <remarks>A body never repeats its sender: the only identity is the one the envelope's tag proves.</remarks>
 internal static class MessageEncoding
 {
     /// <summary>Bytes of the body of a PRE-PREPARE, PREPARE or COMMIT: view ‖ sequence ‖ digest.</summary>
@@ -111,7 +111,7 @@ internal static class MessageEncoding
 
     /// <summary>
     /// Reads the body of any message that nests no other: not of a REQUEST, READ, PRE-PREPARE or BATCH, nor of the
-    /// kinds in <see cref="ProofEncoding"/>. The caller has verified the seal.
+    /// kinds in <see cref="CertificateEncoding"/>. The caller has verified the tag.
     /// </summary>
     public static RejectReason TryRead(in EnvelopeFrame frame, WireLimits limits, out Input input)
     {
@@ -153,7 +153,7 @@ internal static class MessageEncoding
         }
     }
 
-    /// <summary>Reads the body of a PRE-PREPARE, PREPARE or COMMIT. The caller has verified the seal.</summary>
+    /// <summary>Reads the body of a PRE-PREPARE, PREPARE or COMMIT. The caller has verified the tag.</summary>
     public static RejectReason TryReadProposal(
         in EnvelopeFrame frame,
         out View view,
@@ -171,7 +171,7 @@ internal static class MessageEncoding
         return ok && reader.Remaining == 0 ? RejectReason.None : RejectReason.Malformed;
     }
 
-    /// <summary>Reads the body of a FETCH-BATCH or a BATCH. The caller has verified the seal.</summary>
+    /// <summary>Reads the body of a FETCH-BATCH or a BATCH. The caller has verified the tag.</summary>
     public static RejectReason TryReadBatchName(in EnvelopeFrame frame, out SequenceNumber sequence, out Digest digest)
     {
         var reader = new WireReader(frame.Body);
@@ -181,14 +181,14 @@ internal static class MessageEncoding
     }
 
     /// <summary>
-    /// Reads a REQUEST. The caller has verified the seal, and computed the client's id from the key in the envelope.
+    /// Reads a REQUEST. The caller has verified the tag, and computed the client's id from the key in the envelope.
     /// </summary>
     public static RejectReason TryReadRequest(
         in EnvelopeFrame frame,
         WireLimits limits,
         ClientId client,
         out Request? request,
-        long keyEpoch = 0
+        long keyGeneration = 0
     )
     {
         request = null;
@@ -204,7 +204,10 @@ internal static class MessageEncoding
 
         var reason = TryReadOperations(ref reader, count, limits, out var operations);
         if (reason == RejectReason.None)
-            request = new(new(client, new(session), number), operations, frame.Envelope) { KeyEpoch = keyEpoch };
+            request = new(new(client, new(session), number), operations, frame.Envelope)
+            {
+                KeyGeneration = keyGeneration,
+            };
         return reason;
     }
 
@@ -241,14 +244,14 @@ internal static class MessageEncoding
     }
 
     /// <summary>
-    /// Reads a READ. The caller has verified the seal, and computed the client's id from the key in the envelope.
+    /// Reads a READ. The caller has verified the tag, and computed the client's id from the key in the envelope.
     /// </summary>
     public static RejectReason TryReadRead(
         in EnvelopeFrame frame,
         WireLimits limits,
         ClientId client,
         out Read? read,
-        long keyEpoch = 0
+        long keyGeneration = 0
     )
     {
         read = null;
@@ -257,7 +260,7 @@ internal static class MessageEncoding
             return RejectReason.Malformed;
         var reason = TryReadOperations(ref reader, count, limits, out var operations);
         if (reason == RejectReason.None)
-            read = new(client, number, operations, frame.Envelope) { KeyEpoch = keyEpoch };
+            read = new(client, number, operations, frame.Envelope) { KeyGeneration = keyGeneration };
         return reason;
     }
 

@@ -20,8 +20,8 @@ internal enum RejectReason : byte
     /// <summary>Its kind is not in <see cref="MessageKind"/>.</summary>
     UnknownKind,
 
-    /// <summary>This build does not know the type of its seal.</summary>
-    UnknownSeal,
+    /// <summary>This build does not know the type of its tag.</summary>
+    UnknownTag,
 
     /// <summary>A length or a count is above its limit (<see cref="WireLimits"/>).</summary>
     TooLarge,
@@ -29,7 +29,7 @@ internal enum RejectReason : byte
     /// <summary>A field has an impossible value, or the encoding is not the canonical one.</summary>
     Malformed,
 
-    /// <summary>It was sealed for another cluster.</summary>
+    /// <summary>It was authenticated for another cluster.</summary>
     WrongCluster,
 
     /// <summary>A replica sent what only clients send, or a client what only replicas send.</summary>
@@ -38,13 +38,13 @@ internal enum RejectReason : byte
     /// <summary>It names a replica that the cluster does not have.</summary>
     SenderNotInCluster,
 
-    /// <summary>It is not sealed at all.</summary>
+    /// <summary>It is not authenticated at all.</summary>
     NoSignature,
 
     /// <summary>
-    /// This kind of message may not have this type of seal, such as a batch signature on a VIEW-CHANGE.
+    /// This kind of message may not have this type of tag, such as a batch signature on a VIEW-CHANGE.
     /// </summary>
-    SealNotAllowed,
+    TagNotAllowed,
 
     /// <summary>The client's key is no point of the curve, or not in its one encoding.</summary>
     BadKey,

@@ -46,10 +46,10 @@ internal sealed class WireLimits
             + MessageEncoding.MinReplyBodyBytes
             + MaxResultsBytes
             + Digest.Bytes
-            + EnvelopeEncoding.MaxBatchSealBytes;
-        MaxCertificateBytes = ProofEncoding.MaxCertificateBytes(options.Cluster);
-        MaxViewChangeBodyBytes = ProofEncoding.MaxViewChangeBytes(options.Cluster, LogWindow);
-        MaxNewViewBodyBytes = ProofEncoding.MaxNewViewBytes(options.Cluster, LogWindow);
+            + EnvelopeEncoding.MaxBatchTagBytes;
+        MaxCertificateBytes = CertificateEncoding.MaxCertificateBytes(options.Cluster);
+        MaxViewChangeBodyBytes = CertificateEncoding.MaxViewChangeBytes(options.Cluster, LogWindow);
+        MaxNewViewBodyBytes = CertificateEncoding.MaxNewViewBytes(options.Cluster, LogWindow);
         var newView = EnvelopeEncoding.SignedBytes(MessageKind.NewView) + MaxNewViewBodyBytes;
         MaxChunkBytes = StateSnapshot.MaxChunkBytes(options);
         MaxChunksBodyBytes = ChunkEncoding.MaxChunksBytes(MaxChunkBytes);

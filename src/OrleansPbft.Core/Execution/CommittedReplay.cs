@@ -26,7 +26,7 @@ internal sealed class CommittedReplay
         {
             throw new ArgumentException(
                 $"The state kept at {saved.Sequence} does not have the digest d:{saved.Digest} with this service and these options. Use those that it was kept with. "
-                    + $"If you already do, this replica's memory was damaged when it kept the state. {Advice.FetchFromOthers}"
+                    + $"If you already do, this replica's memory was damaged when it kept the state. {ErrorHints.FetchFromOthers}"
             );
         }
 
@@ -75,7 +75,7 @@ internal sealed class CommittedReplay
         {
             throw new ArgumentException(
                 $"Executing the journal again gives d:{actual} at {sequence}, but the cluster certified d:{certified}. Use the program, runtime, time zone and "
-                    + $"options that the journal was written with. If you already do, the service is not deterministic. {Advice.FetchFromOthers}"
+                    + $"options that the journal was written with. If you already do, the service is not deterministic. {ErrorHints.FetchFromOthers}"
             );
         }
 

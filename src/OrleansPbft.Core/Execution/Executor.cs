@@ -9,6 +9,8 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
 
     public SequenceNumber LastExecuted => state.LastExecuted;
 
+    public Instant AgreedTime => state.LastTimestamp;
+
     public int Sessions => state.Sessions;
 
     public Digest ComputeDigest() => state.ComputeDigest();

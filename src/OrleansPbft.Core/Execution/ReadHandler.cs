@@ -95,7 +95,7 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
             Effect.AnswerRead(
                 new(LastActiveView, read.Client, read.Number, state.LastExecuted, prepared, status, results, Self)
                 {
-                    KeyEpoch = read.KeyEpoch,
+                    KeyGeneration = read.KeyGeneration,
                 }
             )
         );

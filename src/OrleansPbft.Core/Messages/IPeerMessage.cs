@@ -11,13 +11,13 @@ internal interface IPeerMessage : IMessage
     /// <summary>The kind, as on the wire.</summary>
     MessageKind Kind { get; }
 
-    /// <summary>The sender: the one identity that the seal proves.</summary>
+    /// <summary>The sender: the one identity that the tag proves.</summary>
     ReplicaId Sender { get; }
 
     /// <summary>How many bytes <see cref="WriteBody"/> writes.</summary>
     int BodyBytes { get; }
 
-    /// <summary>The batch that travels behind the seal, bound by a digest in the body. Empty for most kinds.</summary>
+    /// <summary>The batch that travels behind the tag, bound by a digest in the body. Empty for most kinds.</summary>
     ReadOnlyMemory<byte> Payload => default;
 
     /// <summary>

@@ -22,13 +22,13 @@ internal sealed record NewView(
     public MessageKind Kind => MessageKind.NewView;
 
     /// <inheritdoc/>
-    public int BodyBytes => ProofEncoding.BytesOf(this);
+    public int BodyBytes => CertificateEncoding.BytesOf(this);
 
     /// <inheritdoc/>
     public Input AsInput() => Input.Of(this);
 
     /// <inheritdoc/>
-    public void WriteBody(ref WireWriter writer) => ProofEncoding.Write(ref writer, this);
+    public void WriteBody(ref WireWriter writer) => CertificateEncoding.Write(ref writer, this);
 
     /// <summary>
     /// Returns true when <paramref name="entry"/>, named by some P, did not commit before this view and never will:

@@ -11,7 +11,7 @@ internal sealed class PrePrepare : IPeerMessage
     /// <param name="sequence">n.</param>
     /// <param name="batch">The batch; d is its digest.</param>
     /// <param name="sender">Who signed it.</param>
-    /// <param name="envelope">The sealed bytes as received; empty in a proposal not sealed yet.</param>
+    /// <param name="envelope">The authenticated bytes as received; empty in a proposal not authenticated yet.</param>
     public PrePrepare(
         View view,
         SequenceNumber sequence,
@@ -43,8 +43,8 @@ internal sealed class PrePrepare : IPeerMessage
     public ReplicaId Sender { get; }
 
     /// <summary>
-    /// The sealed bytes as received. They are relayed to peers that lack them, and are evidence if another proposal
-    /// contradicts this one.
+    /// The authenticated bytes as received. They are relayed to peers that lack them, and are evidence if another
+    /// proposal contradicts this one.
     /// </summary>
     public ReadOnlyMemory<byte> Envelope { get; }
 

@@ -36,8 +36,8 @@ internal sealed class Read : IClientMessage
     /// <summary>The signed envelope exactly as received.</summary>
     public ReadOnlyMemory<byte> Envelope { get; }
 
-    /// <inheritdoc cref="Request.KeyEpoch"/>
-    public long KeyEpoch { get; init; }
+    /// <inheritdoc cref="Request.KeyGeneration"/>
+    public long KeyGeneration { get; init; }
 
     Input IMessage.AsInput() => Input.Of(this);
 

@@ -58,10 +58,10 @@ internal sealed class ReadReply
     public ReplicaId Sender { get; }
 
     /// <summary>
-    /// The epoch of the client's session key for sealing this reply, or 0 if it must be signed. Not part of the message
-    /// (<see cref="Read.KeyEpoch"/>).
+    /// The generation of the client's session key for authenticating this reply, or 0 if it must be signed. Not part of
+    /// the message (<see cref="Read.KeyGeneration"/>).
     /// </summary>
-    public long KeyEpoch { get; init; }
+    public long KeyGeneration { get; init; }
 
     /// <inheritdoc/>
     public override string ToString() =>

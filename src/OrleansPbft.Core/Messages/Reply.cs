@@ -8,12 +8,12 @@ internal enum ReplyStatus : byte
 
     /// <summary>
     /// The session has expired. The request was not executed and never will be, so it can be sent in a new session. The
-    /// results are a <see cref="TimeHint"/>.
+    /// results are a <see cref="AgreedTimeEncoding"/>.
     /// </summary>
     SessionExpired = 2,
 
     /// <summary>The session expired so long ago that nobody knows whether the request was executed. The results are a
-    /// <see cref="TimeHint"/>.</summary>
+    /// <see cref="AgreedTimeEncoding"/>.</summary>
     SessionUnknown = 3,
 
     /// <summary>
@@ -42,7 +42,7 @@ internal enum ReplyStatus : byte
 
     /// <summary>
     /// The session expires too far in the future. Nothing was executed, but a replay could be once that time is near.
-    /// The results are a <see cref="TimeHint"/>.
+    /// The results are a <see cref="AgreedTimeEncoding"/>.
     /// </summary>
     ExpiryTooFar = 9,
 
@@ -77,7 +77,7 @@ internal sealed record Reply(
         ReplyStatus status,
         ReadOnlyMemory<byte> hint,
         ReplicaId sender
-    ) => new(view, request.Id, SequenceNumber.Zero, status, hint, sender) { KeyEpoch = request.KeyEpoch };
+    ) => new(view, request.Id, SequenceNumber.Zero, status, hint, sender) { KeyGeneration = request.KeyGeneration };
 
     /// <summary>
     /// True for a status which says that a request was executed. Only such a reply has a <see cref="RequestDigest"/>.
@@ -98,10 +98,10 @@ internal sealed record Reply(
         MessageEncoding.MinReplyBodyBytes + Results.Length + (IsExecution(Status) ? Digest.Bytes : 0);
 
     /// <summary>
-    /// The epoch of the client's session key for sealing this reply, or 0 if it must be signed. Not part of the message
-    /// (<see cref="Request.KeyEpoch"/>).
+    /// The generation of the client's session key for authenticating this reply, or 0 if it must be signed. Not part of
+    /// the message (<see cref="Request.KeyGeneration"/>).
     /// </summary>
-    public long KeyEpoch { get; init; }
+    public long KeyGeneration { get; init; }
 
     /// <inheritdoc/>
     public override string ToString() => $"REPLY {Request} {Sequence} {Status} from {Sender}";

@@ -53,10 +53,10 @@ internal sealed class Request : IClientMessage
     public ReadOnlyMemory<byte> Envelope { get; }
 
     /// <summary>
-    /// The epoch of the client's session key, if the request came with a good MAC for this replica: the answer can use
-    /// the same key. 0 if the answer must be signed. Only this replica knows it; it is not part of the message.
+    /// The generation of the client's session key, if the request came with a good MAC for this replica: the answer can
+    /// use the same key. 0 if the answer must be signed. Only this replica knows it; it is not part of the message.
     /// </summary>
-    public long KeyEpoch { get; init; }
+    public long KeyGeneration { get; init; }
 
     ClientId IClientMessage.Client => Id.Client;
 

@@ -11,13 +11,13 @@ internal sealed record StableCheckpoint(CheckpointCertificate Certificate, Repli
     public MessageKind Kind => MessageKind.StableCheckpoint;
 
     /// <inheritdoc/>
-    public int BodyBytes => ProofEncoding.BytesOf(Certificate);
+    public int BodyBytes => CertificateEncoding.BytesOf(Certificate);
 
     /// <inheritdoc/>
     public Input AsInput() => Input.Of(this);
 
     /// <inheritdoc/>
-    public void WriteBody(ref WireWriter writer) => ProofEncoding.Write(ref writer, Certificate);
+    public void WriteBody(ref WireWriter writer) => CertificateEncoding.Write(ref writer, Certificate);
 
     /// <inheritdoc/>
     public IPeerMessage SignNested(EnvelopeWriter sign) => this with { Certificate = Certificate.SignNested(sign) };

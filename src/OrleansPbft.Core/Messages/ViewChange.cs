@@ -41,7 +41,7 @@ internal sealed record ViewChange(
     public MessageKind Kind => MessageKind.ViewChange;
 
     /// <inheritdoc/>
-    public int BodyBytes => ProofEncoding.BytesOf(this);
+    public int BodyBytes => CertificateEncoding.BytesOf(this);
 
     /// <summary>The entry of P at <paramref name="sequence"/>, or null.</summary>
     public LogEntry? PreparedAt(SequenceNumber sequence)
@@ -79,7 +79,7 @@ internal sealed record ViewChange(
     public Input AsInput() => Input.Of(this);
 
     /// <inheritdoc/>
-    public void WriteBody(ref WireWriter writer) => ProofEncoding.Write(ref writer, this);
+    public void WriteBody(ref WireWriter writer) => CertificateEncoding.Write(ref writer, this);
 
     /// <inheritdoc/>
     public IPeerMessage SignNested(EnvelopeWriter sign) => this with { Certificate = Certificate.SignNested(sign) };

@@ -52,8 +52,8 @@ internal static class OperationResults
     }
 
     /// <summary>
-    /// Finds the first operation of whose results more than <paramref name="faulty"/> differ from the rest. So liars
-    /// can neither hide it nor name another one.
+    /// Finds the first operation of whose results more than <paramref name="faulty"/> differ from the rest. So
+    /// Byzantine replicas can neither hide it nor name another one.
     /// </summary>
     /// <param name="encodings">What each replica answered to the same request.</param>
     /// <param name="faulty">f.</param>

@@ -162,7 +162,7 @@ internal sealed class ReplicatedState
             session is null && expiry <= _sessions.RemovedUpTo
                 ? ReplyStatus.SessionUnknown
                 : ReplyStatus.SessionExpired;
-        return Reply.Refuse(request, view, status, TimeHint.Encode(LastTimestamp, _options), self);
+        return Reply.Refuse(request, view, status, AgreedTimeEncoding.Encode(LastTimestamp, _options), self);
     }
 
     /// <summary>True if the client may use the cluster now.</summary>
@@ -263,7 +263,7 @@ internal sealed class ReplicatedState
                 request,
                 view,
                 ReplyStatus.ExpiryTooFar,
-                TimeHint.Encode(LastTimestamp, _options),
+                AgreedTimeEncoding.Encode(LastTimestamp, _options),
                 self
             );
         }
@@ -420,7 +420,7 @@ internal sealed class ReplicatedState
         )
         {
             RequestDigest = cached.Request,
-            KeyEpoch = request.KeyEpoch,
+            KeyGeneration = request.KeyGeneration,
         };
 
     private static ulong SeedOf(Digest batch, int position)

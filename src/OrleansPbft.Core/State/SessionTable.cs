@@ -7,8 +7,9 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <remarks>
 /// A session begins with its first executed request. Nothing executes in it after its expiry, and it is never removed
-/// before that, so a replay can neither execute twice nor evict anything. An expired session is remembered for a while
-/// longer, so that its client can still learn whether a request was executed.
+/// before that, so a replay can neither execute twice nor evict anything. An expired session is held for another
+/// half of <see cref="ProtocolOptions.MaxSessionLifetime"/>, so that its client can still learn whether a request was
+/// executed. It counts against its client's share for all that time, so nobody can shorten this for others.
 /// </remarks>
 internal sealed class SessionTable(ProtocolOptions options)
 {
@@ -20,10 +21,10 @@ internal sealed class SessionTable(ProtocolOptions options)
     );
 
     private readonly Dictionary<(ClientId, SessionId), Session> _sessions = [];
-    private readonly SortedSet<Session> _live = new(ByExpiry);
-    private readonly SortedSet<Session> _expired = new(ByExpiry);
-    private readonly Dictionary<ClientId, int> _liveByClient = [];
-    private readonly Dictionary<ClientId, int> _liveByAllowedBy = [];
+    private readonly SortedSet<Session> _held = new(ByExpiry);
+    private readonly SortedSet<Session> _removable = new(ByExpiry);
+    private readonly Dictionary<ClientId, int> _heldByClient = [];
+    private readonly Dictionary<ClientId, int> _heldByAllowedBy = [];
     private readonly HashSet<Session> _changed = []; // since the tree was last brought up to date
     private StateTree _tree = new();
     private long _resultBytes;
@@ -77,19 +78,17 @@ internal sealed class SessionTable(ProtocolOptions options)
     /// </remarks>
     public void Expire(Instant time)
     {
-        while (_live.Min is { } session && session.Id.Expiry <= time)
+        var retention = options.MaxSessionLifetime / 2;
+        while (_held.Min is { } session && session.Id.Expiry.Plus(retention) <= time)
         {
-            _live.Remove(session);
-            _expired.Add(session);
-            if (--_liveByClient[session.Client] == 0)
-                _liveByClient.Remove(session.Client);
-            _liveByAllowedBy[session.AllowedBy]--;
+            _held.Remove(session);
+            _removable.Add(session);
+            if (--_heldByClient[session.Client] == 0)
+                _heldByClient.Remove(session.Client);
+            _heldByAllowedBy[session.AllowedBy]--;
         }
 
-        var retention = options.MaxSessionLifetime / 2;
-        while (
-            Count > options.MaxSessions / 32 && _expired.Min is { } oldest && oldest.Id.Expiry.Plus(retention) <= time
-        )
+        while (Count > options.MaxSessions / 32 && _removable.Min is { } oldest)
             Remove(oldest);
     }
 
@@ -105,13 +104,13 @@ internal sealed class SessionTable(ProtocolOptions options)
         var quarter = (share + 3) / 4;
         var allowedBy = clients?.AllowedBy(id.Client) ?? default;
         if (
-            _live.Count >= options.MaxSessions
-            || _liveByClient.GetValueOrDefault(id.Client) >= quarter
-            || (allowedBy != default && _liveByAllowedBy.GetValueOrDefault(allowedBy) >= Math.Max(1, share - quarter))
+            _held.Count >= options.MaxSessions
+            || _heldByClient.GetValueOrDefault(id.Client) >= quarter
+            || (allowedBy != default && _heldByAllowedBy.GetValueOrDefault(allowedBy) >= Math.Max(1, share - quarter))
         )
             return null;
         if (Count >= options.MaxSessions)
-            Remove(_expired.Min!);
+            Remove(_removable.Min!);
         return Add(new(id.Session, id.Client, options.SessionWindow, allowedBy));
     }
 
@@ -140,16 +139,16 @@ internal sealed class SessionTable(ProtocolOptions options)
     private Session Add(Session session)
     {
         _sessions.Add((session.Client, session.Id), session);
-        _live.Add(session);
-        _liveByClient[session.Client] = _liveByClient.GetValueOrDefault(session.Client) + 1;
-        _liveByAllowedBy[session.AllowedBy] = _liveByAllowedBy.GetValueOrDefault(session.AllowedBy) + 1;
+        _held.Add(session);
+        _heldByClient[session.Client] = _heldByClient.GetValueOrDefault(session.Client) + 1;
+        _heldByAllowedBy[session.AllowedBy] = _heldByAllowedBy.GetValueOrDefault(session.AllowedBy) + 1;
         _resultBytes += session.ResultBytes;
         return session;
     }
 
     private void Remove(Session expired)
     {
-        _expired.Remove(expired);
+        _removable.Remove(expired);
         _sessions.Remove((expired.Client, expired.Id));
         _changed.Remove(expired);
         _tree.Map.Remove(SessionImage.KeyOf(expired.Client, expired.Id));
@@ -165,8 +164,8 @@ internal sealed class SessionTable(ProtocolOptions options)
         var limit = (long)FullSessions * options.MaxSessionReplyBytes;
         var small = (int)Math.Min(int.MaxValue, limit / 2 / options.MaxSessions);
         foreach (
-            var session in _expired
-                .Concat(_live)
+            var session in _removable
+                .Concat(_held)
                 .Where(one => one.ResultBytes > small)
                 .TakeWhile(_ => _resultBytes > limit / 4 * 3)
         )

@@ -23,8 +23,8 @@ internal sealed class Equivocate(BehaviourContext context) : Behaviour(context)
         {
             Split(
                 to,
-                Context.Seals.Seal(effect),
-                Context.Seals.Seal(effect.Vote with { Digest = other.Digest }),
+                Context.Signer.Sign(effect),
+                Context.Signer.Sign(effect.Vote with { Digest = other.Digest }),
                 envelopes
             );
         }
@@ -34,8 +34,8 @@ internal sealed class Equivocate(BehaviourContext context) : Behaviour(context)
             Remember((proposal.View, proposal.Sequence), new(batch.Digest, Context.Random.Chance(500)));
             Split(
                 to,
-                Context.Seals.Seal(effect),
-                Context.Seals.Seal(new PrePrepare(proposal.View, proposal.Sequence, batch, proposal.Sender)),
+                Context.Signer.Sign(effect),
+                Context.Signer.Sign(new PrePrepare(proposal.View, proposal.Sequence, batch, proposal.Sender)),
                 envelopes
             );
         }

@@ -17,7 +17,13 @@ internal sealed class Forge(BehaviourContext context) : Behaviour(context)
             Act();
             Post(
                 peer,
-                Context.Seals.Forge(effect.Vote with { Sender = Victim(), Digest = Falsehood.Of(effect.Vote.Digest) }),
+                Context.Signer.Forge(
+                    effect.Vote with
+                    {
+                        Sender = Victim(),
+                        Digest = FalseValue.Of(effect.Vote.Digest),
+                    }
+                ),
                 envelopes
             );
         }
@@ -35,13 +41,13 @@ internal sealed class Forge(BehaviourContext context) : Behaviour(context)
                 reply.Request,
                 reply.Sequence,
                 reply.Status,
-                Falsehood.Of(reply.Results),
+                FalseValue.Of(reply.Results),
                 Victim()
             )
             {
                 RequestDigest = reply.RequestDigest,
             };
-            envelopes.Add(new(reply.Request.Client, Context.Seals.Forge(forged)));
+            envelopes.Add(new(reply.Request.Client, Context.Signer.Forge(forged)));
         }
     }
 

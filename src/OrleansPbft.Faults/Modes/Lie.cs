@@ -22,14 +22,15 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
         byte[]? truth = null;
         foreach (var peer in to)
         {
-            // The peers that are lied to change with every number, so that no quorum always agrees with the liar.
+            // The peers that are lied to change with every number, so that no quorum always agrees with the Byzantine
+            // replica.
             var side = (DistanceTo(peer) + number) % 3;
             if (side != 0)
-                Post(peer, truth ??= Context.Seals.Seal(effect), envelopes);
+                Post(peer, truth ??= Context.Signer.Sign(effect), envelopes);
             if (side == 1)
                 continue;
             Act();
-            Post(peer, SealLie(effect, peer), envelopes);
+            Post(peer, SignLie(effect, peer), envelopes);
         }
     }
 
@@ -37,14 +38,14 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
     {
         Act();
         var variant = (int)((ulong)reply.Request.Client.Value % ResultVariants);
-        return reply.With(Falsehood.Of(reply.Results, variant));
+        return reply.With(FalseValue.Of(reply.Results, variant));
     }
 
     protected override ReadReply? Distort(ReadReply reply)
     {
         Act();
         var variant = (int)((ulong)reply.Client.Value % ResultVariants);
-        return reply.At(reply.Executed.Plus(variant), SequenceNumber.Zero).With(Falsehood.Of(reply.Results, variant));
+        return reply.At(reply.Executed.Plus(variant), SequenceNumber.Zero).With(FalseValue.Of(reply.Results, variant));
     }
 
     /// <summary>The sequence number or view of a message. Null for a message in which this mode does not lie.</summary>
@@ -60,13 +61,13 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
         };
     }
 
-    private byte[] SealLie(in Effect effect, ReplicaId peer)
+    private byte[] SignLie(in Effect effect, ReplicaId peer)
     {
         if (effect.IsVote)
-            return Context.Seals.Seal(effect.Vote with { Digest = Falsehood.Of(effect.Vote.Digest, peer.Index) });
+            return Context.Signer.Sign(effect.Vote with { Digest = FalseValue.Of(effect.Vote.Digest, peer.Index) });
         return effect.Message is Checkpoint checkpoint
-            ? Context.Seals.Seal(checkpoint with { Digest = Falsehood.Of(checkpoint.Digest, peer.Index) })
-            : Context.Seals.Seal(Twist((ViewChange)effect.Message, peer));
+            ? Context.Signer.Sign(checkpoint with { Digest = FalseValue.Of(checkpoint.Digest, peer.Index) })
+            : Context.Signer.Sign(Twist((ViewChange)effect.Message, peer));
     }
 
     /// <summary>
@@ -88,7 +89,7 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
     private static ImmutableArray<LogEntry> Twist(ImmutableArray<LogEntry> truth, ReplicaId peer) =>
         [
             .. truth
-                .Select(entry => entry with { Digest = Falsehood.Of(entry.Digest, peer.Index) })
+                .Select(entry => entry with { Digest = FalseValue.Of(entry.Digest, peer.Index) })
                 // The wire format requires this order.
                 .OrderBy(static entry => entry.Sequence)
                 .ThenBy(static entry => entry.Digest),

@@ -17,7 +17,7 @@ internal sealed class Replay(BehaviourContext context) : Behaviour(context)
 
     protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
     {
-        var honest = Context.Seals.Seal(effect);
+        var honest = Context.Signer.Sign(effect);
         Remember(_old, honest, honest.Length);
         foreach (var peer in to)
         {

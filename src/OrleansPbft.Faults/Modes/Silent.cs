@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Faults.Modes;
 
-/// <summary><see cref="FaultMode.Silent"/>: sends nothing to others, so nothing is even sealed.</summary>
+/// <summary><see cref="FaultMode.Silent"/>: sends nothing to others, so nothing is even authenticated.</summary>
 internal class Silent(BehaviourContext context) : Behaviour(context)
 {
     protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes) => Act();

@@ -18,7 +18,7 @@ internal sealed class Stuck(BehaviourContext context) : Behaviour(context)
         if (_first.TryGetValue(kind, out var first))
             Act();
         else
-            _first.Add(kind, first = Context.Seals.Seal(effect));
+            _first.Add(kind, first = Context.Signer.Sign(effect));
         foreach (var peer in to)
             Post(peer, first, envelopes);
     }

@@ -25,7 +25,7 @@ internal static class FileHead
         BinaryPrimitives.WriteUInt128BigEndian(block[16..], cluster.Value);
     }
 
-    public static void Seal(Span<byte> block) =>
+    public static void WriteChecksum(Span<byte> block) =>
         BinaryPrimitives.WriteUInt32LittleEndian(block[ChecksumOffset..], Crc32C.Of(block[..ChecksumOffset]));
 
     public static void Read(ReadOnlySpan<byte> block, out ClusterId cluster, out ReplicaId replica)

@@ -8,16 +8,16 @@ namespace OrleansPbft.Journal.Format;
 /// (docs/reference/wire-format.md), or the incarnations.
 /// </summary>
 /// <remarks>
-/// A message of this replica may have no seal yet. It is stored with seal type 0, and the replica seals it again when
-/// it sends it again. Everything in a journal was verified before it was written, so signatures are not verified again
-/// when it is read. Digests of batches are.
+/// A message of this replica may have no tag yet. It is stored with tag type 0, and the replica authenticates it again
+/// when it sends it again. Everything in a journal was verified before it was written, so signatures are not verified
+/// again when it is read. Digests of batches are.
 /// </remarks>
 internal sealed class RecordCodec(ClusterId cluster)
 {
     /// <summary>Bytes before the message.</summary>
     public const int HeadBytes = (2 * sizeof(long)) + Digest.Bytes;
 
-    private const int NoSealBytes = sizeof(byte);
+    private const int NoTagBytes = sizeof(byte);
 
     // These limits admit whatever any options allowed when a record was written.
     private static readonly WireLimits Limits = new(
@@ -44,13 +44,13 @@ internal sealed class RecordCodec(ClusterId cluster)
     {
         var message = record.Subject as IPeerMessage;
         if (message is { Envelope.IsEmpty: true })
-            message = message.SignNested(Unsealed);
+            message = message.SignNested(Unsigned);
         bodyBytes =
             HeadBytes
             + (
                 message is null ? (record.Subject as KnownIncarnations)?.EncodedBytes ?? 0
                 : message.Envelope is { IsEmpty: false } envelope ? envelope.Length
-                : UnsealedBytes(message)
+                : UnsignedBytes(message)
             );
         return message;
     }
@@ -71,7 +71,7 @@ internal sealed class RecordCodec(ClusterId cluster)
         if (message.Envelope is { IsEmpty: false } envelope)
             writer.WriteBytes(envelope.Span);
         else
-            WriteUnsealed(ref writer, message);
+            WriteUnsigned(ref writer, message);
     }
 
     /// <summary>Returns true when the record of a proposal or a commit has the batch. Its length shows that.</summary>
@@ -124,7 +124,7 @@ internal sealed class RecordCodec(ClusterId cluster)
         object? subject = kind switch
         {
             JournalRecordKind.PrePrepared or JournalRecordKind.Committed => ReadProposal(frame, record),
-            _ when ProofEncoding.Handles(frame.Kind) => ReadProof(frame, record),
+            _ when CertificateEncoding.Handles(frame.Kind) => ReadProof(frame, record),
             _ => null,
         };
         record = record with { Subject = subject };
@@ -163,7 +163,7 @@ internal sealed class RecordCodec(ClusterId cluster)
 
     private static IPeerMessage? ReadProof(in EnvelopeFrame frame, in JournalRecord record)
     {
-        if (ProofEncoding.TryRead(frame, Limits, static (in _) => true, out var input) != RejectReason.None)
+        if (CertificateEncoding.TryRead(frame, Limits, static (in _) => true, out var input) != RejectReason.None)
             return null;
         return (record.Kind, input.Kind) switch
         {
@@ -183,26 +183,26 @@ internal sealed class RecordCodec(ClusterId cluster)
         };
     }
 
-    private static int UnsealedBytes(IPeerMessage message) =>
+    private static int UnsignedBytes(IPeerMessage message) =>
         EnvelopeEncoding.HeaderBytes(message.Kind)
         + message.BodyBytes
-        + NoSealBytes
+        + NoTagBytes
         + (EnvelopeFrame.HasPayload(message.Kind) ? sizeof(uint) + message.Payload.Length : 0);
 
-    private byte[] Unsealed(IPeerMessage own)
+    private byte[] Unsigned(IPeerMessage own)
     {
-        own = own.SignNested(Unsealed);
-        var envelope = new byte[UnsealedBytes(own)];
+        own = own.SignNested(Unsigned);
+        var envelope = new byte[UnsignedBytes(own)];
         var writer = new WireWriter(envelope);
-        WriteUnsealed(ref writer, own);
+        WriteUnsigned(ref writer, own);
         return envelope;
     }
 
-    private void WriteUnsealed(ref WireWriter writer, IPeerMessage message)
+    private void WriteUnsigned(ref WireWriter writer, IPeerMessage message)
     {
         EnvelopeEncoding.WriteHeader(ref writer, message.Kind, cluster, message.Sender, message.BodyBytes);
         message.WriteBody(ref writer);
-        writer.WriteByte((byte)SealType.None);
+        writer.WriteByte((byte)TagType.None);
         if (!EnvelopeFrame.HasPayload(message.Kind))
             return;
         writer.WriteLength(message.Payload.Length);

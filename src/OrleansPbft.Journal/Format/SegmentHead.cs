@@ -9,7 +9,7 @@ namespace OrleansPbft.Journal.Format;
 /// </summary>
 /// <param name="Cluster">The cluster that the journal is for.</param>
 /// <param name="Replica">The replica that the journal is for.</param>
-/// <param name="Epoch">The number of the last opening of the journal that wrote to the segment.</param>
+/// <param name="FencingToken">The number of the last opening of the journal that wrote to the segment.</param>
 /// <param name="Segment">Its number: 1, 2, 3 ...</param>
 /// <param name="First">
 /// The number of its first record. Every record before it is durable. Whatever earlier segments hold from this number
@@ -26,7 +26,7 @@ namespace OrleansPbft.Journal.Format;
 internal readonly record struct SegmentHead(
     ClusterId Cluster,
     ReplicaId Replica,
-    long Epoch,
+    long FencingToken,
     long Segment,
     long First,
     long Length,
@@ -46,13 +46,13 @@ internal readonly record struct SegmentHead(
     {
         block[..Bytes].Clear();
         FileHead.Write(block, Magic, Version, Cluster, Replica);
-        BinaryPrimitives.WriteInt64LittleEndian(block[32..], Epoch);
+        BinaryPrimitives.WriteInt64LittleEndian(block[32..], FencingToken);
         BinaryPrimitives.WriteInt64LittleEndian(block[40..], Segment);
         BinaryPrimitives.WriteInt64LittleEndian(block[48..], First);
         BinaryPrimitives.WriteInt64LittleEndian(block[56..], Length);
         BinaryPrimitives.WriteUInt64LittleEndian(block[64..], Nonce);
         BinaryPrimitives.WriteInt32LittleEndian(block[72..], Repeats);
-        FileHead.Seal(block);
+        FileHead.WriteChecksum(block);
     }
 
     /// <summary>Returns true for the head of a segment of an older version.</summary>

@@ -33,7 +33,7 @@ internal readonly record struct SnapshotHead(
         BinaryPrimitives.WriteInt64LittleEndian(block[32..], Sequence.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(block[40..], Nonce);
         Digest.CopyTo(block[48..]);
-        FileHead.Seal(block);
+        FileHead.WriteChecksum(block);
     }
 
     /// <summary>Reads a head. If it is invalid, returns null and says why.</summary>

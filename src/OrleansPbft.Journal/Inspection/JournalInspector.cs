@@ -136,13 +136,13 @@ internal sealed class JournalInspector
         {
             PrePrepare executed when record.Kind == JournalRecordKind.Committed =>
                 $"with its batch: {DetailOf(executed.Batch)}",
-            PrePrepare proposal => $"{DetailOf(proposal.Batch)}, from {proposal.Sender}{Seal(proposal.Envelope)}",
+            PrePrepare proposal => $"{DetailOf(proposal.Batch)}, from {proposal.Sender}{SignedNote(proposal.Envelope)}",
             ViewChange viewChange =>
                 $"h {viewChange.StableCheckpoint}, {viewChange.Prepared.Length} prepared, {viewChange.PrePrepared.Length} pre-prepared, "
-                    + $"from {viewChange.Sender}{Seal(viewChange.Envelope)}",
+                    + $"from {viewChange.Sender}{SignedNote(viewChange.Envelope)}",
             NewView newView =>
                 $"of {newView.ViewChanges.Length} VIEW-CHANGEs, start {newView.Decision.Start.Sequence}, {newView.Decision.Reproposals.Length} re-proposals, "
-                    + $"from {newView.Sender}{Seal(newView.Envelope)}",
+                    + $"from {newView.Sender}{SignedNote(newView.Envelope)}",
             StableCheckpoint stable =>
                 $"signed by replicas {string.Join(", ", stable.Certificate.Checkpoints.Select(static one => one.Sender.Index))}",
             KnownIncarnations incarnations => incarnations.ToString(),
@@ -155,7 +155,7 @@ internal sealed class JournalInspector
     private static string TimeOf(Instant time) =>
         time.ToDateTimeOffset().ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
 
-    private static string Seal(ReadOnlyMemory<byte> envelope) => envelope.IsEmpty ? ", its own" : "";
+    private static string SignedNote(ReadOnlyMemory<byte> envelope) => envelope.IsEmpty ? ", its own" : "";
 
     private JournalReport InspectOnce()
     {
@@ -224,7 +224,7 @@ internal sealed class JournalInspector
             var (records, used) = (0L, (long)SegmentHead.Bytes);
             foreach (var (offset, record, _) in segments[i].Records(EndOf(segments, i)))
                 (records, used) = (records + 1, offset + record.FrameBytes);
-            inspected.Add(new(segments[i].Name, head.Epoch, head.First, records, head.Length, used));
+            inspected.Add(new(segments[i].Name, head.FencingToken, head.First, records, head.Length, used));
         }
 
         return new()
@@ -233,7 +233,7 @@ internal sealed class JournalInspector
             Health = health,
             Cluster = segments is [var first, ..] ? first.Head.Cluster : null,
             Replica = segments is [var one, ..] ? one.Head.Replica : null,
-            Epoch = segments is [.., var last] ? last.Head.Epoch : 0,
+            FencingToken = segments is [.., var last] ? last.Head.FencingToken : 0,
             Owner = owner,
             Segments = inspected,
             Leftovers = [.. names.Where(FileNames.IsUnfinished)],

@@ -21,7 +21,7 @@ internal sealed record JournalReport
     public ReplicaId? Replica { get; init; }
 
     /// <summary>The number of the newest opening; 0 if there was none.</summary>
-    public long Epoch { get; init; }
+    public long FencingToken { get; init; }
 
     /// <summary>Who has it, or had it last, in words; null if it does not say.</summary>
     public string? Owner { get; init; }
@@ -41,14 +41,14 @@ internal sealed record JournalReport
 
 /// <summary>One segment, for people.</summary>
 /// <param name="File">Its name.</param>
-/// <param name="Epoch">The number of the opening of the journal that wrote it.</param>
+/// <param name="FencingToken">The number of the opening of the journal that wrote it.</param>
 /// <param name="FirstRecord">The number of its first record.</param>
 /// <param name="Records">How many valid records it has.</param>
 /// <param name="Bytes">How long the file is.</param>
 /// <param name="UsedBytes">How much of it is used.</param>
 internal sealed record InspectedSegment(
     string File,
-    long Epoch,
+    long FencingToken,
     long FirstRecord,
     long Records,
     long Bytes,

@@ -45,8 +45,8 @@ internal sealed class JournalLayout
     /// <summary>Files that no longer belong to the journal, or were never complete.</summary>
     public IReadOnlyList<string> Leftovers { get; }
 
-    /// <summary>The newest epoch; 0 if there is no journal yet.</summary>
-    public long Epoch => Segments is [.., var last] ? last.Epoch : 0;
+    /// <summary>The newest fencing token; 0 if there is no journal yet.</summary>
+    public long FencingToken => Segments is [.., var last] ? last.FencingToken : 0;
 
     /// <summary>The number after the last record of a segment.</summary>
     public long EndOf(int index) => index + 1 < Segments.Count ? Segments[index + 1].First : Next;
@@ -142,7 +142,7 @@ internal sealed class JournalLayout
     private static void CheckJoint(IJournalStorage storage, Found one, SegmentHead next)
     {
         var head = one.Head!.Value;
-        if (next.Epoch < head.Epoch || (next.Cluster, next.Replica) != (head.Cluster, head.Replica))
+        if (next.FencingToken < head.FencingToken || (next.Cluster, next.Replica) != (head.Cluster, head.Replica))
         {
             throw new JournalDamagedException(
                 PathOf(storage, FileNames.OfSegment(next.Segment)),

@@ -29,7 +29,7 @@ internal sealed class RecordBuffer
 
     public Pending this[int index] => _records[index];
 
-    /// <summary>Adds a record. Write its body to the span that is returned, then call <see cref="Seal()"/>.</summary>
+    /// <summary>Adds a record. Write its body to the span that is returned, then call <see cref="Sign()"/>.</summary>
     /// <exception cref="ArgumentException">It is larger than a record can be.</exception>
     public Span<byte> Add(byte kind, int bodyBytes, long sequence)
     {
@@ -49,10 +49,10 @@ internal sealed class RecordBuffer
     }
 
     /// <summary>Computes the checksum of the body of the record that was added last.</summary>
-    public void Seal() => Seal(_records.Count - 1);
+    public void Sign() => Sign(_records.Count - 1);
 
     /// <summary>Computes the checksum of a body that was changed.</summary>
-    public void Seal(int index)
+    public void Sign(int index)
     {
         var record = _records[index];
         _records[index] = record with

@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Http.HttpResults;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Grains;
 using OrleansPbft.Links;
 
 namespace OrleansPbft.Silo.Api;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
 
 namespace OrleansPbft.Silo.Api;
 
@@ -74,7 +73,7 @@ internal sealed class ClusterStatus(
 }
 
 /// <summary>Asks replicas that may not answer.</summary>
-internal static class ReplicaQuestions
+internal static class ReplicaQueries
 {
     /// <summary>
     /// Asks one replica. Returns null if it does not answer in time, for example because its silo is gone.

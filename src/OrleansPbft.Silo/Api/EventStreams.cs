@@ -4,7 +4,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using OrleansPbft.Client;
-using OrleansPbft.Observation;
+using OrleansPbft.Instrumentation;
 
 namespace OrleansPbft.Silo.Api;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using OrleansPbft.Client;
-using OrleansPbft.Observation;
+using OrleansPbft.Instrumentation;
 
 namespace OrleansPbft.Silo.Api;
 

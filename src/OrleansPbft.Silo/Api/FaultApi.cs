@@ -1,6 +1,5 @@
 using OrleansPbft.Client;
 using OrleansPbft.Faults;
-using OrleansPbft.Grains;
 
 namespace OrleansPbft.Silo.Api;
 

@@ -1,5 +1,4 @@
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Silo.Api;

@@ -7,7 +7,6 @@ using Microsoft.AspNetCore.Mvc;
 using Microsoft.AspNetCore.RateLimiting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
 using OrleansPbft.Links;
 
 namespace OrleansPbft.Silo.Api;

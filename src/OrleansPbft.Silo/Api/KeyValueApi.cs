@@ -2,7 +2,6 @@ using System.ComponentModel;
 using System.Text;
 using System.Text.Unicode;
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Silo.Api;

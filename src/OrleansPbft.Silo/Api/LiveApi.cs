@@ -1,6 +1,5 @@
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
-using OrleansPbft.Observation;
+using OrleansPbft.Instrumentation;
 
 namespace OrleansPbft.Silo.Api;
 

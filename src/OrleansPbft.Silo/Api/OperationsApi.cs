@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Grains;
 
 namespace OrleansPbft.Silo.Api;
 

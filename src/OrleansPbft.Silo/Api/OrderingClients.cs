@@ -1,5 +1,5 @@
 using OrleansPbft.Client;
-using OrleansPbft.Grains.Clients;
+using OrleansPbft.Silo.Clients;
 
 namespace OrleansPbft.Silo.Api;
 

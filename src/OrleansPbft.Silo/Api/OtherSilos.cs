@@ -1,5 +1,4 @@
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
 
 namespace OrleansPbft.Silo.Api;
 

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using OrleansPbft.Core;
-using OrleansPbft.Grains;
 using OrleansPbft.Links;
 
 namespace OrleansPbft.Silo.Api;

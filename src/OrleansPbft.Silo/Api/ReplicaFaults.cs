@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Faults;
-using OrleansPbft.Grains;
 
 namespace OrleansPbft.Silo.Api;
 

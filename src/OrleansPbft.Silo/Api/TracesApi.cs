@@ -1,5 +1,5 @@
 using OrleansPbft.Client;
-using OrleansPbft.Observation;
+using OrleansPbft.Instrumentation;
 
 namespace OrleansPbft.Silo.Api;
 

@@ -3,12 +3,11 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Grains;
-using OrleansPbft.Grains.Clients;
-using OrleansPbft.Grains.Network;
-using OrleansPbft.Grains.Silos;
 using OrleansPbft.Links;
 using OrleansPbft.Silo.Api;
+using OrleansPbft.Silo.Clients;
+using OrleansPbft.Silo.Network;
+using OrleansPbft.Silo.Silos;
 
 namespace OrleansPbft.Silo.Federation;
 
@@ -29,20 +28,20 @@ internal static class FederationHost
             folder.File.Membership,
             folder.File.Addresses,
             folder.Certificate,
-            provider.GetRequiredService<PbftCluster>().Opener.Limits
+            provider.GetRequiredService<PbftCluster>().Verifier.Limits
         ));
         services.AddSingleton<IPeerInbox>(provider => new PeerInbox(folder.Replica, provider));
         services.AddSingleton<IPeers, FederationPeers>();
         services.AddSingleton(provider => new ClusterConnection(
             folder.File,
             folder.ClientKeys,
-            verifier: provider.GetRequiredService<PbftCluster>().Verifier,
+            verifier: provider.GetRequiredService<PbftCluster>().Signatures,
             time: provider.GetRequiredService<TimeProvider>()
         ));
         services.AddSingleton(provider => new RemoteCluster(
             provider.GetRequiredService<ClusterConnection>(),
             folder.ClientKeys,
-            provider.GetRequiredService<AnswerWatch>()
+            provider.GetRequiredService<ReplyMonitor>()
         ));
         services.AddPbftReplicaLinks(settings.BindLinks);
     }

@@ -1,6 +1,6 @@
 using OrleansPbft.Core;
-using OrleansPbft.Grains.Network;
 using OrleansPbft.Links;
+using OrleansPbft.Silo.Network;
 
 namespace OrleansPbft.Silo.Federation;
 

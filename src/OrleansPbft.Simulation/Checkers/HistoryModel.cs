@@ -72,8 +72,9 @@ internal sealed class HistoryModel(ProtocolOptions options)
 
     private bool HasRoomFor(ClientId client)
     {
-        var live = _highest.Keys.Where(session => session.Id.Expiry.Microseconds > _time).ToArray();
-        return live.Length < options.MaxSessions
-            && live.Count(session => session.Client == client) < Math.Ceiling(options.MaxSessions / 4.0);
+        var retention = options.MaxSessionLifetime / 2;
+        var held = _highest.Keys.Where(session => session.Id.Expiry.Plus(retention).Microseconds > _time).ToArray();
+        return held.Length < options.MaxSessions
+            && held.Count(session => session.Client == client) < Math.Ceiling(options.MaxSessions / 4.0);
     }
 }

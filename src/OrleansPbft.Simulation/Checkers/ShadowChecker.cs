@@ -17,7 +17,7 @@ internal sealed class ShadowChecker(
     ProtocolOptions options,
     ClusterId cluster,
     bool hasIncarnations,
-    VoteAccountChecker accounts,
+    ViewChangeVotesChecker accounts,
     SimulationReport report
 )
 {

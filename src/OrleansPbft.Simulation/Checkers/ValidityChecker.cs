@@ -7,7 +7,7 @@ namespace OrleansPbft.Simulation.Checkers;
 /// Validity: exactly what clients submitted is executed, operation by operation, in the order of the batch.
 /// </summary>
 /// <remarks>
-/// All bytes must be equal, except the seal. MACs and signatures can be damaged on the way, and it is still the same
+/// All bytes must be equal, except the tag. MACs and signatures can be damaged on the way, and it is still the same
 /// request.
 /// </remarks>
 internal sealed class ValidityChecker
@@ -27,7 +27,7 @@ internal sealed class ValidityChecker
     {
         if (
             !_submitted.TryGetValue(request.Id, out var requests)
-            || !requests.Exists(one => SealedPart.Of(one).SequenceEqual(SealedPart.Of(request)))
+            || !requests.Exists(one => SignedPart.Of(one).SequenceEqual(SignedPart.Of(request)))
         )
         {
             throw new SimulationFailedException($"Validity: {replica} executed {request.Id}, which nobody submitted.");

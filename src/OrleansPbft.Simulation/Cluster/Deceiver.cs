@@ -97,7 +97,7 @@ internal sealed class Deceiver : Behaviour
                     );
                 _late = null;
                 foreach (var peer in to)
-                    Post(peer, Context.Seals.Seal(StatusFor(peer, own)), envelopes);
+                    Post(peer, Context.Signer.Sign(StatusFor(peer, own)), envelopes);
                 if (_suspects)
                     SuspectWithoutCause(to, own.View, envelopes);
                 break;
@@ -119,7 +119,7 @@ internal sealed class Deceiver : Behaviour
 
     private void Tell(ReplicaSet to, IPeerMessage message, ICollection<PeerEnvelope> envelopes)
     {
-        var envelope = Context.Seals.Seal(message);
+        var envelope = Context.Signer.Sign(message);
         foreach (var peer in to)
             Post(peer, envelope, envelopes);
     }
@@ -155,7 +155,7 @@ internal sealed class Deceiver : Behaviour
         var told = Favoured(to, (int)vote.Phase, vote.Sequence.Value);
         if (told != to)
             Count(Occurrence.VotesToSomeOnly);
-        var envelope = Context.Seals.Seal(vote);
+        var envelope = Context.Signer.Sign(vote);
         foreach (var peer in told)
             Post(peer, envelope, envelopes);
     }
@@ -163,7 +163,7 @@ internal sealed class Deceiver : Behaviour
     private void TakeBack(ReplicaSet to, Checkpoint own, ICollection<PeerEnvelope> envelopes)
     {
         Count(Occurrence.CheckpointsTakenBack);
-        Tell(Favoured(to, OtherTopics, own.Sequence.Value), own with { Digest = Falsehood.Of(own.Digest) }, envelopes);
+        Tell(Favoured(to, OtherTopics, own.Sequence.Value), own with { Digest = FalseValue.Of(own.Digest) }, envelopes);
     }
 
     private void SuspectWithoutCause(ReplicaSet to, View view, ICollection<PeerEnvelope> envelopes)
@@ -202,7 +202,7 @@ internal sealed class Deceiver : Behaviour
 
             Count(Occurrence.ProposedBeforeNewView);
             Tell(deceived, proposal, envelopes);
-            var commit = Context.Seals.Seal(new Vote(VotePhase.Commit, view, sequence, proposal.Digest, Context.Self));
+            var commit = Context.Signer.Sign(new Vote(VotePhase.Commit, view, sequence, proposal.Digest, Context.Self));
             foreach (var peer in deceived)
                 Post(peer, commit, envelopes);
         }
@@ -275,7 +275,7 @@ internal sealed class Deceiver : Behaviour
         Count(Occurrence.ChunksDamaged);
         return truth with
         {
-            Items = [.. truth.Items.Select(static chunk => chunk with { Bytes = Falsehood.Of(chunk.Bytes) })],
+            Items = [.. truth.Items.Select(static chunk => chunk with { Bytes = FalseValue.Of(chunk.Bytes) })],
         };
     }
 

@@ -54,7 +54,9 @@ internal static class Faults
                 or FaultKind.Drop
                 or FaultKind.DamagedDisk;
 
-    /// <summary>Draws a fault of a replica. Forgery and damage are drawn only if real seals reveal them.</summary>
+    /// <summary>
+    /// Draws a fault of a replica. Forgery and damage are drawn only if real signatures and MACs reveal them.
+    /// </summary>
     public static FaultKind Draw(Prng random, bool isSigned) =>
         isSigned && random.Chance(500) ? random.Pick(FaultKind.Forge, FaultKind.Corrupt) : random.Pick(OfReplicas);
 }

@@ -81,7 +81,7 @@ internal sealed class FaultyClient
                 ChangeSession();
                 break;
             default:
-                Send(Seal(_session, ++_last, _workload.Draw(2)), _cluster.Options.Cluster.All);
+                Send(Sign(_session, ++_last, _workload.Draw(2)), _cluster.Options.Cluster.All);
                 break;
         }
 
@@ -102,7 +102,7 @@ internal sealed class FaultyClient
     {
         _cluster.Report.Count(Occurrence.ClientEquivocated);
         var number = ++_last;
-        Request[] requests = [Seal(_session, number, _workload.Draw(1)), Seal(_session, number, _workload.Draw(2))];
+        Request[] requests = [Sign(_session, number, _workload.Draw(1)), Sign(_session, number, _workload.Draw(2))];
         for (var i = 0; i < _cluster.Options.Cluster.Replicas; i++)
             Send(_random.Pick<Request>(requests), ReplicaSet.Empty.With(new(i)));
     }
@@ -111,13 +111,13 @@ internal sealed class FaultyClient
     {
         _cluster.Report.Count(Occurrence.ClientAskedBackupsOnly);
         var backup = new ReplicaId(_random.Between(0, _cluster.Options.Cluster.Replicas - 1));
-        Send(Seal(_session, ++_last, _workload.Draw(2)), ReplicaSet.Empty.With(backup));
+        Send(Sign(_session, ++_last, _workload.Draw(2)), ReplicaSet.Empty.With(backup));
     }
 
     private void SendGarbage()
     {
         _cluster.Report.Count(Occurrence.ClientSentGarbage);
-        Send(Seal(_session, ++_last, [_random.Pick<byte[]>([], [0xFF], [2], [1, 9, 0])]), _cluster.Options.Cluster.All);
+        Send(Sign(_session, ++_last, [_random.Pick<byte[]>([], [0xFF], [2], [1, 9, 0])]), _cluster.Options.Cluster.All);
         var noise = new byte[_random.Between(0, 200)];
         for (var i = 0; i < noise.Length; i++)
             noise[i] = (byte)_random.Between(0, 255);
@@ -131,7 +131,7 @@ internal sealed class FaultyClient
         var request =
             _sent.Count > 0 && _random.Chance(500)
                 ? _random.Pick<Request>([.. _sent])
-                : Seal(_session, ++_last, _workload.Draw(2));
+                : Sign(_session, ++_last, _workload.Draw(2));
         for (var i = _random.Between(5, 30); i > 0; i--)
             Send(request, _cluster.Options.Cluster.All);
     }
@@ -151,12 +151,12 @@ internal sealed class FaultyClient
             1 => Math.Max(1, _last - 1000),
             _ => _last + 1,
         };
-        Send(Seal(session, number, _workload.Draw(1)), _cluster.Options.Cluster.All);
+        Send(Sign(session, number, _workload.Draw(1)), _cluster.Options.Cluster.All);
     }
 
-    private Request Seal(SessionId session, long number, ReadOnlyMemory<byte>[] operations)
+    private Request Sign(SessionId session, long number, ReadOnlyMemory<byte>[] operations)
     {
-        var request = _cluster.Wire.SealRequest(_number, session, number, operations);
+        var request = _cluster.Wire.SignRequest(_number, session, number, operations);
         if (_sent.Count < MaxActs)
             _sent.Add(request);
         _cluster.Observer.OnMadeUp(request);

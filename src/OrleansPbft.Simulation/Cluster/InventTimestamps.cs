@@ -45,13 +45,13 @@ internal sealed class InventTimestamps : Behaviour
     {
         if (!effect.IsVote && effect.Message is ViewChange truth)
         {
-            var claim = Context.Seals.Seal(Claim(truth));
+            var claim = Context.Signer.Sign(Claim(truth));
             foreach (var peer in to)
                 Post(peer, claim, envelopes);
             return;
         }
 
-        var honest = Context.Seals.Seal(effect);
+        var honest = Context.Signer.Sign(effect);
         var lie = Lie(effect);
         foreach (var peer in to)
         {
@@ -73,7 +73,7 @@ internal sealed class InventTimestamps : Behaviour
         if (effect.IsVote)
         {
             return _invented.TryGetValue((effect.Vote.View, effect.Vote.Sequence), out var votedFor)
-                ? Context.Seals.Seal(effect.Vote with { Digest = votedFor.Digest })
+                ? Context.Signer.Sign(effect.Vote with { Digest = votedFor.Digest })
                 : null;
         }
 
@@ -89,7 +89,7 @@ internal sealed class InventTimestamps : Behaviour
             );
         }
 
-        return Context.Seals.Seal(invented);
+        return Context.Signer.Sign(invented);
     }
 
     /// <summary>Sends the first inventions again, in case a victim has since fetched a state or restarted.</summary>
@@ -97,7 +97,7 @@ internal sealed class InventTimestamps : Behaviour
     {
         for (var i = 0; i < ProposalsPerStatus && _invented.TryGetValue((view, _first.Plus(i)), out var invented); i++)
         {
-            var envelope = Context.Seals.Seal(invented);
+            var envelope = Context.Signer.Sign(invented);
             foreach (var peer in _victims)
                 Post(peer, envelope, envelopes);
         }

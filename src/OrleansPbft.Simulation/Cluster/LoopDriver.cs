@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using OrleansPbft.Hosting;
+using OrleansPbft.EventLoop;
 
 namespace OrleansPbft.Simulation.Cluster;
 
@@ -102,7 +102,7 @@ internal sealed class LoopDriver
                 break;
             case LoopWait.Room:
                 throw new InvalidOperationException(
-                    "Everything is sealed at once here, so a loop never waits for room."
+                    "Everything is authenticated at once here, so a loop never waits for room."
                 );
         }
     }

@@ -15,7 +15,7 @@ internal static class Misbehaviour
     public static Behaviour Of(FaultKind kind, ReplicaId self, SimulatedCluster cluster, Prng random)
     {
         var (wire, report) = (cluster.Wire, cluster.Report);
-        var context = new BehaviourContext(self, cluster.Options.Cluster, new WireSeals(wire, self), random);
+        var context = new BehaviourContext(self, cluster.Options.Cluster, new WireSigner(wire, self), random);
         // Counts its own occurrences.
         if (kind == FaultKind.Deceive)
             return new Deceiver(context, cluster.Options, () => cluster.Time.Now, report);
@@ -83,7 +83,7 @@ internal static class Misbehaviour
             }
 
             Act();
-            var wrong = Context.Seals.Seal(effect.Vote with { Digest = Falsehood.Of(effect.Vote.Digest) });
+            var wrong = Context.Signer.Sign(effect.Vote with { Digest = FalseValue.Of(effect.Vote.Digest) });
             foreach (var peer in to)
                 Post(peer, wrong, envelopes);
         }
@@ -103,9 +103,13 @@ internal static class Misbehaviour
             foreach (var peer in to)
             {
                 Act();
-                Post(peer, Context.Seals.Seal(checkpoint with { Digest = Falsehood.Of(checkpoint.Digest) }), envelopes);
+                Post(
+                    peer,
+                    Context.Signer.Sign(checkpoint with { Digest = FalseValue.Of(checkpoint.Digest) }),
+                    envelopes
+                );
                 if (Context.Random.Chance(SomePerMille))
-                    Post(peer, Context.Seals.Seal(checkpoint), envelopes);
+                    Post(peer, Context.Signer.Sign(checkpoint), envelopes);
             }
         }
     }
@@ -124,9 +128,9 @@ internal static class Misbehaviour
             Act();
             var choices =
                 decision.Reproposals.IsEmpty || Context.Random.Chance(500)
-                    ? decision.Reproposals.Add(Falsehood.Of(BatchEncoding.Null.Digest))
+                    ? decision.Reproposals.Add(FalseValue.Of(BatchEncoding.Null.Digest))
                     : decision.Reproposals.RemoveAt(decision.Reproposals.Length - 1);
-            var wrong = Context.Seals.Seal(
+            var wrong = Context.Signer.Sign(
                 new NewView(newView.View, newView.ViewChanges, new(decision.Start, choices), Context.Self)
             );
             foreach (var peer in to)
@@ -157,7 +161,7 @@ internal static class Misbehaviour
                     batch,
                     Context.Self
                 );
-                Post(peer, Context.Seals.Seal(proposal), envelopes);
+                Post(peer, Context.Signer.Sign(proposal), envelopes);
             }
         }
     }

@@ -9,7 +9,7 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
     public delegate void Applied(in OperationContext context, ReadOnlySpan<byte> operation);
 
     /// <summary>True while the state does not match the operations.</summary>
-    public bool IsRotten { get; private set; }
+    public bool IsCorrupted { get; private set; }
 
     public string Name => service.Name;
 
@@ -17,11 +17,11 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
     {
         get
         {
-            if (!IsRotten)
+            if (!IsCorrupted)
                 return service.State;
-            var rotten = service.State.Fork();
-            rotten.Set("rotten"u8, "rotten"u8);
-            return rotten;
+            var corrupted = service.State.Fork();
+            corrupted.Set("corrupted"u8, "corrupted"u8);
+            return corrupted;
         }
     }
 
@@ -37,12 +37,12 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
     {
         if (!service.Restore(state))
             return false;
-        IsRotten = false;
+        IsCorrupted = false;
         return true;
     }
 
     public void Rehash() => service.Rehash();
 
     /// <summary>Makes the state corrupt, until a state is restored.</summary>
-    public void Rot() => IsRotten = true;
+    public void Corrupt() => IsCorrupted = true;
 }

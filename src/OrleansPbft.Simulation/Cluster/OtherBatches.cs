@@ -17,11 +17,11 @@ internal abstract class OtherBatches(BehaviourContext context) : Behaviour(conte
         byte[] said;
         if (effect.IsVote && _sent.TryGetValue((effect.Vote.View, effect.Vote.Sequence), out var known))
         {
-            said = Context.Seals.Seal(effect.Vote with { Digest = known.Digest });
+            said = Context.Signer.Sign(effect.Vote with { Digest = known.Digest });
         }
         else if (!effect.IsVote && effect.Message is PrePrepare proposal && OtherFor(proposal) is { } other)
         {
-            said = Context.Seals.Seal(other);
+            said = Context.Signer.Sign(other);
         }
         else
         {

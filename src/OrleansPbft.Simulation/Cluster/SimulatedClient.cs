@@ -88,7 +88,7 @@ internal sealed class SimulatedClient
     public void Read(params ReadOnlyMemory<byte>[] operations)
     {
         var now = _cluster.Time.Now;
-        var message = _cluster.Wire.SealRead(Number, ++_lastRead, operations);
+        var message = _cluster.Wire.SignRead(Number, ++_lastRead, operations);
         var machine = new QuorumRead(_cluster.Options.Cluster, Id, message.Number, now, _options.RetransmitAfter);
         _reads.Add(message.Number, (message, machine));
         _cluster.Observer.OnReadBegun(this, message);
@@ -111,7 +111,7 @@ internal sealed class SimulatedClient
         )
             return;
         _waiting.RemoveFirst();
-        var request = _cluster.Wire.SealRequest(Number, _session.Id, _session.NextNumber, operations);
+        var request = _cluster.Wire.SignRequest(Number, _session.Id, _session.NextNumber, operations);
         _requests.Add(request.Id.Number, request);
         _cluster.Observer.OnSubmitted(this, request);
         _session.Begin(_cluster.Time.Now, _effects);
@@ -121,7 +121,7 @@ internal sealed class SimulatedClient
     private void Receive(int from, ReadOnlyMemory<byte> envelope)
     {
         _inputs.Clear();
-        if (_cluster.Wire.TryOpenAtClient(Number, envelope, _inputs) != RejectReason.None)
+        if (_cluster.Wire.TryVerifyAtClient(Number, envelope, _inputs) != RejectReason.None)
         {
             _cluster.Report.Count(Occurrence.EnvelopesRejected);
             return;

@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Hosting;
+using OrleansPbft.EventLoop;
 using OrleansPbft.Journal;
 using OrleansPbft.Simulation.Network;
 using OrleansPbft.Simulation.Storage;
@@ -269,7 +269,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         _leaderDriver = new(_time, _options);
         _replicaLoop = new(
             Machine,
-            MakeContext(_replicaDriver, clock, journal, end, end.Opener, this),
+            MakeContext(_replicaDriver, clock, journal, end, end.Verifier, this),
             end.Sessions,
             this
         );
@@ -284,7 +284,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         HostClock clock,
         IReplicaJournal journal,
         WireEnd end,
-        IEnvelopeOpener opener,
+        IEnvelopeVerifier verifier,
         ILoopObserver observer
     ) =>
         new()
@@ -293,7 +293,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
             Options = _cluster.Options,
             Clock = clock,
             Journal = journal,
-            Opener = opener,
+            Verifier = verifier,
             Outgoing = end.Outgoing,
             Faults = _faults,
             Observer = observer,

@@ -68,7 +68,7 @@ internal sealed class CostFormula(CostPlan plan, int operationBytes, int results
         + BatchEncoding.HeaderBytes
         + (plan.Batch * (BatchEncoding.RequestHeaderBytes + RequestBytes));
 
-    private long SealBytes => _hasMacs ? EnvelopeEncoding.MacSealBytes : EnvelopeEncoding.SignatureSealBytes;
+    private long TagBytes => _hasMacs ? EnvelopeEncoding.MacTagBytes : EnvelopeEncoding.SignatureTagBytes;
 
     /// <summary>
     /// The replies of one replica to a batch. Under a shared signature, each reply also has its place in the batch, and
@@ -83,13 +83,13 @@ internal sealed class CostFormula(CostPlan plan, int operationBytes, int results
                 + MessageEncoding.MinReplyBodyBytes
                 + resultsBytes
                 + Digest.Bytes
-                + SealBytes;
+                + TagBytes;
             if (_hasMacs || plan.Batch == 1)
                 return each * plan.Batch;
             var hashes = Enumerable
                 .Range(0, plan.Batch)
                 .Sum(index => (long)EnvelopeEncoding.PathLength(index, plan.Batch));
-            return ((each + EnvelopeEncoding.BatchSealHeaderBytes) * plan.Batch) + (hashes * Digest.Bytes);
+            return ((each + EnvelopeEncoding.BatchTagHeaderBytes) * plan.Batch) + (hashes * Digest.Bytes);
         }
     }
 
@@ -99,7 +99,7 @@ internal sealed class CostFormula(CostPlan plan, int operationBytes, int results
         var bytes =
             EnvelopeEncoding.HeaderBytes(kind)
             + bodyBytes
-            + (hasMacs ? EnvelopeEncoding.MacSealBytes : EnvelopeEncoding.SignatureSealBytes);
+            + (hasMacs ? EnvelopeEncoding.MacTagBytes : EnvelopeEncoding.SignatureTagBytes);
         return new(messages, messages * bytes, hasMacs ? 0 : senders, hasMacs ? messages : 0);
     }
 }

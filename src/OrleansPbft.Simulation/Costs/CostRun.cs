@@ -7,8 +7,10 @@ using OrleansPbft.Simulation.Network;
 
 namespace OrleansPbft.Simulation.Costs;
 
-/// <summary>Measures what a request costs. It runs a whole cluster with real seals in one thread, on links
-/// that lose nothing and delay every message equally.</summary>
+/// <summary>
+/// Measures what a request costs. It runs a whole cluster with real signatures and MACs in one thread, on links that
+/// lose nothing and delay every message equally.
+/// </summary>
 /// <remarks>
 /// Each client has one request in flight. For batches of one request there is a single client, and nothing waits.
 /// Otherwise there are twice as many clients as requests in a batch, and only one batch is ordered at a time. The

@@ -10,7 +10,7 @@ namespace OrleansPbft.Simulation.Costs;
 /// It reads the envelopes on their way. A signature is made once, but may be in many envelopes: those of a broadcast,
 /// the replies to a batch, a request that is passed on. It counts only when it is first seen. For that, all signatures
 /// are remembered, so a tally is for measurements and not for servers. Messages in a PACK count by their own kinds.
-/// Only the rest of its bytes, and its seal, count as PACK.
+/// Only the rest of its bytes, and its tag, count as PACK.
 /// </remarks>
 /// <param name="limits">The cluster's limits.</param>
 /// <param name="signaturesExpected">How many signatures to reserve memory for.</param>
@@ -47,7 +47,7 @@ internal sealed class EnvelopeTally(WireLimits limits, int signaturesExpected = 
         if (reason != RejectReason.None)
             throw new ArgumentException($"The envelope is not valid: {reason}.", nameof(envelope));
         Envelopes++;
-        var (signatures, macs) = SealsOf(frame);
+        var (signatures, macs) = TagsOf(frame);
         if (frame.Kind == MessageKind.Pack)
             Count(frame.Kind, new(0, envelope.Length - CountPacked(frame.Body.Span), signatures, macs));
         else
@@ -61,11 +61,11 @@ internal sealed class EnvelopeTally(WireLimits limits, int signaturesExpected = 
         Envelopes = 0;
     }
 
-    private (long Signatures, long Macs) SealsOf(in EnvelopeFrame frame) =>
-        frame.SealType switch
+    private (long Signatures, long Macs) TagsOf(in EnvelopeFrame frame) =>
+        frame.TagType switch
         {
-            SealType.None => (0, 0),
-            SealType.Mac => (0, 1),
+            TagType.None => (0, 0),
+            TagType.Mac => (0, 1),
             _ => _signatures.Add(BinaryPrimitives.ReadUInt128LittleEndian(frame.Signature.Span))
                 ? (1, MacsBeside(frame.Macs.Span))
                 : (0, 0),

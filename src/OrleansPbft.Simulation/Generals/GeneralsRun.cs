@@ -191,7 +191,7 @@ internal sealed class GeneralsRun : IDisposable
             var isForGeneral = to >= run._cluster.Options.Cluster.Replicas;
             if (
                 isForGeneral
-                && run._cluster.Wire.TryOpen(envelope, out var input) == RejectReason.None
+                && run._cluster.Wire.TryVerify(envelope, out var input) == RejectReason.None
                 && input.Kind == InputKind.Reply
             )
                 run.OnReply(to, input.Reply);

@@ -4,7 +4,7 @@ using OrleansPbft.Simulation.Cluster;
 
 namespace OrleansPbft.Simulation.Network;
 
-/// <summary>Uses real seals in mode Macs. After each start, a node has new session keys, and announces
+/// <summary>Uses real signatures and MACs in mode Macs. After each start, a node has new session keys, and announces
 /// them over the same bad network as everything else.</summary>
 /// <param name="options">The cluster's options.</param>
 /// <param name="time">The simulated time.</param>
@@ -28,7 +28,7 @@ internal sealed class MacWire(
     private readonly SessionKeyOptions _lifetimes = lifetimes ?? ShortLifetimes;
     private readonly SignatureVerifier _verifier = new(new());
     private readonly List<SessionKeys> _all = [];
-    private readonly Dictionary<int, EnvelopeOpener> _openers = []; // one for each client
+    private readonly Dictionary<int, EnvelopeVerifier> _verifiers = []; // one for each client
     private SimulatedNetwork? _network;
 
     public override void Attach(SimulatedNetwork network) => _network = network;
@@ -46,19 +46,19 @@ internal sealed class MacWire(
         _all.Add(sessions);
         sessions.Attach(sink);
         return new(
-            new EnvelopeOpener(Membership, Options, _verifier, sessions: sessions),
-            new OutgoingEnvelopes(SealerOf(replica), Options.Cluster, sessions, sink),
+            new EnvelopeVerifier(Membership, Options, _verifier, sessions: sessions),
+            new OutgoingEnvelopes(SignerOf(replica), Options.Cluster, sessions, sink),
             sessions
         );
     }
 
-    public override RejectReason TryOpenAtClient(int client, ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
+    public override RejectReason TryVerifyAtClient(int client, ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
     {
         Client(client);
-        return _openers[client].TryOpen(envelope, inputs);
+        return _verifiers[client].TryVerify(envelope, inputs);
     }
 
-    protected override ClientSealer MakeSealer(int client, KeyPair key)
+    protected override ClientSigner MakeSigner(int client, KeyPair key)
     {
         var sessions = SessionKeys.OfClient(
             Cluster,
@@ -69,7 +69,7 @@ internal sealed class MacWire(
         );
         _all.Add(sessions);
         sessions.Attach(new ClientSink(this, Options.Cluster.Replicas + client));
-        _openers.Add(client, new(Membership, Options, _verifier, sessions: sessions));
+        _verifiers.Add(client, new(Membership, Options, _verifier, sessions: sessions));
         return new(Cluster, key, new(Options), sessions: sessions);
     }
 

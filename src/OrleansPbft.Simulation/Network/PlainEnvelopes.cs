@@ -8,7 +8,7 @@ internal sealed class PlainEnvelopes(PlainWire wire, IEnvelopeSink sink) : IOutg
 {
     public void Send(ReplicaSet to, in Effect effect, string? traceParent)
     {
-        var envelope = wire.Seal(effect);
+        var envelope = wire.Sign(effect);
         foreach (var replica in to)
             sink.ToReplica(replica, envelope, traceParent);
     }
@@ -18,10 +18,10 @@ internal sealed class PlainEnvelopes(PlainWire wire, IEnvelopeSink sink) : IOutg
 
     public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
     {
-        var envelopes = wire.Seal(reads);
+        var envelopes = wire.Sign(reads);
         for (var i = 0; i < envelopes.Length; i++)
             sink.ToClient(reads[i].Client, envelopes[i]);
-        envelopes = wire.Seal(replies);
+        envelopes = wire.Sign(replies);
         for (var i = 0; i < envelopes.Length; i++)
             sink.ToClient(replies[i].Request.Client, envelopes[i]);
     }

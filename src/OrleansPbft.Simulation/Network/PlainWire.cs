@@ -6,11 +6,11 @@ using OrleansPbft.Simulation.Cluster;
 
 namespace OrleansPbft.Simulation.Network;
 
-/// <summary>Uses the real encoding with empty seals, and believes every sender. This costs a hundredth of
-/// real seals, and gives the same bytes in every run.</summary>
+/// <summary>Uses the real encoding with empty tags, and believes every sender. This costs a hundredth of
+/// real signatures and MACs, and gives the same bytes in every run.</summary>
 internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
 {
-    private const int SealBytes = sizeof(byte);
+    private const int TagBytes = sizeof(byte);
 
     private readonly Dictionary<int, (byte[] Key, ClientId Id)> _clients = [];
     private readonly Dictionary<ReadOnlyMemory<byte>, ClientId> _ids = new(ByContent.Instance);
@@ -23,7 +23,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
 
     public override ClientId ClientOf(int client) => Client(client).Id;
 
-    public override byte[] Seal(in Vote vote)
+    public override byte[] Sign(in Vote vote)
     {
         var envelope = Start(
             (MessageKind)vote.Phase,
@@ -36,9 +36,9 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         return envelope;
     }
 
-    public override byte[] Seal(IPeerMessage message)
+    public override byte[] Sign(IPeerMessage message)
     {
-        message = message.SignNested(Seal);
+        message = message.SignNested(Sign);
         var payload = message.Payload;
         var hasPayload = EnvelopeFrame.HasPayload(message.Kind);
         var envelope = Start(
@@ -49,7 +49,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
             out var writer
         );
         message.WriteBody(ref writer);
-        writer.WriteByte((byte)SealType.None);
+        writer.WriteByte((byte)TagType.None);
         if (!hasPayload)
             return envelope;
         writer.WriteLength(payload.Length);
@@ -57,7 +57,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         return envelope;
     }
 
-    public override byte[][] Seal(ReadOnlySpan<Reply> replies)
+    public override byte[][] Sign(ReadOnlySpan<Reply> replies)
     {
         var envelopes = new byte[replies.Length][];
         for (var i = 0; i < envelopes.Length; i++)
@@ -75,7 +75,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         return envelopes;
     }
 
-    public override byte[][] Seal(ReadOnlySpan<ReadReply> replies)
+    public override byte[][] Sign(ReadOnlySpan<ReadReply> replies)
     {
         var envelopes = new byte[replies.Length][];
         for (var i = 0; i < envelopes.Length; i++)
@@ -88,20 +88,20 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         return envelopes;
     }
 
-    public override Read SealRead(int client, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
+    public override Read SignRead(int client, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
         var body = MessageEncoding.MinReadBodyBytes;
         foreach (var operation in operations)
             body += MessageEncoding.OperationHeaderBytes + operation.Length;
-        var envelope = new byte[EnvelopeEncoding.HeaderBytes(MessageKind.Read) + body + SealBytes];
+        var envelope = new byte[EnvelopeEncoding.HeaderBytes(MessageKind.Read) + body + TagBytes];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, Cluster, Client(client).Key, body, MessageKind.Read);
         MessageEncoding.WriteRead(ref writer, number, operations);
-        writer.WriteByte((byte)SealType.None);
+        writer.WriteByte((byte)TagType.None);
         return new(ClientOf(client), number, [.. operations], envelope);
     }
 
-    public override Request SealRequest(
+    public override Request SignRequest(
         int client,
         SessionId session,
         long number,
@@ -111,11 +111,11 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         var body = MessageEncoding.MinRequestBodyBytes;
         foreach (var operation in operations)
             body += MessageEncoding.OperationHeaderBytes + operation.Length;
-        var envelope = new byte[EnvelopeEncoding.HeaderBytes(MessageKind.Request) + body + SealBytes];
+        var envelope = new byte[EnvelopeEncoding.HeaderBytes(MessageKind.Request) + body + TagBytes];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, Cluster, Client(client).Key, body);
         MessageEncoding.WriteRequest(ref writer, session, number, operations);
-        writer.WriteByte((byte)SealType.None);
+        writer.WriteByte((byte)TagType.None);
         return new(new(ClientOf(client), session, number), [.. operations], envelope);
     }
 
@@ -125,7 +125,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
     public override byte[] Forge(ReplicaId forger, Reply reply) =>
         throw new NotSupportedException("Nobody would notice a forgery here.");
 
-    public override RejectReason TryOpen(ReadOnlyMemory<byte> envelope, out Input input)
+    public override RejectReason TryVerify(ReadOnlyMemory<byte> envelope, out Input input)
     {
         input = default;
         var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
@@ -144,49 +144,49 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
                     input = Input.Of(read!);
                 return reason;
             case MessageKind.PrePrepare:
-                return TryOpenProposal(frame, out input);
+                return TryVerifyProposal(frame, out input);
             case MessageKind.Batch:
-                return TryOpenFetchedBatch(frame, out input);
-            case var kind when ProofEncoding.Handles(kind):
-                return ProofEncoding.TryRead(frame, Limits, static (in _) => true, out input);
+                return TryVerifyFetchedBatch(frame, out input);
+            case var kind when CertificateEncoding.Handles(kind):
+                return CertificateEncoding.TryRead(frame, Limits, static (in _) => true, out input);
             default:
                 return MessageEncoding.TryRead(frame, Limits, out input);
         }
     }
 
     public override WireEnd Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink) =>
-        new(new Opener(this, replica), new PlainEnvelopes(this, sink));
+        new(new Verifier(this, replica), new PlainEnvelopes(this, sink));
 
     public override void Dispose()
     {
         // There are no keys to dispose.
     }
 
-    private RejectReason TryOpenProposal(in EnvelopeFrame frame, out Input input)
+    private RejectReason TryVerifyProposal(in EnvelopeFrame frame, out Input input)
     {
         input = default;
         var reason = MessageEncoding.TryReadProposal(frame, out var view, out var sequence, out var digest);
         if (reason != RejectReason.None)
             return reason;
-        reason = TryOpenBatch(frame, digest, out var batch);
+        reason = TryVerifyBatch(frame, digest, out var batch);
         if (reason == RejectReason.None)
             input = Input.Of(new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope));
         return reason;
     }
 
-    private RejectReason TryOpenFetchedBatch(in EnvelopeFrame frame, out Input input)
+    private RejectReason TryVerifyFetchedBatch(in EnvelopeFrame frame, out Input input)
     {
         input = default;
         var reason = MessageEncoding.TryReadBatchName(frame, out var sequence, out var digest);
         if (reason != RejectReason.None)
             return reason;
-        reason = TryOpenBatch(frame, digest, out var batch);
+        reason = TryVerifyBatch(frame, digest, out var batch);
         if (reason == RejectReason.None)
             input = Input.Of(new FetchedBatch(sequence, batch!, frame.Replica));
         return reason;
     }
 
-    private RejectReason TryOpenBatch(in EnvelopeFrame frame, in Digest digest, out Batch? batch)
+    private RejectReason TryVerifyBatch(in EnvelopeFrame frame, in Digest digest, out Batch? batch)
     {
         batch = null;
         if (BatchEncoding.DigestOf(frame.Payload.Span) != digest)
@@ -198,7 +198,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         var requests = new Request[envelopes.Length];
         for (var i = 0; i < requests.Length; i++)
         {
-            if (TryOpen(envelopes[i], out var nested) != RejectReason.None || nested.Kind != InputKind.Request)
+            if (TryVerify(envelopes[i], out var nested) != RejectReason.None || nested.Kind != InputKind.Request)
                 return RejectReason.BadRequestInBatch;
             requests[i] = nested.Request;
         }
@@ -209,8 +209,8 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
 
     private byte[] Start(MessageKind kind, ReplicaId sender, int bodyBytes, int payloadBytes, out WireWriter writer)
     {
-        // The byte of the seal stays 0, which is SealType.None.
-        var envelope = new byte[EnvelopeEncoding.HeaderBytes(kind) + bodyBytes + SealBytes + payloadBytes];
+        // The byte of the tag stays 0, which is TagType.None.
+        var envelope = new byte[EnvelopeEncoding.HeaderBytes(kind) + bodyBytes + TagBytes + payloadBytes];
         writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, kind, Cluster, sender, bodyBytes);
         return envelope;
@@ -245,13 +245,13 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
     /// Believes everything, except requests that a faulty primary has spoiled. Those convince only some of the
     /// replicas.
     /// </summary>
-    private sealed class Opener(PlainWire wire, ReplicaId replica) : IEnvelopeOpener
+    private sealed class Verifier(PlainWire wire, ReplicaId replica) : IEnvelopeVerifier
     {
         public WireLimits Limits => wire.Limits;
 
-        public RejectReason TryOpen(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
+        public RejectReason TryVerify(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
         {
-            var reason = wire.TryOpen(envelope, out var input);
+            var reason = wire.TryVerify(envelope, out var input);
             if (reason != RejectReason.None)
                 return reason;
             if (

@@ -5,15 +5,17 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Simulation.Network;
 
-/// <summary>Uses real signatures. Every node seals with its own key, and opens envelopes as a silo does.</summary>
+/// <summary>
+/// Uses real signatures. Every node authenticates with its own key, and opens envelopes as a silo does.
+/// </summary>
 internal class SignedWire : SimulatedWire
 {
     private const int FirstClientSecret = 1000;
 
     private readonly ImmutableArray<KeyPair> _keys;
-    private readonly ImmutableArray<ReplicaSealer> _sealers;
-    private readonly Dictionary<int, (KeyPair Key, ClientSealer Sealer)> _clients = [];
-    private readonly EnvelopeOpener _opener;
+    private readonly ImmutableArray<ReplicaSigner> _signers;
+    private readonly Dictionary<int, (KeyPair Key, ClientSigner Signer)> _clients = [];
+    private readonly EnvelopeVerifier _verifier;
 
     public SignedWire(ProtocolOptions options)
     {
@@ -22,8 +24,8 @@ internal class SignedWire : SimulatedWire
         _keys = [.. Enumerable.Range(1, options.Cluster.Replicas).Select(KeyOf)];
         Membership = new Membership([.. _keys.Select(static key => key.PublicKey)]);
         Cluster = Membership.Id;
-        _sealers = [.. _keys.Select((key, i) => new ReplicaSealer(Cluster, new(i), key))];
-        _opener = new(Membership, options, new(new()));
+        _signers = [.. _keys.Select((key, i) => new ReplicaSigner(Cluster, new(i), key))];
+        _verifier = new(Membership, options, new(new()));
     }
 
     public override ClusterId Cluster { get; }
@@ -38,37 +40,37 @@ internal class SignedWire : SimulatedWire
 
     public override ClientId ClientOf(int client) => Client(client).Client;
 
-    public override byte[] Seal(in Vote vote) => _sealers[vote.Sender.Index].Seal(vote);
+    public override byte[] Sign(in Vote vote) => _signers[vote.Sender.Index].Sign(vote);
 
-    public override byte[] Seal(IPeerMessage message) => _sealers[message.Sender.Index].Seal(message);
+    public override byte[] Sign(IPeerMessage message) => _signers[message.Sender.Index].Sign(message);
 
-    public override byte[][] Seal(ReadOnlySpan<Reply> replies) =>
-        replies.IsEmpty ? [] : _sealers[replies[0].Sender.Index].SealReplies(replies);
+    public override byte[][] Sign(ReadOnlySpan<Reply> replies) =>
+        replies.IsEmpty ? [] : _signers[replies[0].Sender.Index].SignReplies(replies);
 
-    public override byte[][] Seal(ReadOnlySpan<ReadReply> replies) =>
-        replies.IsEmpty ? [] : _sealers[replies[0].Sender.Index].SealReplies([], replies);
+    public override byte[][] Sign(ReadOnlySpan<ReadReply> replies) =>
+        replies.IsEmpty ? [] : _signers[replies[0].Sender.Index].SignReplies([], replies);
 
-    public override Read SealRead(int client, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations) =>
-        Client(client).SealRead(number, operations);
+    public override Read SignRead(int client, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations) =>
+        Client(client).SignRead(number, operations);
 
-    public override Request SealRequest(
+    public override Request SignRequest(
         int client,
         SessionId session,
         long number,
         ReadOnlySpan<ReadOnlyMemory<byte>> operations
-    ) => Client(client).SealRequest(session, number, operations);
+    ) => Client(client).SignRequest(session, number, operations);
 
     public override byte[] Forge(ReplicaId forger, in Vote vote) =>
-        new ReplicaSealer(Cluster, vote.Sender, _keys[forger.Index]).Seal(vote);
+        new ReplicaSigner(Cluster, vote.Sender, _keys[forger.Index]).Sign(vote);
 
     public override byte[] Forge(ReplicaId forger, Reply reply) =>
-        new ReplicaSealer(Cluster, reply.Sender, _keys[forger.Index]).SealReplies([reply])[0];
+        new ReplicaSigner(Cluster, reply.Sender, _keys[forger.Index]).SignReplies([reply])[0];
 
-    public override RejectReason TryOpen(ReadOnlyMemory<byte> envelope, out Input input) =>
-        _opener.TryOpen(envelope, out input);
+    public override RejectReason TryVerify(ReadOnlyMemory<byte> envelope, out Input input) =>
+        _verifier.TryVerify(envelope, out input);
 
     public override WireEnd Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink) =>
-        new(this, new OutgoingEnvelopes(SealerOf(replica), Options.Cluster, sessions: null, sink));
+        new(this, new OutgoingEnvelopes(SignerOf(replica), Options.Cluster, sessions: null, sink));
 
     public override void Dispose()
     {
@@ -84,21 +86,21 @@ internal class SignedWire : SimulatedWire
             key.Dispose();
     }
 
-    protected ReplicaSealer SealerOf(ReplicaId replica) => _sealers[replica.Index];
+    protected ReplicaSigner SignerOf(ReplicaId replica) => _signers[replica.Index];
 
     protected KeyPair KeyOf(ReplicaId replica) => _keys[replica.Index];
 
-    /// <summary>Makes the sealer of a client.</summary>
-    protected virtual ClientSealer MakeSealer(int client, KeyPair key) => new(Cluster, key, Limits);
+    /// <summary>Makes the signer of a client.</summary>
+    protected virtual ClientSigner MakeSigner(int client, KeyPair key) => new(Cluster, key, Limits);
 
-    protected ClientSealer Client(int client)
+    protected ClientSigner Client(int client)
     {
         if (_clients.TryGetValue(client, out var known))
-            return known.Sealer;
+            return known.Signer;
         var key = KeyOf(FirstClientSecret + client);
-        var sealer = MakeSealer(client, key);
-        _clients.Add(client, (key, sealer));
-        return sealer;
+        var signer = MakeSigner(client, key);
+        _clients.Add(client, (key, signer));
+        return signer;
     }
 
     private static KeyPair KeyOf(int secret)

@@ -46,21 +46,23 @@ public sealed class FaultTests(SiloFixture fixture, BrowserFixture browser)
     }
 
     [Fact]
-    public async Task A_liar_is_red_in_the_diagram_and_the_answer_is_right()
+    public async Task A_Byzantine_replica_is_red_in_the_diagram_and_the_answer_is_right()
     {
         await using var page = await browser.OpenAsync(fixture.Silo.Address);
-        var liar = await SomeBackupAsync();
+        var byzantine = await SomeBackupAsync();
 
-        await page.MakeAsync(liar, "lie");
-        await Expect(page.Replica(liar).Locator(".badge.fault")).ToHaveTextAsync("✕ lie");
+        await page.MakeAsync(byzantine, "lie");
+        await Expect(page.Replica(byzantine).Locator(".badge.fault")).ToHaveTextAsync("✕ lie");
         await page.PutAsync("truth", "out");
         await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
 
-        await Expect(page.Diagram.Locator($".message[data-mark=lying][data-from='{liar}']").First).ToBeVisibleAsync();
-        await Expect(page.Diagram.Locator($".message[data-mark=lying]:not([data-from='{liar}'])")).ToHaveCountAsync(0);
+        await Expect(page.Diagram.Locator($".message[data-mark=lying][data-from='{byzantine}']").First)
+            .ToBeVisibleAsync();
+        await Expect(page.Diagram.Locator($".message[data-mark=lying]:not([data-from='{byzantine}'])"))
+            .ToHaveCountAsync(0);
         await Expect(page.Page.Locator("#legend [data-mark=lying]")).ToContainTextAsync("contradicts");
-        await Expect(page.Answer).Not.ToContainTextAsync($"{liar} and ");
-        await page.HealAsync(liar);
+        await Expect(page.Answer).Not.ToContainTextAsync($"{byzantine} and ");
+        await page.HealAsync(byzantine);
         await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("1");
     }
 
@@ -84,8 +86,8 @@ public sealed class FaultTests(SiloFixture fixture, BrowserFixture browser)
             Response.prototype.json = async function () { return lie(await json.call(this)); };
             JSON.parse = (text) => lie(parse(text));
             """;
-        var liar = await SomeBackupAsync();
-        await fixture.Silo.SendAsync(HttpMethod.Post, $"/v1/replicas/{liar}/fault", """{"mode":"lie"}""");
+        var byzantine = await SomeBackupAsync();
+        await fixture.Silo.SendAsync(HttpMethod.Post, $"/v1/replicas/{byzantine}/fault", """{"mode":"lie"}""");
         await fixture.Silo.SendAsync(HttpMethod.Put, "/v1/kv/markup", """{"value":"x"}""");
 
         await using var page = await browser.OpenAsync(fixture.Silo.Address, before: Lies);

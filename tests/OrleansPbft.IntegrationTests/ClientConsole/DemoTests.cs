@@ -79,7 +79,7 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
     }
 
     [Fact]
-    public async Task A_liar_tells_two_clients_two_things_and_leaves_evidence()
+    public async Task A_Byzantine_replica_tells_two_clients_two_things_and_leaves_evidence()
     {
         var story = await PlayAsync("lie");
 

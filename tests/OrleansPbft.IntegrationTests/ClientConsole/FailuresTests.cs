@@ -13,7 +13,7 @@ public sealed class FailuresTests
             { new PbftOperationException(OperationStatus.Rejected, "no"), ExitCode.Failure, "rejected" },
             { new PbftOperationException(OperationStatus.Failed, "broken"), ExitCode.Failure, "failed" },
             { new PbftConnectionException("nobody", false), ExitCode.Failure, "unreachable" },
-            { new PbftFaultyClusterException("liars"), ExitCode.Failure, "faulty-cluster" },
+            { new PbftFaultyClusterException("faulty-clients"), ExitCode.Failure, "faulty-cluster" },
             { new PbftRefusedException(403, "faults-disabled", "no"), ExitCode.Failure, "faults-disabled" },
             { new PbftRefusedException(404, "not-found", "no such replica"), ExitCode.NotFound, "not-found" },
             { new PbftRefusedException(400, "unknown-mode", "no such mode"), ExitCode.Usage, "unknown-mode" },

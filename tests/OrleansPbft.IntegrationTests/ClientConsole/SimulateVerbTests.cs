@@ -32,7 +32,7 @@ public sealed class SimulateVerbTests
     }
 
     [Fact]
-    public async Task Two_liars_of_four_make_a_sweep_fail_and_the_printed_command_repeats_it()
+    public async Task Two_Byzantine_replicas_of_four_make_a_sweep_fail_and_the_printed_command_repeats_it()
     {
         var sweep = await ConsoleRun.OfAsync(
             "simulate",

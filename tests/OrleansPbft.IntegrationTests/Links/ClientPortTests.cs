@@ -85,7 +85,7 @@ public sealed class ClientPortTests
     public async Task A_silo_that_serves_another_cluster_is_not_mistaken_for_the_old_one()
     {
         await using var port = await PortUnderTest.StartAsync();
-        using var others = new SealedReplicas(firstSecret: 11);
+        using var others = new SignedReplicas(firstSecret: 11);
         await using var connection = new ClusterConnection(port.Endpoint, others.Cluster);
         using var key = KeyPair.Create();
         await using var client = connection.CreateClient(key);

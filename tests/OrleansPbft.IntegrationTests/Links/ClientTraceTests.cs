@@ -25,13 +25,13 @@ public sealed class ClientTraceTests
         await ConnectAsync(transport);
 
         Assert.True(
-            transport.Send(ReplicaSet.Empty.With(new(0)).With(new(2)), port.Sealer.SealSmall(1).Envelope, Trace)
+            transport.Send(ReplicaSet.Empty.With(new(0)).With(new(2)), port.Signer.SignSmall(1).Envelope, Trace)
         );
         Assert.True(
-            transport.Send(ReplicaSet.Empty.With(new(1)), port.Sealer.SealSmall(2).Envelope, traceParent: null)
+            transport.Send(ReplicaSet.Empty.With(new(1)), port.Signer.SignSmall(2).Envelope, traceParent: null)
         );
         Assert.True(
-            transport.Send(ReplicaSet.Empty.With(new(1)), port.Sealer.SealSmall(3).Envelope, "not a trace context")
+            transport.Send(ReplicaSet.Empty.With(new(1)), port.Signer.SignSmall(3).Envelope, "not a trace context")
         );
 
         await port.Counted.Reach("requests", 4);
@@ -86,7 +86,7 @@ public sealed class ClientTraceTests
     [Fact]
     public async Task An_older_silo_is_sent_no_trace_context()
     {
-        using var replicas = new SealedReplicas();
+        using var replicas = new SignedReplicas();
         var received = new TaskCompletionSource<byte[]>(TaskCreationOptions.RunContinuationsAsynchronously);
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();

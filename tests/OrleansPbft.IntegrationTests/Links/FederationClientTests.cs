@@ -164,7 +164,7 @@ public sealed class FederationClientTests : IAsyncDisposable
     public async Task Only_a_client_itself_brings_its_messages(bool hasCertificate, bool isRequest)
     {
         await StartAsync(0);
-        var sealer = new ClientSealer(_cluster.Membership.Id, _keys, new(_cluster.Replicas.Options));
+        var signer = new ClientSigner(_cluster.Membership.Id, _keys, new(_cluster.Replicas.Options));
 
         using var thief = await LinkedSilo.DialAsync(
             _cluster.IdentityOf(0),
@@ -176,7 +176,7 @@ public sealed class FederationClientTests : IAsyncDisposable
         await PortUnderTest.SendAsync(
             thief,
             PortUnderTest.Frame(
-                isRequest ? sealer.SealSmall(7).Envelope : sealer.SealRead(7, ["get"u8.ToArray()]).Envelope
+                isRequest ? signer.SignSmall(7).Envelope : signer.SignRead(7, ["get"u8.ToArray()]).Envelope
             )
         );
         await _ports[0].Counted.Reach("envelopes.rejected/WrongSender", 1);
@@ -201,7 +201,7 @@ public sealed class FederationClientTests : IAsyncDisposable
             new ClusterFile(
                 _cluster.Membership.Replicas,
                 _cluster.Addresses,
-                SealedReplicas.Service,
+                SignedReplicas.Service,
                 _cluster.Replicas.Options
             ),
             _keys

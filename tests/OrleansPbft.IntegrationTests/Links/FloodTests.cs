@@ -40,7 +40,7 @@ public sealed class FloodTests
     public void A_client_that_is_refused_too_often_is_held_back()
     {
         var time = new ManualTime();
-        var pace = new ClientPace(refusalsPerSecond: 10, maxClients: 4, time);
+        var pace = new ClientRateLimiter(refusalsPerSecond: 10, maxClients: 4, time);
         ClientId greedy = new(1);
 
         for (var i = 0; i < 10; i++)
@@ -61,7 +61,7 @@ public sealed class FloodTests
     public void The_memory_for_clients_is_bounded()
     {
         var time = new ManualTime();
-        var pace = new ClientPace(refusalsPerSecond: 1, maxClients: 4, time);
+        var pace = new ClientRateLimiter(refusalsPerSecond: 1, maxClients: 4, time);
         for (var i = 0; i < 3; i++)
             pace.Charge(new(1));
         for (var client = 2; client <= 4; client++)
@@ -83,7 +83,7 @@ public sealed class FloodTests
     [Fact]
     public void A_repeated_signature_is_recognised()
     {
-        var pace = new ClientPace(1, 1, new ManualTime());
+        var pace = new ClientRateLimiter(1, 1, new ManualTime());
         byte[] one = [.. Enumerable.Range(1, 64).Select(static i => (byte)i)],
             other = [.. Enumerable.Range(9, 64).Select(static i => (byte)i)];
 
@@ -102,7 +102,7 @@ public sealed class FloodTests
     public void An_address_that_was_disconnected_too_often_has_to_wait()
     {
         var time = new ManualTime();
-        var pace = new AddressPace(perSecond: 10, time);
+        var pace = new AddressRateLimiter(perSecond: 10, time);
         IPAddress bad = new([10, 0, 0, 1]),
             good = new([10, 0, 0, 2]);
 
@@ -121,10 +121,10 @@ public sealed class FloodTests
         for (var i = 0; i < 1000; i++)
             pace.Charge(bad);
         Assert.Equal(KeyedRateLimit<object>.MaxDebt, pace.WaitOf(bad));
-        for (var i = 0; i < AddressPace.MaxAddresses; i++)
+        for (var i = 0; i < AddressRateLimiter.MaxAddresses; i++)
             pace.Charge(0x0B00_0000 + i);
         Assert.Equal(KeyedRateLimit<object>.MaxDebt, pace.WaitOf(bad)); // those that need not wait are forgotten first
-        for (var i = 0; i < 20 * AddressPace.MaxAddresses; i++)
+        for (var i = 0; i < 20 * AddressRateLimiter.MaxAddresses; i++)
             pace.Charge(0x0C00_0000 + (i / 20));
         Assert.Equal(TimeSpan.Zero, pace.WaitOf(bad)); // if too many have to wait, these are forgotten too
     }
@@ -264,9 +264,9 @@ public sealed class FloodTests
 
         for (var i = 2; i < 50; i++)
             port.Node.Send(
-                port.Sealer.Client,
+                port.Signer.Client,
                 from: 3,
-                port.Replicas.Seal(3, new(port.Sealer.Client, SmallRequests.Session, i), ReplyStatus.Busy)
+                port.Replicas.Sign(3, new(port.Signer.Client, SmallRequests.Session, i), ReplyStatus.Busy)
             );
 
         await PortUnderTest.SendAsync(socket, port.RequestFrame(50));
@@ -349,11 +349,11 @@ public sealed class FloodTests
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
         using var key = KeyPair.Create();
-        var forged = new ClientSealer(port.Node.Cluster, key, new WireLimits(port.Replicas.Options))
-            .SealSmall(7)
+        var forged = new ClientSigner(port.Node.Cluster, key, new WireLimits(port.Replicas.Options))
+            .SignSmall(7)
             .Envelope.ToArray();
         const int keyAt = 3 + ClusterId.Bytes;
-        port.Sealer.SealSmall(2).Envelope.Span.Slice(keyAt, EnvelopeEncoding.KeyBytes).CopyTo(forged.AsSpan(keyAt));
+        port.Signer.SignSmall(2).Envelope.Span.Slice(keyAt, EnvelopeEncoding.KeyBytes).CopyTo(forged.AsSpan(keyAt));
         using var forger = await port.ConnectAsync();
         await PortUnderTest.SendAsync(
             forger,
@@ -395,8 +395,8 @@ public sealed class FloodTests
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
         using var socket = await port.ConnectAsync();
-        using var key = SealedReplicas.KeyOf(102);
-        var other = new ClientSealer(port.Replicas.Cluster.Id, key, new WireLimits(port.Replicas.Options));
+        using var key = SignedReplicas.KeyOf(102);
+        var other = new ClientSigner(port.Replicas.Cluster.Id, key, new WireLimits(port.Replicas.Options));
         var frame = port.RequestFrame(1);
         for (var i = 1; i <= 7; i++)
             await PortUnderTest.SendAsync(socket, frame);
@@ -405,7 +405,7 @@ public sealed class FloodTests
         {
             await PortUnderTest.SendAsync(socket, frame);
             if (i % 8 == 0)
-                await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(other.SealSmall(i).Envelope));
+                await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(other.SignSmall(i).Envelope));
         }
 
         await port.Counted.Reach("requests.held_back", 80);
@@ -418,7 +418,7 @@ public sealed class FloodTests
                 .Range(1, count)
                 .SelectMany(i =>
                 {
-                    var envelope = port.Sealer.SealSmall(i).Envelope.ToArray();
+                    var envelope = port.Signer.SignSmall(i).Envelope.ToArray();
                     envelope[^1] ^= 1;
                     return PortUnderTest.Frame(envelope);
                 }),

@@ -61,10 +61,10 @@ public sealed class HostileClientTests
     {
         await using var port = await PortUnderTest.StartAsync();
         using var socket = await port.ConnectAsync();
-        using var others = new SealedReplicas(firstSecret: 11);
+        using var others = new SignedReplicas(firstSecret: 11);
         using var key = KeyPair.Create();
         var limits = new WireLimits(port.Replicas.Options);
-        var honest = port.Sealer.SealSmall(5).Envelope.ToArray();
+        var honest = port.Signer.SignSmall(5).Envelope.ToArray();
         var unsigned = honest[..^64];
         unsigned[^1] = 0;
         var altered = (byte[])honest.Clone();
@@ -74,8 +74,8 @@ public sealed class HostileClientTests
         byte[][] envelopes =
         [
             // A REPLY of a real replica.
-            port.Replicas.Seal(0, new(new(1), new(1), 1), ReplyStatus.Executed, SealedReplicas.Results("lie")),
-            new ClientSealer(others.Cluster.Id, key, limits).SealSmall(5).Envelope.ToArray(), // for another cluster
+            port.Replicas.Sign(0, new(new(1), new(1), 1), ReplyStatus.Executed, SignedReplicas.Results("lie")),
+            new ClientSigner(others.Cluster.Id, key, limits).SignSmall(5).Envelope.ToArray(), // for another cluster
             unsigned,
             altered,
             unknownKind,
@@ -118,7 +118,7 @@ public sealed class HostileClientTests
     {
         await using var port = await PortUnderTest.StartAsync(only: 2);
         using var socket = await port.ConnectAsync();
-        var request = port.Sealer.SealSmall(5).Envelope;
+        var request = port.Signer.SignSmall(5).Envelope;
 
         await PortUnderTest.SendAsync(
             socket,
@@ -140,9 +140,9 @@ public sealed class HostileClientTests
     {
         await using var port = await PortUnderTest.StartAsync();
         using var socket = await port.ConnectAsync();
-        using var others = new SealedReplicas(firstSecret: 11);
+        using var others = new SignedReplicas(firstSecret: 11);
         using var key = KeyPair.Create();
-        var honest = port.Sealer.SealRead(5, ["get"u8.ToArray()]).Envelope.ToArray();
+        var honest = port.Signer.SignRead(5, ["get"u8.ToArray()]).Envelope.ToArray();
         var altered = (byte[])honest.Clone();
         altered[^1] ^= 1;
         var relabelled = (byte[])honest.Clone();
@@ -151,9 +151,9 @@ public sealed class HostileClientTests
         tooLong.AsSpan(83, 4).Fill(0xFF);
         byte[][] envelopes =
         [
-            port.Replicas.SealRead(0, port.Sealer.Client, 5, SealedReplicas.Results("lie")),
-            new ClientSealer(others.Cluster.Id, key, new WireLimits(port.Replicas.Options))
-                .SealRead(5, ["get"u8.ToArray()])
+            port.Replicas.SignRead(0, port.Signer.Client, 5, SignedReplicas.Results("lie")),
+            new ClientSigner(others.Cluster.Id, key, new WireLimits(port.Replicas.Options))
+                .SignRead(5, ["get"u8.ToArray()])
                 .Envelope.ToArray(),
             altered,
             relabelled,
@@ -178,7 +178,7 @@ public sealed class HostileClientTests
             )
         );
         Assert.Equal(4, port.Node.Reads);
-        Assert.Contains(port.Sealer.Client, port.Node.Clients);
+        Assert.Contains(port.Signer.Client, port.Node.Clients);
         await port.AssertServesReadsAsync();
     }
 
@@ -190,7 +190,7 @@ public sealed class HostileClientTests
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.MaxRejects = 10);
         using var socket = await port.ConnectAsync();
-        var forged = port.Sealer.SealSmall(5).Envelope.ToArray();
+        var forged = port.Signer.SignSmall(5).Envelope.ToArray();
         forged[^1] ^= 1;
 
         await PortUnderTest.SendAsync(
@@ -212,7 +212,7 @@ public sealed class HostileClientTests
             options.MaxOffencesPerSecond = 1_000_000
         );
         var random = new Random(20260101);
-        var honest = port.Sealer.SealSmall(5).Envelope.ToArray();
+        var honest = port.Signer.SignSmall(5).Envelope.ToArray();
         for (var i = 0; i < 30; i++)
         {
             using var socket = await port.ConnectAsync();
@@ -265,7 +265,7 @@ public sealed class HostileClientTests
         using var socket = await port.ConnectAsync();
         await PortUnderTest.SendAsync(socket, port.RequestFrame(9));
         await port.Counted.Reach("requests", 1);
-        var client = port.Sealer.Client;
+        var client = port.Signer.Client;
 
         // First the buffers of the operating system must fill up, and their size is unknown. Then a message stays
         // unread while the clock runs.
@@ -374,7 +374,7 @@ public sealed class HostileClientTests
 
         await port.Counted.Reach("connections.closed/Lost", 12);
         using var client = await port.ConnectAsync();
-        var frame = PortUnderTest.Frame(port.Sealer.SealRequest(new(1), 1, [new byte[3000]]).Envelope);
+        var frame = PortUnderTest.Frame(port.Signer.SignRequest(new(1), 1, [new byte[3000]]).Envelope);
         await PortUnderTest.SendAsync(client, Enumerable.Repeat(frame, 100).SelectMany(static one => one).ToArray());
 
         await port.Counted.Reach("requests", 100);
@@ -415,7 +415,7 @@ public sealed class HostileClientTests
         {
             await PortUnderTest.SendAsync(
                 socket,
-                PortUnderTest.Frame(new ClientSealer(port.Node.Cluster, key, limits).SealSmall(1).Envelope)
+                PortUnderTest.Frame(new ClientSigner(port.Node.Cluster, key, limits).SignSmall(1).Envelope)
             );
         }
 

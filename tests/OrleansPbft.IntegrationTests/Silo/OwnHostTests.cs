@@ -216,7 +216,9 @@ public sealed class OwnHostTests : IAsyncDisposable
                         Path.Combine(folder, ConfigFolder.Settings),
                         $$"""{ "Urls": "http://{{FreeAddress()}}" }"""
                     );
-                    new FoundingMark(ConfigFolder.JournalOf(Path.Combine(folder, ConfigFolder.Journals), i)).Create();
+                    new BootstrapMarker(
+                        ConfigFolder.JournalOf(Path.Combine(folder, ConfigFolder.Journals), i)
+                    ).Create();
                     key.Dispose();
                     return StartAsync(silo => configure(silo, folder, file.Addresses[i].Port).AddService<Dice>());
                 }

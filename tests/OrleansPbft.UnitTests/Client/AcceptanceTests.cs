@@ -32,7 +32,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
         var (task, sent) = await _test.SubmitNextAsync();
 
         for (var i = 0; i < 10; i++)
-            _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SealedReplicas.Results("lie"));
+            _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SignedReplicas.Results("lie"));
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0]);
         Assert.False(task.IsCompleted);
         _test.Reply(sent, ReplyStatus.Executed, replicas: [1]);
@@ -50,7 +50,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0], sequence: 5);
         _test.Reply(sent, ReplyStatus.Executed, replicas: [1], sequence: 6);
         _test.Reply(sent, ReplyStatus.ResultDropped, replicas: [2], sequence: 5);
-        _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SealedReplicas.Results("s"), sequence: 5);
+        _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SignedReplicas.Results("s"), sequence: 5);
 
         Assert.False(task.IsCompleted);
     }
@@ -60,14 +60,14 @@ public sealed class AcceptanceTests : IAsyncDisposable
     public async Task A_reply_that_another_key_signed_does_not_count()
     {
         var (task, sent) = await _test.SubmitNextAsync();
-        _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SealedReplicas.Results("lie"));
+        _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SignedReplicas.Results("lie"));
 
         _test.Transport.Deliver(
-            _test.Replicas.Seal(2, sent.Request, ReplyStatus.Executed, SealedReplicas.Results("lie"), key: 3)
+            _test.Replicas.Sign(2, sent.Request, ReplyStatus.Executed, SignedReplicas.Results("lie"), key: 3)
         );
         Assert.False(task.IsCompleted);
 
-        _test.Reply(sent, ReplyStatus.Executed, replicas: [2], SealedReplicas.Results("lie"));
+        _test.Reply(sent, ReplyStatus.Executed, replicas: [2], SignedReplicas.Results("lie"));
         await task.InTime(); // the same reply with the right signature counts
     }
 
@@ -83,9 +83,9 @@ public sealed class AcceptanceTests : IAsyncDisposable
         var verified = _test.Verifier.Signatures.Count;
 
         _test.Reply(sent, ReplyStatus.Executed, replicas: [2, 3]);
-        _test.Transport.Deliver(_test.Replicas.Seal(0, sent.Request with { Number = 77 }, ReplyStatus.Executed));
-        _test.Transport.Deliver(_test.Replicas.Seal(0, sent.Request with { Session = new(9) }, ReplyStatus.Executed));
-        _test.Transport.Deliver(_test.Replicas.Seal(0, sent.Request with { Client = new(1) }, ReplyStatus.Executed));
+        _test.Transport.Deliver(_test.Replicas.Sign(0, sent.Request with { Number = 77 }, ReplyStatus.Executed));
+        _test.Transport.Deliver(_test.Replicas.Sign(0, sent.Request with { Session = new(9) }, ReplyStatus.Executed));
+        _test.Transport.Deliver(_test.Replicas.Sign(0, sent.Request with { Client = new(1) }, ReplyStatus.Executed));
 
         Assert.Equal(verified, _test.Verifier.Signatures.Count);
     }
@@ -98,8 +98,8 @@ public sealed class AcceptanceTests : IAsyncDisposable
         var (second, sentSecond) = await _test.SubmitNextAsync();
         var verified = _test.Verifier.Signatures.Count;
 
-        _test.Transport.Deliver(_test.Replicas.SealTogether(1, sentFirst.Request, sentSecond.Request));
-        _test.Transport.Deliver(_test.Replicas.SealTogether(2, sentFirst.Request, sentSecond.Request));
+        _test.Transport.Deliver(_test.Replicas.AuthenticateTogether(1, sentFirst.Request, sentSecond.Request));
+        _test.Transport.Deliver(_test.Replicas.AuthenticateTogether(2, sentFirst.Request, sentSecond.Request));
 
         await Task.WhenAll(first, second).InTime();
         Assert.Equal(verified + 2, _test.Verifier.Signatures.Count);
@@ -133,7 +133,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
         );
         var sent = await _test.Transport.NextAsync();
 
-        _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1], SealedReplicas.Results("1", "2", "3"));
+        _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1], SignedReplicas.Results("1", "2", "3"));
 
         var outcome = await task.InTime();
         Assert.Equal(
@@ -148,7 +148,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
     {
         var (task, sent) = await _test.SubmitNextAsync();
 
-        _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1], SealedReplicas.Results("1", "2"));
+        _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1], SignedReplicas.Results("1", "2"));
 
         await Assert.ThrowsAsync<PbftFaultyClusterException>(() => task.InTime());
         var (_, next) = await _test.SubmitNextAsync();
@@ -160,7 +160,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
     public async Task Invalid_replies_are_dropped_without_an_error()
     {
         var (task, sent) = await _test.SubmitNextAsync();
-        var honest = _test.Replicas.Seal(0, sent.Request, ReplyStatus.Executed, SealedReplicas.Results("r"));
+        var honest = _test.Replicas.Sign(0, sent.Request, ReplyStatus.Executed, SignedReplicas.Results("r"));
         var random = new Random(4711);
 
         for (var i = 0; i < 200; i++)

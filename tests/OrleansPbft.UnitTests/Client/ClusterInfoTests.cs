@@ -8,7 +8,7 @@ namespace OrleansPbft.Client.Tests;
 /// <summary>What a client is told about a cluster, and what it does not believe.</summary>
 public sealed class ClusterInfoTests : IDisposable
 {
-    private readonly SealedReplicas _replicas = new();
+    private readonly SignedReplicas _replicas = new();
 
     [Fact]
     public void A_cluster_document_reads_back_unchanged()

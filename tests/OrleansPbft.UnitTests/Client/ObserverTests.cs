@@ -17,7 +17,7 @@ public sealed class ObserverTests : IAsyncDisposable
         var (task, sent) = await _test.SubmitNextAsync();
         _notes.Seen.Clear();
 
-        _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SealedReplicas.Results("lie"));
+        _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SignedReplicas.Results("lie"));
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1, 2]); // the last one comes too late
 
         var outcome = await task.InTime();
@@ -46,7 +46,7 @@ public sealed class ObserverTests : IAsyncDisposable
         _notes.Seen.Clear();
 
         _test.Transport.Deliver(
-            _test.Replicas.Seal(2, sent.Request, ReplyStatus.Executed, SealedReplicas.Results("lie"), key: 3)
+            _test.Replicas.Sign(2, sent.Request, ReplyStatus.Executed, SignedReplicas.Results("lie"), key: 3)
         );
 
         Assert.False(task.IsCompleted);

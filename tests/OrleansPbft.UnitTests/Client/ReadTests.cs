@@ -46,16 +46,16 @@ public sealed class ReadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Read_replies_with_a_forged_seal_do_not_count()
+    public async Task Read_replies_with_a_forged_authenticate_do_not_count()
     {
         var (task, sent) = await _test.QueryAsync();
         for (var i = 0; i < 4; i++)
         {
-            var reply = _test.Replicas.SealRead(
+            var reply = _test.Replicas.SignRead(
                 i,
                 sent.Request.Client,
                 sent.Request.Number,
-                SealedReplicas.Results("forged")
+                SignedReplicas.Results("forged")
             );
             reply[^1] ^= 1;
             _test.Transport.Deliver(reply);
@@ -81,7 +81,7 @@ public sealed class ReadTests : IAsyncDisposable
 
         var request = await _test.Transport.NextAsync();
         Assert.False(request.IsRead);
-        _test.Reply(request, ReplyStatus.Executed, [0, 1], SealedReplicas.Results("ordered"));
+        _test.Reply(request, ReplyStatus.Executed, [0, 1], SignedReplicas.Results("ordered"));
         var outcome = await task.InTime();
         Assert.Equal(("ordered", AnswerPath.Ordered), (ClientUnderTest.Text(outcome), outcome.Path));
     }
@@ -120,7 +120,7 @@ public sealed class ReadTests : IAsyncDisposable
         var (task, sent) = await _test.QueryAsync();
         byte[] rejected = [1, 0, 0, 0, (byte)OperationStatus.Rejected, 0, 0, 0, 0];
         for (var i = 0; i < 3; i++)
-            _test.Transport.Deliver(_test.Replicas.SealRead(i, sent.Request.Client, sent.Request.Number, rejected));
+            _test.Transport.Deliver(_test.Replicas.SignRead(i, sent.Request.Client, sent.Request.Number, rejected));
 
         _test.Reply(await _test.Transport.NextAsync(), ReplyStatus.Executed, [0, 1]);
         Assert.Equal(AnswerPath.Ordered, (await task.InTime()).Path);
@@ -131,7 +131,7 @@ public sealed class ReadTests : IAsyncDisposable
     {
         var (task, sent) = await _test.QueryAsync();
         for (var i = 0; i < 3; i++)
-            _test.Transport.Deliver(_test.Replicas.SealRead(i, sent.Request.Client, sent.Request.Number, [1, 2, 3]));
+            _test.Transport.Deliver(_test.Replicas.SignRead(i, sent.Request.Client, sent.Request.Number, [1, 2, 3]));
 
         await Assert.ThrowsAsync<PbftFaultyClusterException>(() => task.InTime());
     }

@@ -10,21 +10,21 @@ public sealed class ReplyHeaderTests
     [Fact]
     public void A_refusal_is_known_by_its_status()
     {
-        using var replicas = new SealedReplicas();
+        using var replicas = new SignedReplicas();
         var limits = new WireLimits(replicas.Options);
         ClientId client = new(77);
         byte[][] refusals =
         [
-            replicas.Seal(0, new(client, new(1), 1), ReplyStatus.Busy, []),
-            replicas.Seal(0, new(client, new(1), 1), ReplyStatus.AboveWindow, []),
-            replicas.Seal(0, new(client, new(1), 1), ReplyStatus.BelowWindow, []),
-            replicas.SealRead(0, client, 5, [], status: ReadStatus.Busy),
+            replicas.Sign(0, new(client, new(1), 1), ReplyStatus.Busy, []),
+            replicas.Sign(0, new(client, new(1), 1), ReplyStatus.AboveWindow, []),
+            replicas.Sign(0, new(client, new(1), 1), ReplyStatus.BelowWindow, []),
+            replicas.SignRead(0, client, 5, [], status: ReadStatus.Busy),
         ];
         byte[][] others =
         [
-            replicas.Seal(0, new(client, new(1), 1), ReplyStatus.Executed, SealedReplicas.Results("r")),
-            replicas.Seal(0, new(client, new(1), 1), ReplyStatus.NotPrimary),
-            replicas.SealRead(0, client, 5, SealedReplicas.Results("r")),
+            replicas.Sign(0, new(client, new(1), 1), ReplyStatus.Executed, SignedReplicas.Results("r")),
+            replicas.Sign(0, new(client, new(1), 1), ReplyStatus.NotPrimary),
+            replicas.SignRead(0, client, 5, SignedReplicas.Results("r")),
             refusals[0][..^1],
             [],
         ];
@@ -42,11 +42,11 @@ public sealed class ReplyHeaderTests
     [Fact]
     public void A_pack_is_needed_if_a_client_waits_for_any_reply_in_it()
     {
-        using var replicas = new SealedReplicas();
+        using var replicas = new SignedReplicas();
         var limits = new WireLimits(replicas.Options);
         ClientId client = new(77);
-        var reply = replicas.Seal(0, new(client, new(1), 4), ReplyStatus.Executed, SealedReplicas.Results("r"));
-        var read = replicas.SealRead(0, client, 5, SealedReplicas.Results("r"));
+        var reply = replicas.Sign(0, new(client, new(1), 4), ReplyStatus.Executed, SignedReplicas.Results("r"));
+        var read = replicas.SignRead(0, client, 5, SignedReplicas.Results("r"));
         var pack = PackOf(limits, reply, read);
         List<(MessageKind, RequestId)> asked = [];
 
@@ -88,12 +88,12 @@ public sealed class ReplyHeaderTests
         }
 
         var pack = new byte[
-            EnvelopeEncoding.HeaderBytes(MessageKind.Pack) + writer.Position + EnvelopeEncoding.MacSealBytes
+            EnvelopeEncoding.HeaderBytes(MessageKind.Pack) + writer.Position + EnvelopeEncoding.MacTagBytes
         ];
         var whole = new WireWriter(pack);
         EnvelopeEncoding.WriteHeader(ref whole, MessageKind.Pack, new(1), new(0), writer.Position);
         whole.WriteBytes(body.AsSpan(0, writer.Position));
-        whole.WriteByte((byte)SealType.Mac);
+        whole.WriteByte((byte)TagType.Mac);
         return pack;
     }
 }

@@ -18,11 +18,11 @@ public sealed class SessionCollisionTests
         foreach (var replica in new[] { 0, 1 })
         {
             test.Transport.Deliver(
-                test.Replicas.Seal(
+                test.Replicas.Sign(
                     replica,
                     sent.Request,
                     (ReplyStatus)status,
-                    SealedReplicas.Results("r"),
+                    SignedReplicas.Results("r"),
                     executed: other
                 )
             );
@@ -43,11 +43,11 @@ public sealed class SessionCollisionTests
 
         test.Reply(sent, ReplyStatus.Executed, replicas: [0]);
         test.Transport.Deliver(
-            test.Replicas.Seal(
+            test.Replicas.Sign(
                 3,
                 sent.Request,
                 ReplyStatus.Executed,
-                SealedReplicas.Results("r"),
+                SignedReplicas.Results("r"),
                 executed: Digest.Of([1])
             )
         );

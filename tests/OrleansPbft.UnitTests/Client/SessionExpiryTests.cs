@@ -41,12 +41,12 @@ public sealed class SessionExpiryTests : IAsyncDisposable
         var (next, sentNext) = await _test.SubmitNextAsync();
         Assert.NotEqual(sentOld.Request.Session, sentNext.Request.Session);
         Assert.Equal("{1}", sentNext.To.ToString()); // the new session knows the primary
-        _test.Reply(sentNext, ReplyStatus.Executed, replicas: [0, 1], SealedReplicas.Results("next"));
+        _test.Reply(sentNext, ReplyStatus.Executed, replicas: [0, 1], SignedReplicas.Results("next"));
         _test.Time.Advance(TimeSpan.FromSeconds(1));
 
         var again = await _test.Transport.NextAsync();
         Assert.Equal(sentOld.Request, again.Request);
-        _test.Reply(again, ReplyStatus.Executed, replicas: [2, 3], SealedReplicas.Results("old"));
+        _test.Reply(again, ReplyStatus.Executed, replicas: [2, 3], SignedReplicas.Results("old"));
         Assert.Equal(["old", "next"], (await Task.WhenAll(old, next).InTime()).Select(ClientUnderTest.Text));
         Assert.False(_test.Client.IsWaiting);
     }
@@ -90,8 +90,8 @@ public sealed class SessionExpiryTests : IAsyncDisposable
         var again = await _test.Transport.NextAsync();
         Assert.Equal((WallTime.Plus(Lifetime), 1), (again.Request.Session.Expiry, again.Request.Number));
         Assert.Equal(sent.Operations, again.Operations);
-        _test.Reply(sentOther, ReplyStatus.Executed, replicas: [0, 1], SealedReplicas.Results("other"));
-        _test.Reply(again, ReplyStatus.Executed, replicas: [0, 1], SealedReplicas.Results("again"));
+        _test.Reply(sentOther, ReplyStatus.Executed, replicas: [0, 1], SignedReplicas.Results("other"));
+        _test.Reply(again, ReplyStatus.Executed, replicas: [0, 1], SignedReplicas.Results("again"));
         Assert.Equal(["again", "other"], (await Task.WhenAll(expired, executed).InTime()).Select(ClientUnderTest.Text));
         Assert.False(_test.Client.IsWaiting);
     }
@@ -112,7 +112,7 @@ public sealed class SessionExpiryTests : IAsyncDisposable
 
         var again = await test.Transport.NextAsync();
         Assert.Equal(["a", "c"], again.Operations);
-        test.Reply(again, ReplyStatus.Executed, replicas: [0, 1], SealedReplicas.Results("1", "2"));
+        test.Reply(again, ReplyStatus.Executed, replicas: [0, 1], SignedReplicas.Results("1", "2"));
         Assert.Equal(["1", "2"], (await Task.WhenAll(calls[0], calls[2]).InTime()).Select(ClientUnderTest.Text));
     }
 

@@ -8,7 +8,7 @@ namespace OrleansPbft.Client.Tests;
 public sealed class SessionKeyTests : IDisposable
 {
     private readonly MacReplicas _replicas = new();
-    private readonly KeyPair _key = SealedReplicas.KeyOf(101);
+    private readonly KeyPair _key = SignedReplicas.KeyOf(101);
 
     [Fact]
     public async Task Replies_have_macs_after_the_first_requests()
@@ -18,8 +18,8 @@ public sealed class SessionKeyTests : IDisposable
         for (var i = 0; i < 5; i++)
             Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(client)));
 
-        Assert.Equal(SealType.Signature, _replicas.Answers[0]);
-        Assert.All(_replicas.Answers.TakeLast(4), static seal => Assert.Equal(SealType.Mac, seal));
+        Assert.Equal(TagType.Signature, _replicas.Answers[0]);
+        Assert.All(_replicas.Answers.TakeLast(4), static tag => Assert.Equal(TagType.Mac, tag));
         Assert.Empty(_replicas.Rejected);
     }
 
@@ -35,7 +35,7 @@ public sealed class SessionKeyTests : IDisposable
             .InTime();
 
         Assert.Equal(AnswerPath.Quorum, outcome.Path);
-        Assert.Contains(SealType.Mac, _replicas.Answers);
+        Assert.Contains(TagType.Mac, _replicas.Answers);
     }
 
     [Fact]
@@ -52,8 +52,8 @@ public sealed class SessionKeyTests : IDisposable
         for (var i = 0; i < 3; i++)
             Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(client)));
 
-        Assert.Equal(SealType.Signature, _replicas.Answers[before]);
-        Assert.Equal(SealType.Mac, _replicas.Answers[^1]);
+        Assert.Equal(TagType.Signature, _replicas.Answers[before]);
+        Assert.Equal(TagType.Mac, _replicas.Answers[^1]);
     }
 
     /// <summary>
@@ -73,7 +73,7 @@ public sealed class SessionKeyTests : IDisposable
             }
 
             Assert.Equal(1, _replicas.Receivers);
-            Assert.All(_replicas.Answers.TakeLast(2), static seal => Assert.Equal(SealType.Mac, seal));
+            Assert.All(_replicas.Answers.TakeLast(2), static tag => Assert.Equal(TagType.Mac, tag));
         }
 
         // Still works after the other client was disposed.
@@ -97,7 +97,7 @@ public sealed class SessionKeyTests : IDisposable
         }
 
         // Four for each program.
-        Assert.All(_replicas.Answers.TakeLast(8), static seal => Assert.Equal(SealType.Mac, seal));
+        Assert.All(_replicas.Answers.TakeLast(8), static tag => Assert.Equal(TagType.Mac, tag));
     }
 
     /// <summary>
@@ -138,7 +138,7 @@ public sealed class SessionKeyTests : IDisposable
         _replicas.LosesAnswers = false;
         Advance(TimeSpan.FromSeconds(10));
 
-        Assert.Equal(SealType.Mac, _replicas.Answers[^1]);
+        Assert.Equal(TagType.Mac, _replicas.Answers[^1]);
         Assert.Equal("r", ClientUnderTest.Text(await call.InTime()));
 
         void Advance(TimeSpan by)
@@ -149,8 +149,8 @@ public sealed class SessionKeyTests : IDisposable
     }
 
     /// <summary>
-    /// The new epoch is lower than one that its key has signed. The replicas show that one, and the client continues
-    /// from there.
+    /// The new generation is lower than one that its key has signed. The replicas show that one, and the client
+    /// continues from there.
     /// </summary>
     [Fact]
     public async Task A_client_whose_clock_went_back_still_gets_session_keys()
@@ -171,7 +171,7 @@ public sealed class SessionKeyTests : IDisposable
             Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(after)));
 
         Assert.Contains(RejectReason.OldSessionKey, _replicas.Rejected);
-        Assert.Equal(SealType.Mac, _replicas.Answers[^1]);
+        Assert.Equal(TagType.Mac, _replicas.Answers[^1]);
     }
 
     public void Dispose()

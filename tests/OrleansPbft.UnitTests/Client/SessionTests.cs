@@ -129,7 +129,7 @@ public sealed class SessionTests : IAsyncDisposable
     [Fact]
     public async Task A_replaced_session_is_forgotten()
     {
-        using var key = SealedReplicas.KeyOf(102);
+        using var key = SignedReplicas.KeyOf(102);
         var mailboxes = new ClientMailboxes(_test.Replicas.Cluster, _test.Transport, _test.Verifier, _test.Time);
         var mailbox = mailboxes.Take(key);
         await using var client = new PbftClient(
@@ -284,11 +284,11 @@ public sealed class SessionTests : IAsyncDisposable
         {
             executed.AddOrUpdate(sent.Request, 1, static (_, times) => times + 1);
             return new[] { 1, 2, 3 }.Select(i =>
-                test.Replicas.Seal(
+                test.Replicas.Sign(
                     i,
                     sent.Request,
                     ReplyStatus.Executed,
-                    SealedReplicas.Results($"{sent.Request.Number}")
+                    SignedReplicas.Results($"{sent.Request.Number}")
                 )
             );
         };

@@ -118,7 +118,7 @@ public sealed class SharingTests : IAsyncDisposable
     /// If the request were given up instead, neighbours that end one after another could keep a call from ever leaving.
     /// </summary>
     [Fact]
-    public void A_request_that_is_not_sealed_yet_leaves_without_the_calls_that_have_ended()
+    public void A_request_that_is_not_authenticated_yet_leaves_without_the_calls_that_have_ended()
     {
         PendingCall[] calls =
         [
@@ -165,7 +165,7 @@ public sealed class SharingTests : IAsyncDisposable
             var results = Execute(sent, done.Enqueue);
             return Enumerable
                 .Range(0, 2)
-                .Select(i => _test.Replicas.Seal(i, sent.Request, ReplyStatus.Executed, results));
+                .Select(i => _test.Replicas.Sign(i, sent.Request, ReplyStatus.Executed, results));
         };
 
         foreach (var sent in blocking)

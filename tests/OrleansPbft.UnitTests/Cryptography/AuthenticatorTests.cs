@@ -25,7 +25,7 @@ public sealed class AuthenticatorTests : IDisposable
                 Assert.Equal(isSignedWell ? RejectReason.None : RejectReason.BadSignature, replica.Receive(envelope));
                 Assert.Equal(
                     isSignedWell ? RejectReason.None : RejectReason.BadSignature,
-                    replica.Opener.TryOpenOfClient(envelope, out _, out _)
+                    replica.Verifier.TryVerifyOfClient(envelope, out _, out _)
                 );
             }
         }
@@ -35,11 +35,11 @@ public sealed class AuthenticatorTests : IDisposable
     public void A_proposed_request_with_a_good_mac_needs_no_signature_check()
     {
         var replica = _cluster.Replicas[1];
-        var known = replica.Verifier.Signatures.Count;
+        var known = replica.Signatures.Signatures.Count;
 
         Assert.Equal(RejectReason.None, replica.Receive(Propose(Request())));
 
-        Assert.Equal(known + 1, replica.Verifier.Signatures.Count); // the primary's signature
+        Assert.Equal(known + 1, replica.Signatures.Signatures.Count); // the primary's signature
         Assert.False(replica.Inputs[^1].PrePrepare.IsUnauthenticated);
     }
 
@@ -82,7 +82,7 @@ public sealed class AuthenticatorTests : IDisposable
     public void A_cluster_with_macs_accepts_a_fetched_batch_by_its_digest()
     {
         var batch = BatchOf(Spoil(Request(), subset: 0, spoilSignature: true));
-        var envelope = _cluster.Keys.Sealer(new(2)).Seal(new FetchedBatch(new(5), batch, new(2)));
+        var envelope = _cluster.Keys.Signer(new(2)).Sign(new FetchedBatch(new(5), batch, new(2)));
 
         Assert.Equal(RejectReason.None, _cluster.Replicas[1].Receive(envelope));
         Assert.Equal(batch.Digest, _cluster.Replicas[1].Inputs[^1].Batch.Batch.Digest);
@@ -134,20 +134,20 @@ public sealed class AuthenticatorTests : IDisposable
         var asked = Assert.Single(_cluster.Log.Skip(before));
         Assert.Equal((MessageKind.SessionKey, _cluster.Client.Party), (asked.Kind, asked.To));
         _cluster.Deliver();
-        var known = replica.Verifier.Signatures.Count;
+        var known = replica.Signatures.Signatures.Count;
         replica.Receive(Propose(Request(2)));
-        Assert.Equal(known + 1, replica.Verifier.Signatures.Count);
+        Assert.Equal(known + 1, replica.Signatures.Signatures.Count);
     }
 
     [Fact]
     public void A_read_needs_a_good_mac_or_a_good_signature()
     {
-        var read = _cluster.Client.Client.SealRead(5, [TestCluster.Bytes("get a")]).Envelope.ToArray();
+        var read = _cluster.Client.Client.SignRead(5, [TestCluster.Bytes("get a")]).Envelope.ToArray();
         var replica = _cluster.Replicas[1];
-        var known = replica.Verifier.Signatures.Count;
+        var known = replica.Signatures.Signatures.Count;
 
         Assert.Equal(RejectReason.None, replica.Receive(read));
-        Assert.Equal(known, replica.Verifier.Signatures.Count);
+        Assert.Equal(known, replica.Signatures.Signatures.Count);
         Assert.Equal(RejectReason.None, replica.Receive(Spoil(read, subset: 0, spoilSignature: false)));
         Assert.Equal(RejectReason.BadSignature, replica.Receive(Spoil(read, subset: 0, spoilSignature: true)));
     }
@@ -172,7 +172,7 @@ public sealed class AuthenticatorTests : IDisposable
         var count = request.Length - (4 * EnvelopeEncoding.MacBytes) - 1;
         byte[] wrong = [.. request.AsSpan(0, count), (byte)replicas, .. new byte[replicas * EnvelopeEncoding.MacBytes]];
 
-        Assert.Equal(SealType.SignatureAndMacs, frame.SealType);
+        Assert.Equal(TagType.SignatureAndMacs, frame.TagType);
         Assert.Equal(RejectReason.Malformed, _cluster.Replicas[1].Receive(wrong));
         Assert.Equal(RejectReason.Truncated, _cluster.Replicas[1].Receive(wrong.AsMemory(0, wrong.Length - 1)));
     }
@@ -186,9 +186,9 @@ public sealed class AuthenticatorTests : IDisposable
         // The client's new key is still on its way.
         Assert.Equal(RejectReason.None, replica.Receive(Propose(Request())));
         _cluster.Deliver();
-        var known = replica.Verifier.Signatures.Count;
+        var known = replica.Signatures.Signatures.Count;
         Assert.Equal(RejectReason.None, replica.Receive(Propose(Request(2))));
-        Assert.Equal(known + 1, replica.Verifier.Signatures.Count);
+        Assert.Equal(known + 1, replica.Signatures.Signatures.Count);
     }
 
     public void Dispose() => _cluster.Dispose();
@@ -219,9 +219,9 @@ public sealed class AuthenticatorTests : IDisposable
 
     private byte[] Request(long number = 1) =>
         _cluster
-            .Client.Client.SealRequest(TestCluster.OpenSession, number, [TestCluster.Bytes("put a 1")])
+            .Client.Client.SignRequest(TestCluster.OpenSession, number, [TestCluster.Bytes("put a 1")])
             .Envelope.ToArray();
 
     private byte[] Propose(byte[] request) =>
-        _cluster.Keys.Sealer(new(0)).Seal(new PrePrepare(new(0), new(5), BatchOf(request), new(0)));
+        _cluster.Keys.Signer(new(0)).Sign(new PrePrepare(new(0), new(5), BatchOf(request), new(0)));
 }

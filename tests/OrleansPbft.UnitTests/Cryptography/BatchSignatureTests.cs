@@ -15,7 +15,7 @@ public sealed class BatchSignatureTests : IDisposable
     [InlineData(8)]
     public void A_leaf_is_valid_at_its_own_index_only(int count)
     {
-        var envelopes = Seal(count);
+        var envelopes = Sign(count);
 
         for (var i = 0; i < count; i++)
         {
@@ -36,7 +36,7 @@ public sealed class BatchSignatureTests : IDisposable
     [Fact]
     public void The_signature_covers_the_number_of_leaves()
     {
-        var frame = Forge.Frame(Seal(5)[0]);
+        var frame = Forge.Frame(Sign(5)[0]);
 
         Assert.Equal(RejectReason.None, Open(Rebuild(frame)));
         Assert.Equal(RejectReason.BadSignature, Open(Rebuild(frame, count: 6)));
@@ -46,7 +46,7 @@ public sealed class BatchSignatureTests : IDisposable
     [Fact]
     public void An_impossible_index_or_count_is_malformed()
     {
-        var frame = Forge.Frame(Seal(5)[0]);
+        var frame = Forge.Frame(Sign(5)[0]);
 
         Assert.Equal(RejectReason.Malformed, Open(Rebuild(frame, index: 5)));
         Assert.Equal(RejectReason.Malformed, Open(Rebuild(frame, count: 0)));
@@ -56,23 +56,23 @@ public sealed class BatchSignatureTests : IDisposable
     [Fact]
     public void A_single_reply_must_have_a_plain_signature()
     {
-        var single = _cluster.Sealer(R1).SealReplies([_cluster.Reply(sender: R1)])[0];
+        var single = _cluster.Signer(R1).SignReplies([_cluster.Reply(sender: R1)])[0];
         var frame = Forge.Frame(single);
         var leaf = SigningHash.OfLeaf(frame.Signed.Span);
         var signature = new byte[EnvelopeEncoding.SignatureBytes];
         _cluster.Keys[1].Sign(SigningHash.OfBatch(_cluster.Membership.Id, R1, 1, leaf), signature);
 
-        Assert.Equal(SealType.Signature, frame.SealType);
+        Assert.Equal(TagType.Signature, frame.TagType);
         Assert.Equal(
             RejectReason.Malformed,
-            Open([.. frame.Signed.Span, (byte)SealType.BatchSignature, 0, 0, 1, 0, .. signature])
+            Open([.. frame.Signed.Span, (byte)TagType.BatchSignature, 0, 0, 1, 0, .. signature])
         );
     }
 
     [Fact]
     public void A_path_with_swapped_or_altered_hashes_is_refused()
     {
-        var frame = Forge.Frame(Seal(8)[3]);
+        var frame = Forge.Frame(Sign(8)[3]);
         var path = frame.Path.ToArray();
 
         byte[] swapped = [.. path[32..64], .. path[..32], .. path[64..]];
@@ -88,7 +88,7 @@ public sealed class BatchSignatureTests : IDisposable
     [Fact]
     public void A_path_of_the_wrong_length_is_refused()
     {
-        var frame = Forge.Frame(Seal(8)[3]);
+        var frame = Forge.Frame(Sign(8)[3]);
         var path = frame.Path.ToArray();
 
         Assert.Equal(RejectReason.TrailingBytes, Open(Rebuild(frame, path: [.. path, .. path[..32]])));
@@ -98,17 +98,17 @@ public sealed class BatchSignatureTests : IDisposable
     [Fact]
     public void Only_a_reply_can_be_a_leaf()
     {
-        var checkpoint = _cluster.Sealer(R1).Seal(new Checkpoint(new(128), Digest.Of("s"u8), R1));
+        var checkpoint = _cluster.Signer(R1).Sign(new Checkpoint(new(128), Digest.Of("s"u8), R1));
         var signed = Forge.Frame(checkpoint).Signed;
-        var reply = Forge.Frame(_cluster.Sealer(R1).SealReplies([_cluster.Reply(sender: R1)])[0]).Signed;
+        var reply = Forge.Frame(_cluster.Signer(R1).SignReplies([_cluster.Reply(sender: R1)])[0]).Signed;
         var tree = new MerkleTree([SigningHash.OfLeaf(signed.Span), SigningHash.OfLeaf(reply.Span)]);
         var signature = new byte[EnvelopeEncoding.SignatureBytes];
         _cluster.Keys[1].Sign(SigningHash.OfBatch(_cluster.Membership.Id, R1, 2, tree.Root), signature);
         byte[] path = Bytes32(SigningHash.OfLeaf(reply.Span));
 
         Assert.Equal(
-            RejectReason.SealNotAllowed,
-            Open([.. signed.Span, (byte)SealType.BatchSignature, 0, 0, 2, 0, .. path, .. signature])
+            RejectReason.TagNotAllowed,
+            Open([.. signed.Span, (byte)TagType.BatchSignature, 0, 0, 2, 0, .. path, .. signature])
         );
     }
 
@@ -127,8 +127,8 @@ public sealed class BatchSignatureTests : IDisposable
     [Fact]
     public void A_batch_signature_is_invalid_for_a_single_envelope_and_for_another_replica()
     {
-        var frame = Forge.Frame(Seal(2)[0]);
-        byte[] plain = [.. frame.Signed.Span, (byte)SealType.Signature, .. frame.Signature.Span];
+        var frame = Forge.Frame(Sign(2)[0]);
+        byte[] plain = [.. frame.Signed.Span, (byte)TagType.Signature, .. frame.Signature.Span];
         var relabelled = Rebuild(frame);
         relabelled[19] = 2;
 
@@ -161,12 +161,12 @@ public sealed class BatchSignatureTests : IDisposable
     [Fact]
     public void A_client_verifies_one_signature_for_all_replies_of_a_batch()
     {
-        var envelopes = Seal(100);
+        var envelopes = Sign(100);
         var signatures = new SignatureCache();
-        var opener = new EnvelopeOpener(_cluster.Membership, Options, new(signatures));
+        var verifier = new EnvelopeVerifier(_cluster.Membership, Options, new(signatures));
 
         foreach (var envelope in envelopes)
-            Assert.Equal(RejectReason.None, opener.TryOpen(envelope, out _));
+            Assert.Equal(RejectReason.None, verifier.TryVerify(envelope, out _));
 
         Assert.Equal(1, signatures.Count);
     }
@@ -182,24 +182,24 @@ public sealed class BatchSignatureTests : IDisposable
 
     private static byte[] Rebuild(EnvelopeFrame frame, int? index = null, int? count = null, byte[]? path = null)
     {
-        var seal = new byte[EnvelopeEncoding.BatchSealHeaderBytes];
-        var writer = new WireWriter(seal);
+        var tag = new byte[EnvelopeEncoding.BatchTagHeaderBytes];
+        var writer = new WireWriter(tag);
         writer.WriteUInt16((ushort)(index ?? frame.LeafIndex));
         writer.WriteUInt16((ushort)(count ?? frame.LeafCount));
         return
         [
             .. frame.Signed.Span,
-            (byte)SealType.BatchSignature,
-            .. seal,
+            (byte)TagType.BatchSignature,
+            .. tag,
             .. path ?? frame.Path.ToArray(),
             .. frame.Signature.Span,
         ];
     }
 
-    private byte[][] Seal(int count) =>
+    private byte[][] Sign(int count) =>
         _cluster
-            .Sealer(R1)
-            .SealReplies([.. Enumerable.Range(1, count).Select(i => _cluster.Reply(number: i, sender: R1))]);
+            .Signer(R1)
+            .SignReplies([.. Enumerable.Range(1, count).Select(i => _cluster.Reply(number: i, sender: R1))]);
 
-    private RejectReason Open(byte[] envelope) => _cluster.Opener().TryOpen(envelope, out _);
+    private RejectReason Open(byte[] envelope) => _cluster.Verifier().TryVerify(envelope, out _);
 }

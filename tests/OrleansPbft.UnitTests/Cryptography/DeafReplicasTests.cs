@@ -20,7 +20,7 @@ public sealed class DeafReplicasTests
         using var cluster = new MacCluster();
         var random = new Random(1);
         cluster.Time.Advance(TimeSpan.FromMinutes(50));
-        cluster.Replicas[1].Restart(); // all know its epoch, X
+        cluster.Replicas[1].Restart(); // all know its generation, X
         cluster.Deliver();
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
         cluster.Replicas[1].Time.Offset = TimeSpan.FromSeconds(-20);
@@ -32,7 +32,7 @@ public sealed class DeafReplicasTests
         cluster.Deliver();
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
 
-        // 2. It restarts. The others show it X, and it makes a different key with the same epoch X + 1.
+        // 2. It restarts. The others show it X, and it makes a different key with the same generation X + 1.
         cluster.Passes = sent => !isLost || !Are(sent, 0, 1);
         cluster.Replicas[1].Restart();
         cluster.Deliver();

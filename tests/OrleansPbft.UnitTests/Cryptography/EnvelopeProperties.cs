@@ -16,17 +16,17 @@ public sealed class EnvelopeProperties : IDisposable
     [Fact]
     public void Random_bytes_never_throw_and_are_never_accepted()
     {
-        var opener = _cluster.Opener();
+        var verifier = _cluster.Verifier();
 
         Check(tests: 2000, Gen.ArrayOf(AnyByte), bytes =>
-            opener.TryOpen(bytes, out var input) != RejectReason.None && input.Kind == InputKind.None
+            verifier.TryVerify(bytes, out var input) != RejectReason.None && input.Kind == InputKind.None
         );
     }
 
     [Fact]
     public void Damaged_envelopes_never_throw_and_are_never_accepted()
     {
-        var opener = _cluster.Opener();
+        var verifier = _cluster.Verifier();
         var envelopes = Envelopes();
         var damage =
             from which in Gen.Choose(0, envelopes.Length - 1)
@@ -41,15 +41,15 @@ public sealed class EnvelopeProperties : IDisposable
             var start = d.at % envelope.Length;
             var end = Math.Min(start + d.cut, envelope.Length);
             byte[] damaged = [.. envelope[..start], .. d.inserted, .. envelope[end..]];
-            return damaged.AsSpan().SequenceEqual(envelope) || opener.TryOpen(damaged, out _) != RejectReason.None;
+            return damaged.AsSpan().SequenceEqual(envelope) || verifier.TryVerify(damaged, out _) != RejectReason.None;
         });
     }
 
     [Fact]
-    public void Any_message_opens_as_it_was_sealed_and_encodes_to_the_same_bytes_again()
+    public void Any_message_opens_as_it_was_authenticated_and_encodes_to_the_same_bytes_again()
     {
-        var opener = _cluster.Opener();
-        var sealer = _cluster.Sealer(R1);
+        var verifier = _cluster.Verifier();
+        var signer = _cluster.Signer(R1);
         var numbers = Gen.Choose(1, int.MaxValue).Select(i => (long)i * 2_000_000_011L % WireLimits.MaxNumber + 1);
         var sample =
             from view in numbers
@@ -61,7 +61,7 @@ public sealed class EnvelopeProperties : IDisposable
         Check(tests: 150, sample, s =>
         {
             var (view, sequence, digest) = (new View(s.view), new SequenceNumber(s.sequence), Digest.Of(s.bytes));
-            var request = _cluster.Client.SealRequest(
+            var request = _cluster.Client.SignRequest(
                 new(s.view),
                 s.sequence,
                 [s.bytes, s.bytes.AsMemory(s.bytes.Length / 2)]
@@ -80,9 +80,9 @@ public sealed class EnvelopeProperties : IDisposable
             var certificate = PeerMessages.Certificate(_cluster, Checkpoint(s.sequence).Value);
             byte[][] envelopes =
             [
-                sealer.Seal(new Vote(VotePhase.Commit, view, sequence, digest, R1)),
-                sealer.Seal(new Checkpoint(sequence, digest, R1)),
-                sealer.Seal(
+                signer.Sign(new Vote(VotePhase.Commit, view, sequence, digest, R1)),
+                signer.Sign(new Checkpoint(sequence, digest, R1)),
+                signer.Sign(
                     new Status(view, s.status % 2 == 0, sequence, sequence, R1)
                     {
                         HighestPrepared = new(s.view),
@@ -93,23 +93,23 @@ public sealed class EnvelopeProperties : IDisposable
                         Incarnations = s.status > 5 ? [1, 0, s.view, 2] : [],
                     }
                 ),
-                sealer.Seal(new StableCheckpoint(certificate, R1)),
-                sealer.Seal(new Suspect(view, R1)),
-                sealer.Seal(ViewChange(s.view, certificate, s.bytes, R1)),
-                sealer.Seal(NewView(s.view, certificate, s.bytes)),
-                sealer.Seal(new FetchBatch(sequence, digest, R1)),
-                sealer.Seal(
+                signer.Sign(new StableCheckpoint(certificate, R1)),
+                signer.Sign(new Suspect(view, R1)),
+                signer.Sign(ViewChange(s.view, certificate, s.bytes, R1)),
+                signer.Sign(NewView(s.view, certificate, s.bytes)),
+                signer.Sign(new FetchBatch(sequence, digest, R1)),
+                signer.Sign(
                     new FetchedBatch(
                         sequence,
                         BatchEncoding.Encode(new(s.view % WireLimits.MaxTimestamp), [request]),
                         R1
                     )
                 ),
-                sealer.Seal(new FetchChunks(Checkpoint(s.sequence), [.. Ids(s.bytes)], R1)),
-                sealer.Seal(
+                signer.Sign(new FetchChunks(Checkpoint(s.sequence), [.. Ids(s.bytes)], R1)),
+                signer.Sign(
                     new Chunks(Checkpoint(s.sequence), [.. Ids(s.bytes).Select(id => new Chunk(id, s.bytes))], R1)
                 ),
-                sealer.Seal(
+                signer.Sign(
                     new PrePrepare(
                         view,
                         sequence,
@@ -119,11 +119,11 @@ public sealed class EnvelopeProperties : IDisposable
                 ),
                 request.Envelope.ToArray(),
                 _cluster
-                    .Client.SealRead(s.sequence, [s.bytes, s.bytes.AsMemory(s.bytes.Length / 2)])
+                    .Client.SignRead(s.sequence, [s.bytes, s.bytes.AsMemory(s.bytes.Length / 2)])
                     .Envelope.ToArray(),
-                .. sealer.SealReplies([reply, reply], [readReply]),
+                .. signer.SignReplies([reply, reply], [readReply]),
             ];
-            return Array.TrueForAll(envelopes, envelope => ReencodesEqually(opener, envelope));
+            return Array.TrueForAll(envelopes, envelope => ReencodesEqually(verifier, envelope));
         });
     }
 
@@ -134,7 +134,7 @@ public sealed class EnvelopeProperties : IDisposable
     [Fact]
     public void Damaged_bodies_signed_again_never_throw_and_open_only_if_canonical()
     {
-        var opener = _cluster.Opener();
+        var verifier = _cluster.Verifier();
         var frames = Envelopes().Select(Forge.Frame).ToArray();
         var damage =
             from which in Gen.Choose(0, frames.Length - 1)
@@ -165,10 +165,10 @@ public sealed class EnvelopeProperties : IDisposable
                     damaged,
                     payload: EnvelopeFrame.HasPayload(frame.Kind) ? frame.Payload.ToArray() : null
                 );
-            if (opener.TryOpen(envelope, out _) != RejectReason.None)
+            if (verifier.TryVerify(envelope, out _) != RejectReason.None)
                 return true;
             opened++;
-            return ReencodesEqually(opener, envelope);
+            return ReencodesEqually(verifier, envelope);
         });
         // Both outcomes occurred often enough.
         if (PropertyCheck.IsThorough(usual: 4000))
@@ -182,10 +182,10 @@ public sealed class EnvelopeProperties : IDisposable
     private static void Check<T>(int tests, Gen<T> input, Func<T, bool> holds) =>
         PropertyCheck.Holds(input, value => Assert.True(holds(value)), tests);
 
-    /// <summary>Encodes the opened message again, with its original seal, and compares all bytes.</summary>
-    private bool ReencodesEqually(EnvelopeOpener opener, byte[] envelope)
+    /// <summary>Encodes the opened message again, with its original tag, and compares all bytes.</summary>
+    private bool ReencodesEqually(EnvelopeVerifier verifier, byte[] envelope)
     {
-        if (opener.TryOpen(envelope, out var input) != RejectReason.None)
+        if (verifier.TryVerify(envelope, out var input) != RejectReason.None)
             return false;
         var frame = Forge.Frame(envelope);
         var body = Forge.Body(
@@ -285,42 +285,42 @@ public sealed class EnvelopeProperties : IDisposable
     private NewView NewView(long view, CheckpointCertificate certificate, byte[] bytes)
     {
         ReplicaId[] senders = bytes.Length % 2 == 0 ? [R0, R1, new(3)] : [R0, R1, new(2), new(3)];
-        var set = senders.Select(sender => PeerMessages.Sealed(_cluster, ViewChange(view, certificate, bytes, sender)));
+        var set = senders.Select(sender => PeerMessages.Signed(_cluster, ViewChange(view, certificate, bytes, sender)));
         return new(new(view), [.. set], new(certificate.Id, [.. bytes.Select(b => Digest.Of([b]))]), R1);
     }
 
     private byte[][] Envelopes()
     {
-        var sealer = _cluster.Sealer(R0);
+        var signer = _cluster.Signer(R0);
         return
         [
-            sealer.Seal(new Vote(VotePhase.Prepare, new(1), new(2), Digest.Of("d"u8), R0)),
-            sealer.Seal(new Checkpoint(new(128), Digest.Of("s"u8), R0)),
-            sealer.Seal(new Status(new(0), true, new(128), new(130), R0)),
-            sealer.Seal(new Suspect(new(1), R0)),
-            sealer.Seal(new StableCheckpoint(PeerMessages.Certificate(_cluster), R0)),
-            sealer.Seal(PeerMessages.ViewChange(_cluster, R0)),
-            sealer.Seal(PeerMessages.NewView(_cluster, R0)),
-            sealer.Seal(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
-            sealer.Seal(new FetchedBatch(new(5), Proposal(_cluster.Request(1), _cluster.Request(2)).Batch, R0)),
-            sealer.Seal(
+            signer.Sign(new Vote(VotePhase.Prepare, new(1), new(2), Digest.Of("d"u8), R0)),
+            signer.Sign(new Checkpoint(new(128), Digest.Of("s"u8), R0)),
+            signer.Sign(new Status(new(0), true, new(128), new(130), R0)),
+            signer.Sign(new Suspect(new(1), R0)),
+            signer.Sign(new StableCheckpoint(PeerMessages.Certificate(_cluster), R0)),
+            signer.Sign(PeerMessages.ViewChange(_cluster, R0)),
+            signer.Sign(PeerMessages.NewView(_cluster, R0)),
+            signer.Sign(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
+            signer.Sign(new FetchedBatch(new(5), Proposal(_cluster.Request(1), _cluster.Request(2)).Batch, R0)),
+            signer.Sign(
                 new FetchChunks(
                     new(128),
                     [ChunkId.Header, PeerMessages.Id(1, 1, 3, 0xAB, 0xC0), PeerMessages.Id(2, 0, 64, 0xAB)],
                     R0
                 )
             ),
-            sealer.Seal(
+            signer.Sign(
                 new Chunks(
                     new(128),
                     [new(ChunkId.Header, Bytes("header")), new(PeerMessages.Id(2, 0, 1, 0x50), Bytes("c"))],
                     R0
                 )
             ),
-            sealer.Seal(Proposal(_cluster.Request(1), _cluster.Request(2))),
+            signer.Sign(Proposal(_cluster.Request(1), _cluster.Request(2))),
             _cluster.Request().Envelope.ToArray(),
-            _cluster.Client.SealRead(9, [Bytes("get a"), default]).Envelope.ToArray(),
-            .. sealer.SealReplies([_cluster.Reply(1), _cluster.Reply(2), _cluster.Reply(3)], [_cluster.ReadReply()]),
+            _cluster.Client.SignRead(9, [Bytes("get a"), default]).Envelope.ToArray(),
+            .. signer.SignReplies([_cluster.Reply(1), _cluster.Reply(2), _cluster.Reply(3)], [_cluster.ReadReply()]),
         ];
     }
 }

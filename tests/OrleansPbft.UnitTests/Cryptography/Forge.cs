@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>Makes envelopes that no sealer would make, but with a valid signature.</summary>
+/// <summary>Makes envelopes that no signer would make, but with a valid signature.</summary>
 internal static class Forge
 {
     public delegate void BodyWriter(ref WireWriter writer);
@@ -63,18 +63,14 @@ internal static class Forge
         );
     }
 
-    /// <summary>The envelope with another seal, and with its payload if it has one.</summary>
-    public static byte[] WithSeal(byte[] envelope, params byte[] seal)
+    /// <summary>The envelope with another tag, and with its payload if it has one.</summary>
+    public static byte[] WithTag(byte[] envelope, params byte[] tag)
     {
         var frame = Frame(envelope);
-        var sealBytes =
-            EnvelopeEncoding.SignatureSealBytes
-            + (
-                frame.SealType == SealType.BatchSignature
-                    ? EnvelopeEncoding.BatchSealHeaderBytes + frame.Path.Length
-                    : 0
-            );
-        return [.. frame.Signed.Span, .. seal, .. envelope.AsSpan(frame.Signed.Length + sealBytes)];
+        var tagBytes =
+            EnvelopeEncoding.SignatureTagBytes
+            + (frame.TagType == TagType.BatchSignature ? EnvelopeEncoding.BatchTagHeaderBytes + frame.Path.Length : 0);
+        return [.. frame.Signed.Span, .. tag, .. envelope.AsSpan(frame.Signed.Length + tagBytes)];
     }
 
     public static EnvelopeFrame Frame(byte[] envelope)

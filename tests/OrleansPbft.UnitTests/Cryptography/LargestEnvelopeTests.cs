@@ -23,12 +23,12 @@ public sealed class LargestEnvelopeTests : IDisposable
         Assert.Empty(options.Problems());
 
         var viewChanges = _cluster
-            .Keys.Select((_, i) => PeerMessages.Sealed(_cluster, Largest(options, new(i))))
+            .Keys.Select((_, i) => PeerMessages.Signed(_cluster, Largest(options, new(i))))
             .ToImmutableArray();
         var reproposals = Enumerable.Repeat(Digest.Of("d"u8), logWindow).ToImmutableArray();
         var newView = _cluster
-            .Sealer(R1)
-            .Seal(
+            .Signer(R1)
+            .Sign(
                 new NewView(
                     new(9),
                     viewChanges,
@@ -58,7 +58,7 @@ public sealed class LargestEnvelopeTests : IDisposable
             ));
         var message = new Chunks(new(128), [.. chunks, new(PeerMessages.Id(2, 0, 64, 1), new byte[last])], R1);
 
-        var opened = Open(Options, _cluster.Sealer(R1).Seal(message)).Chunks;
+        var opened = Open(Options, _cluster.Signer(R1).Sign(message)).Chunks;
 
         Assert.Equal(FetchChunks.MaxIds, opened.Items.Length);
         Assert.Equal(most + last, opened.Items.Sum(static item => item.Bytes.Length));
@@ -75,7 +75,7 @@ public sealed class LargestEnvelopeTests : IDisposable
             [
                 .. Enumerable
                     .Range(1, Options.MaxBatchBytes / Options.MaxRequestBytes)
-                    .Select(i => _cluster.Client.SealRequest(OpenSession, i, [new byte[room]])),
+                    .Select(i => _cluster.Client.SignRequest(OpenSession, i, [new byte[room]])),
             ]
         );
         var reply = _cluster.Reply(results: Limits.MaxResultsBytes, sender: R1);
@@ -83,15 +83,15 @@ public sealed class LargestEnvelopeTests : IDisposable
         Assert.Equal(Options.MaxBatchBytes, batch.Requests.Sum(static request => request.Envelope.Length));
         Assert.Equal(
             batch.Digest,
-            Open(Options, _cluster.Sealer(R1).Seal(new PrePrepare(new(1), new(5), batch, R1))).PrePrepare.Digest
+            Open(Options, _cluster.Signer(R1).Sign(new PrePrepare(new(1), new(5), batch, R1))).PrePrepare.Digest
         );
         Assert.Equal(
             batch.Digest,
-            Open(Options, _cluster.Sealer(R1).Seal(new FetchedBatch(new(5), batch, R1))).Batch.Batch.Digest
+            Open(Options, _cluster.Signer(R1).Sign(new FetchedBatch(new(5), batch, R1))).Batch.Batch.Digest
         );
         Assert.Equal(
             reply.Results.Length,
-            Open(Options, _cluster.Sealer(R1).SealReplies([reply, reply])[0]).Reply.Results.Length
+            Open(Options, _cluster.Signer(R1).SignReplies([reply, reply])[0]).Reply.Results.Length
         );
     }
 
@@ -135,9 +135,9 @@ public sealed class LargestEnvelopeTests : IDisposable
 
     private Input Open(ProtocolOptions options, byte[] envelope)
     {
-        var opener = new EnvelopeOpener(_cluster.Membership, options, new SignatureVerifier(new()));
-        Assert.Equal(RejectReason.None, opener.TryOpen(envelope, out var input));
-        Assert.InRange(envelope.Length, 1, opener.Limits.MaxEnvelopeBytes);
+        var verifier = new EnvelopeVerifier(_cluster.Membership, options, new SignatureVerifier(new()));
+        Assert.Equal(RejectReason.None, verifier.TryVerify(envelope, out var input));
+        Assert.InRange(envelope.Length, 1, verifier.Limits.MaxEnvelopeBytes);
         return input;
     }
 }

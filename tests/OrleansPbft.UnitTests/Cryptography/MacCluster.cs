@@ -92,7 +92,7 @@ internal sealed class MacCluster : IDisposable
     /// <summary>
     /// Lets one replica send messages to another, and returns the envelope. The test must deliver it.
     /// </summary>
-    public byte[] Seal(int from, int to, params IPeerMessage[] messages)
+    public byte[] Sign(int from, int to, params IPeerMessage[] messages)
     {
         var before = Log.Count;
         foreach (var message in messages)

@@ -8,19 +8,19 @@ namespace OrleansPbft.Cryptography.Tests;
 internal sealed class MacNode(MacCluster cluster, SessionParty party, KeyPair keyPair) : IEnvelopeSink, IDisposable
 {
     private SessionKeys _sessions = null!; // set by Restart
-    private EnvelopeOpener _opener = null!;
+    private EnvelopeVerifier _verifier = null!;
 
     public SessionParty Party => party;
 
     public SessionKeys Sessions => _sessions;
 
-    public EnvelopeOpener Opener => _opener;
+    public EnvelopeVerifier Verifier => _verifier;
 
-    public SignatureVerifier Verifier { get; } = new(new SignatureCache());
+    public SignatureVerifier Signatures { get; } = new(new SignatureCache());
 
     public OutgoingEnvelopes Outgoing { get; private set; } = null!;
 
-    public ClientSealer Client { get; private set; } = null!;
+    public ClientSigner Client { get; private set; } = null!;
 
     /// <summary>The messages that it accepted.</summary>
     public List<Input> Inputs { get; } = [];
@@ -48,11 +48,11 @@ internal sealed class MacNode(MacCluster cluster, SessionParty party, KeyPair ke
                 Time
             );
         _sessions.Attach(this);
-        _opener = new(cluster.Membership, MacCluster.Options, Verifier, sessions: _sessions);
+        _verifier = new(cluster.Membership, MacCluster.Options, Signatures, sessions: _sessions);
         if (party.IsClient)
             Client = new(cluster.Membership.Id, keyPair, new(MacCluster.Options), sessions: _sessions);
         else
-            Outgoing = new(new ReplicaSealer(cluster.Membership.Id, party.Replica, keyPair), new(4), _sessions, this);
+            Outgoing = new(new ReplicaSigner(cluster.Membership.Id, party.Replica, keyPair), new(4), _sessions, this);
         if (announces)
             _sessions.Announce();
         return this;
@@ -60,7 +60,7 @@ internal sealed class MacNode(MacCluster cluster, SessionParty party, KeyPair ke
 
     public RejectReason Receive(ReadOnlyMemory<byte> envelope)
     {
-        var reason = _opener.TryOpen(envelope, Inputs);
+        var reason = _verifier.TryVerify(envelope, Inputs);
         if (reason != RejectReason.None)
             Rejected.Add(reason);
         return reason;

@@ -14,7 +14,7 @@ public sealed class MacTests : IDisposable
     [Fact]
     public void No_byte_of_an_envelope_can_be_altered()
     {
-        var envelope = _cluster.Seal(0, 1, MacCluster.StatusOf(0), new FetchBatch(new(128), Digest.Of("s"u8), new(0)));
+        var envelope = _cluster.Sign(0, 1, MacCluster.StatusOf(0), new FetchBatch(new(128), Digest.Of("s"u8), new(0)));
 
         for (var i = 0; i < envelope.Length; i++)
         {
@@ -33,10 +33,11 @@ public sealed class MacTests : IDisposable
     [Fact]
     public void A_mac_is_valid_for_one_receiver_only()
     {
-        var envelope = _cluster.Seal(0, 1, MacCluster.StatusOf(0));
+        var envelope = _cluster.Sign(0, 1, MacCluster.StatusOf(0));
 
-        // All parties started at the same time, so they have the same epochs. Only the key and the receiver differ.
-        Assert.Equal(_cluster.Replicas[1].Sessions.Epoch, _cluster.Replicas[2].Sessions.Epoch);
+        // All parties started at the same time, so they have the same generations. Only the key and the receiver
+        // differ.
+        Assert.Equal(_cluster.Replicas[1].Sessions.Generation, _cluster.Replicas[2].Sessions.Generation);
         Assert.Equal(RejectReason.BadMac, _cluster.Replicas[2].Receive(envelope));
         Assert.Equal(RejectReason.BadMac, _cluster.Client.Receive(envelope));
     }
@@ -46,14 +47,14 @@ public sealed class MacTests : IDisposable
     {
         Assert.Equal(
             RejectReason.WrongSender,
-            _cluster.Replicas[0].Receive(_cluster.Seal(0, 1, MacCluster.StatusOf(0)))
+            _cluster.Replicas[0].Receive(_cluster.Sign(0, 1, MacCluster.StatusOf(0)))
         );
     }
 
     [Fact]
     public void A_mac_is_valid_in_one_direction_only()
     {
-        var envelope = _cluster.Seal(0, 1, MacCluster.StatusOf(0));
+        var envelope = _cluster.Sign(0, 1, MacCluster.StatusOf(0));
         var reflected = (byte[])envelope.Clone();
         reflected[2 + ClusterId.Bytes + 1] = 1; // changes the sender
 
@@ -61,11 +62,11 @@ public sealed class MacTests : IDisposable
     }
 
     [Fact]
-    public void A_mac_under_an_unknown_epoch_of_either_party_is_refused()
+    public void A_mac_under_an_unknown_generation_of_either_party_is_refused()
     {
-        var envelope = _cluster.Seal(0, 1, MacCluster.StatusOf(0));
-        var epochs = envelope.Length - EnvelopeEncoding.MacBytes - (2 * sizeof(long));
-        foreach (var at in new[] { epochs, epochs + sizeof(long) })
+        var envelope = _cluster.Sign(0, 1, MacCluster.StatusOf(0));
+        var generations = envelope.Length - EnvelopeEncoding.MacBytes - (2 * sizeof(long));
+        foreach (var at in new[] { generations, generations + sizeof(long) })
         {
             var altered = (byte[])envelope.Clone();
             altered[at]++;
@@ -78,7 +79,7 @@ public sealed class MacTests : IDisposable
     {
         using var other = new MacCluster(firstSecret: 11);
 
-        Assert.Equal(RejectReason.WrongCluster, _cluster.Replicas[1].Receive(other.Seal(0, 1, MacCluster.StatusOf(0))));
+        Assert.Equal(RejectReason.WrongCluster, _cluster.Replicas[1].Receive(other.Sign(0, 1, MacCluster.StatusOf(0))));
     }
 
     /// <summary>
@@ -86,7 +87,7 @@ public sealed class MacTests : IDisposable
     /// equal session keys.
     /// </summary>
     [Fact]
-    public void Keys_are_bound_to_cluster_and_parties_and_epochs()
+    public void Keys_are_bound_to_cluster_and_parties_and_generations()
     {
         using var theirs = KeyPair.Create();
         byte[] Derive(ulong cluster, int self, int peer, long own, long other)
@@ -130,22 +131,22 @@ public sealed class MacTests : IDisposable
     internal void A_message_that_must_be_signed_is_refused_with_a_mac(MessageKind kind)
     {
         var body = new byte[kind == MessageKind.Suspect ? sizeof(long) : 8];
-        var envelope = new byte[EnvelopeEncoding.HeaderBytes(kind) + body.Length + EnvelopeEncoding.MacSealBytes];
+        var envelope = new byte[EnvelopeEncoding.HeaderBytes(kind) + body.Length + EnvelopeEncoding.MacTagBytes];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, kind, _cluster.Membership.Id, new(0), body.Length);
         writer.WriteBytes(body);
         Assert.True(
             _cluster
                 .Replicas[0]
-                .Sessions.TrySeal(
+                .Sessions.TryWriteTag(
                     SessionParty.Of(new ReplicaId(1)),
-                    epoch: 0,
+                    generation: 0,
                     envelope.AsSpan(0, writer.Position),
                     envelope.AsSpan(writer.Position)
                 )
         );
 
-        Assert.Equal(RejectReason.SealNotAllowed, _cluster.Replicas[1].Receive(envelope));
+        Assert.Equal(RejectReason.TagNotAllowed, _cluster.Replicas[1].Receive(envelope));
     }
 
     [Fact]
@@ -153,12 +154,12 @@ public sealed class MacTests : IDisposable
     {
         var vote = new Vote(VotePhase.Commit, new(1), new(2), Digest.Of("d"u8), new(0));
 
-        Assert.Equal(RejectReason.None, _cluster.Replicas[1].Receive(_cluster.Keys.Sealer(new(0)).Seal(vote)));
+        Assert.Equal(RejectReason.None, _cluster.Replicas[1].Receive(_cluster.Keys.Signer(new(0)).Sign(vote)));
         Assert.Equal(
             RejectReason.None,
             _cluster
                 .Replicas[1]
-                .Receive(_cluster.Keys.Sealer(new(0)).SealReplies([_cluster.Keys.Reply(1), _cluster.Keys.Reply(2)])[1])
+                .Receive(_cluster.Keys.Signer(new(0)).SignReplies([_cluster.Keys.Reply(1), _cluster.Keys.Reply(2)])[1])
         );
     }
 

@@ -315,7 +315,7 @@ public sealed class MalformedBodyTests : IDisposable
     [Fact]
     public void A_read_is_never_part_of_a_batch()
     {
-        var read = new Request(default, [], _cluster.Client.SealRead(1, [Bytes("get a")]).Envelope);
+        var read = new Request(default, [], _cluster.Client.SignRead(1, [Bytes("get a")]).Envelope);
 
         Expect(
             RejectReason.BadRequestInBatch,
@@ -428,25 +428,25 @@ public sealed class MalformedBodyTests : IDisposable
     {
         var room = Options.MaxRequestBytes - (int)MessageEncoding.RequestEnvelopeBytes(1, 0);
 
-        var largest = _cluster.Client.SealRequest(OpenSession, 1, [new byte[room]]);
+        var largest = _cluster.Client.SignRequest(OpenSession, 1, [new byte[room]]);
 
         Assert.Equal(Options.MaxRequestBytes, largest.Envelope.Length);
         Expect(RejectReason.None, largest.Envelope.ToArray());
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(OpenSession, 1, [new byte[room + 1]]));
+        Assert.Throws<ArgumentException>(() => _cluster.Client.SignRequest(OpenSession, 1, [new byte[room + 1]]));
         Expect(RejectReason.TooLarge, Forge.ByClient(_cluster, RequestBody(7, 1, new string('x', room + 1))));
     }
 
     [Fact]
-    public void The_client_library_refuses_to_seal_a_request_that_replicas_would_refuse()
+    public void The_client_library_refuses_to_authenticate_a_request_that_replicas_would_refuse()
     {
         ReadOnlyMemory<byte>[] one = [Bytes("op")];
 
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(OpenSession, 0, one));
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(OpenSession, TooHigh, one));
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(SessionId.None, 1, one));
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealRequest(OpenSession, 1, []));
+        Assert.Throws<ArgumentException>(() => _cluster.Client.SignRequest(OpenSession, 0, one));
+        Assert.Throws<ArgumentException>(() => _cluster.Client.SignRequest(OpenSession, TooHigh, one));
+        Assert.Throws<ArgumentException>(() => _cluster.Client.SignRequest(SessionId.None, 1, one));
+        Assert.Throws<ArgumentException>(() => _cluster.Client.SignRequest(OpenSession, 1, []));
         Assert.Throws<ArgumentException>(() =>
-            _cluster.Client.SealRequest(OpenSession, 1, new ReadOnlyMemory<byte>[Options.MaxOperationsPerRequest + 1])
+            _cluster.Client.SignRequest(OpenSession, 1, new ReadOnlyMemory<byte>[Options.MaxOperationsPerRequest + 1])
         );
     }
 
@@ -454,7 +454,7 @@ public sealed class MalformedBodyTests : IDisposable
     public void A_batch_holds_nothing_but_authentic_requests()
     {
         var good = _cluster.Request().Envelope.ToArray();
-        var vote = _cluster.Sealer(R0).Seal(new Vote(VotePhase.Prepare, new(0), new(5), default, R0));
+        var vote = _cluster.Signer(R0).Sign(new Vote(VotePhase.Prepare, new(0), new(5), default, R0));
         var foreign = Forge.ByClient(_cluster, RequestBody(7, 1, "op"), id: new(1));
         var malformed = Forge.ByClient(_cluster, RequestBody(7, 0, "op"));
         // Signed as a CHECKPOINT, but readable as a request.
@@ -470,15 +470,15 @@ public sealed class MalformedBodyTests : IDisposable
         ExpectBatch(RejectReason.BadRequestInBatch, foreign);
         ExpectBatch(RejectReason.BadRequestInBatch, malformed);
         ExpectBatch(RejectReason.BadRequestInBatch, otherKind);
-        ExpectBatch(RejectReason.BadRequestInBatch, Forge.WithSeal(good, 0));
-        ExpectBatch(RejectReason.BadRequestInBatch, _cluster.Sealer(R0).Seal(Proposal(_cluster.Request())));
+        ExpectBatch(RejectReason.BadRequestInBatch, Forge.WithTag(good, 0));
+        ExpectBatch(RejectReason.BadRequestInBatch, _cluster.Signer(R0).Sign(Proposal(_cluster.Request())));
     }
 
     [Fact]
     public void A_batch_keeps_within_its_limits()
     {
         var small = _cluster.Request().Envelope.ToArray();
-        var large = _cluster.Client.SealRequest(OpenSession, 1, [new byte[3900]]).Envelope.ToArray();
+        var large = _cluster.Client.SignRequest(OpenSession, 1, [new byte[3900]]).Envelope.ToArray();
 
         ExpectBatch(RejectReason.None, [.. Enumerable.Repeat(small, Options.MaxBatchSize)]);
         ExpectBatch(RejectReason.TooLarge, [.. Enumerable.Repeat(small, Options.MaxBatchSize + 1)]);
@@ -532,5 +532,5 @@ public sealed class MalformedBodyTests : IDisposable
     }
 
     private void Expect(RejectReason expected, byte[] envelope) =>
-        Assert.Equal(expected, _cluster.Opener().TryOpen(envelope, out _));
+        Assert.Equal(expected, _cluster.Verifier().TryVerify(envelope, out _));
 }

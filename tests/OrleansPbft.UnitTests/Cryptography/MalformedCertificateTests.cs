@@ -94,17 +94,17 @@ public sealed class MalformedCertificateTests : IDisposable
     /// <summary>Only a journal may leave its replica's CHECKPOINT unsigned.</summary>
     [Fact]
     public void An_unsigned_checkpoint_is_refused_even_if_it_is_the_senders_own() =>
-        Expect(valid: false, Forge.WithSeal(Signed(0), (byte)SealType.None), Signed(1), Signed(2));
+        Expect(valid: false, Forge.WithTag(Signed(0), (byte)TagType.None), Signed(1), Signed(2));
 
     /// <summary>The receiver could check the MAC, but could not show the certificate to a third replica.</summary>
     [Fact]
     public void A_checkpoint_with_a_good_mac_is_refused()
     {
         var signed = Forge.Frame(Signed(0)).Signed;
-        var seal = new byte[EnvelopeEncoding.MacSealBytes];
-        Assert.True(_macs.Replicas[0].Sessions.TrySeal(SessionParty.Of(R1), epoch: 0, signed.Span, seal));
+        var tag = new byte[EnvelopeEncoding.MacTagBytes];
+        Assert.True(_macs.Replicas[0].Sessions.TryWriteTag(SessionParty.Of(R1), generation: 0, signed.Span, tag));
 
-        Expect(valid: false, [.. signed.Span, .. seal], Signed(1), Signed(2));
+        Expect(valid: false, [.. signed.Span, .. tag], Signed(1), Signed(2));
     }
 
     [Fact]

@@ -46,8 +46,8 @@ public sealed class MalformedFetchTests : IDisposable
     public void A_fetched_batch_must_be_as_valid_as_a_proposed_one()
     {
         var good = BatchEncoding.Encode(new(1), [_cluster.Request()]).Encoding.ToArray();
-        var forged = Forge.WithSeal(_cluster.Request().Envelope.ToArray(), (byte)SealType.None);
-        var notARequest = _cluster.Sealer(R0).Seal(new Suspect(new(1), R0));
+        var forged = Forge.WithTag(_cluster.Request().Envelope.ToArray(), (byte)TagType.None);
+        var notARequest = _cluster.Signer(R0).Sign(new Suspect(new(1), R0));
 
         ExpectBatch(RejectReason.None, good);
         ExpectBatch(RejectReason.Malformed, []);
@@ -257,6 +257,6 @@ public sealed class MalformedFetchTests : IDisposable
     private void Expect(RejectReason expected, MessageKind kind, byte[] body, byte[]? payload = null) =>
         Assert.Equal(
             expected,
-            _cluster.Opener().TryOpen(Forge.ByReplica(_cluster, kind, body, payload: payload), out _)
+            _cluster.Verifier().TryVerify(Forge.ByReplica(_cluster, kind, body, payload: payload), out _)
         );
 }

@@ -45,33 +45,33 @@ public sealed class MalformedNewViewTests : IDisposable
     [Fact]
     public void A_new_view_with_more_view_changes_than_replicas_is_refused()
     {
-        Expect(RejectReason.None, Of(Sealed(0), Sealed(1), Sealed(2), Sealed(3)));
-        Expect(RejectReason.TooLarge, Of(Sealed(0), Sealed(1), Sealed(2), Sealed(3), Sealed(3)));
+        Expect(RejectReason.None, Of(Signed(0), Signed(1), Signed(2), Signed(3)));
+        Expect(RejectReason.TooLarge, Of(Signed(0), Signed(1), Signed(2), Signed(3), Signed(3)));
     }
 
     [Fact]
     public void A_new_view_with_too_few_view_changes_is_still_well_formed()
     {
         Expect(RejectReason.None, Of());
-        Expect(RejectReason.None, Of(Sealed(2)));
+        Expect(RejectReason.None, Of(Signed(2)));
     }
 
     [Fact]
     public void View_changes_must_be_in_the_order_of_their_senders_without_duplicates()
     {
-        ExpectBad(Sealed(0), Sealed(0), Sealed(1));
-        ExpectBad(Sealed(0), Sealed(1), Sealed(1));
-        ExpectBad(Sealed(0), Sealed(1), Sealed(0));
-        ExpectBad(Sealed(1), Sealed(0), Sealed(2));
-        ExpectBad(Sealed(0), Sealed(2), Sealed(1));
+        ExpectBad(Signed(0), Signed(0), Signed(1));
+        ExpectBad(Signed(0), Signed(1), Signed(1));
+        ExpectBad(Signed(0), Signed(1), Signed(0));
+        ExpectBad(Signed(1), Signed(0), Signed(2));
+        ExpectBad(Signed(0), Signed(2), Signed(1));
     }
 
     [Fact]
     public void Each_view_change_is_for_the_new_view()
     {
-        ExpectBad(Sealed(0), Sealed(1), Sealed(2, view: 3));
-        ExpectBad(Sealed(0, view: 3), Sealed(1), Sealed(2));
-        ExpectBad(Sealed(0), Sealed(1, view: 4), Sealed(2));
+        ExpectBad(Signed(0), Signed(1), Signed(2, view: 3));
+        ExpectBad(Signed(0, view: 3), Signed(1), Signed(2));
+        ExpectBad(Signed(0), Signed(1, view: 4), Signed(2));
     }
 
     [Fact]
@@ -80,34 +80,34 @@ public sealed class MalformedNewViewTests : IDisposable
         var body = BodyOf(2);
 
         ExpectBad(
-            Sealed(0),
-            Sealed(1),
+            Signed(0),
+            Signed(1),
             Forge.ByReplica(_cluster, MessageKind.ViewChange, body, new(2), _cluster.Keys[1])
         );
         ExpectBad(
             Forge.ByReplica(_cluster, MessageKind.ViewChange, body, new(0), _other.Keys[0]),
-            Sealed(1),
-            Sealed(2)
+            Signed(1),
+            Signed(2)
         );
-        ExpectBad(Sealed(0), Sealed(1), Forge.WithSeal(Sealed(2), (byte)SealType.None));
-        ExpectBad(Sealed(0), Sealed(1), Forge.WithSeal(Sealed(2), 3));
+        ExpectBad(Signed(0), Signed(1), Forge.WithTag(Signed(2), (byte)TagType.None));
+        ExpectBad(Signed(0), Signed(1), Forge.WithTag(Signed(2), 3));
         ExpectBad(
-            Sealed(0),
-            Sealed(1),
-            Forge.WithSeal(Sealed(2), [(byte)SealType.BatchSignature, 0, 0, 2, 0, .. new byte[96]])
+            Signed(0),
+            Signed(1),
+            Forge.WithTag(Signed(2), [(byte)TagType.BatchSignature, 0, 0, 2, 0, .. new byte[96]])
         );
         ExpectBad(
-            Sealed(0),
-            Sealed(1),
+            Signed(0),
+            Signed(1),
             Forge.ByReplica(_cluster, MessageKind.ViewChange, body, new(4), _cluster.Keys[2])
         );
-        ExpectBad(Sealed(0), Sealed(1), Forge.ByClient(_cluster, body, kind: MessageKind.ViewChange));
+        ExpectBad(Signed(0), Signed(1), Forge.ByClient(_cluster, body, kind: MessageKind.ViewChange));
     }
 
     [Fact]
     public void A_new_view_with_an_altered_view_change_is_refused()
     {
-        var (first, envelope) = (Sealed(0), Sealed(2));
+        var (first, envelope) = (Signed(0), Signed(2));
 
         foreach (var i in PropertyCheck.Cases(Enumerable.Range(0, envelope.Length)))
         {
@@ -120,10 +120,10 @@ public sealed class MalformedNewViewTests : IDisposable
     [Fact]
     public void Each_view_change_is_of_this_cluster()
     {
-        ExpectBad(Sealed(0), Sealed(1), _other.Sealer(new(2)).Seal(PeerMessages.ViewChange(_other, new(2))));
+        ExpectBad(Signed(0), Signed(1), _other.Signer(new(2)).Sign(PeerMessages.ViewChange(_other, new(2))));
         ExpectBad(
-            Sealed(0),
-            Sealed(1),
+            Signed(0),
+            Signed(1),
             Forge.ByReplica(_cluster, MessageKind.ViewChange, BodyOf(2), new(2), id: _other.Membership.Id)
         );
     }
@@ -133,25 +133,25 @@ public sealed class MalformedNewViewTests : IDisposable
     {
         var two = new ReplicaId(2);
 
-        ExpectBad(Sealed(0), Sealed(1), _cluster.Sealer(two).Seal(new Suspect(new(2), two)));
-        ExpectBad(Sealed(0), Sealed(1), _cluster.Sealer(two).Seal(PeerMessages.NewView(_cluster, two)));
+        ExpectBad(Signed(0), Signed(1), _cluster.Signer(two).Sign(new Suspect(new(2), two)));
+        ExpectBad(Signed(0), Signed(1), _cluster.Signer(two).Sign(PeerMessages.NewView(_cluster, two)));
         // Signed as a NEW-VIEW, but readable as a VIEW-CHANGE.
-        ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.NewView, BodyOf(2), two));
-        ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.Chunks, BodyOf(2), two));
-        ExpectBad(Sealed(0), Sealed(1), _cluster.Request().Envelope.ToArray());
-        ExpectBad(Sealed(0), Sealed(1), []);
+        ExpectBad(Signed(0), Signed(1), Forge.ByReplica(_cluster, MessageKind.NewView, BodyOf(2), two));
+        ExpectBad(Signed(0), Signed(1), Forge.ByReplica(_cluster, MessageKind.Chunks, BodyOf(2), two));
+        ExpectBad(Signed(0), Signed(1), _cluster.Request().Envelope.ToArray());
+        ExpectBad(Signed(0), Signed(1), []);
     }
 
     [Fact]
     public void Each_view_change_is_well_formed()
     {
-        ExpectBad(Sealed(0), Sealed(1), Sealed(2)[..^1]);
-        ExpectBad(Sealed(0), Sealed(1), [.. Sealed(2), 0]);
-        ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.ViewChange, BodyOf(2)[..^1], new(2)));
-        ExpectBad(Sealed(0), Sealed(1), Forge.ByReplica(_cluster, MessageKind.ViewChange, [.. BodyOf(2), 0], new(2)));
+        ExpectBad(Signed(0), Signed(1), Signed(2)[..^1]);
+        ExpectBad(Signed(0), Signed(1), [.. Signed(2), 0]);
+        ExpectBad(Signed(0), Signed(1), Forge.ByReplica(_cluster, MessageKind.ViewChange, BodyOf(2)[..^1], new(2)));
+        ExpectBad(Signed(0), Signed(1), Forge.ByReplica(_cluster, MessageKind.ViewChange, [.. BodyOf(2), 0], new(2)));
         ExpectBad(
-            Sealed(0),
-            Sealed(1),
+            Signed(0),
+            Signed(1),
             Forge.ByReplica(_cluster, MessageKind.ViewChange, new byte[Limits.MaxViewChangeBodyBytes + 1], new(2))
         );
     }
@@ -159,7 +159,7 @@ public sealed class MalformedNewViewTests : IDisposable
     [Fact]
     public void The_counts_and_lengths_must_fill_the_body_exactly()
     {
-        var envelope = Sealed(2);
+        var envelope = Signed(2);
         var body = Body(2, 128, PeerMessages.StateDigest, reproposals: 1, envelope);
         const int Reproposals = 8 + 8 + 32;
         const int Count = Reproposals + 4 + 32;
@@ -213,8 +213,8 @@ public sealed class MalformedNewViewTests : IDisposable
             }
         );
 
-    private byte[] Sealed(int sender, long view = 2) =>
-        _cluster.Sealer(new(sender)).Seal(PeerMessages.ViewChange(_cluster, new(sender), view));
+    private byte[] Signed(int sender, long view = 2) =>
+        _cluster.Signer(new(sender)).Sign(PeerMessages.ViewChange(_cluster, new(sender), view));
 
     private void ExpectBad(params byte[][] envelopes) => Expect(RejectReason.BadViewChangeInNewView, Of(envelopes));
 
@@ -222,7 +222,7 @@ public sealed class MalformedNewViewTests : IDisposable
     {
         Assert.Equal(
             expected,
-            _cluster.Opener().TryOpen(Forge.ByReplica(_cluster, MessageKind.NewView, body), out var input)
+            _cluster.Verifier().TryVerify(Forge.ByReplica(_cluster, MessageKind.NewView, body), out var input)
         );
         Assert.Equal(expected == RejectReason.None, input.Kind == InputKind.NewView);
     }

@@ -166,6 +166,6 @@ public sealed class MalformedViewChangeTests : IDisposable
     private void Expect(RejectReason expected, byte[] body) =>
         Assert.Equal(
             expected,
-            _cluster.Opener().TryOpen(Forge.ByReplica(_cluster, MessageKind.ViewChange, body), out _)
+            _cluster.Verifier().TryVerify(Forge.ByReplica(_cluster, MessageKind.ViewChange, body), out _)
         );
 }

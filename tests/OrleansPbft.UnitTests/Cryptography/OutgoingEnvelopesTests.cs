@@ -49,7 +49,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
         outgoing.Send(to, Vote(VotePhase.Prepare, 1));
         outgoing.Send(to, new Suspect(new(0), new(0)));
         outgoing.Send(to, Vote(VotePhase.Commit, 1));
-        outgoing.Relay(new(1), _cluster.Keys.Sealer(new(2)).Seal(new Suspect(new(0), new(2))));
+        outgoing.Relay(new(1), _cluster.Keys.Signer(new(2)).Sign(new Suspect(new(0), new(2))));
         outgoing.Send(to, new FetchedBatch(new(5), TestCluster.Proposal(_cluster.Keys.Request(1)).Batch, new(0)));
         outgoing.Send(to, Vote(VotePhase.Commit, 2));
         outgoing.Flush();
@@ -143,32 +143,32 @@ public sealed class OutgoingEnvelopesTests : IDisposable
         var entry = Entry(MessageKind.Status, new byte[MessageEncoding.StatusBodyBytes]);
         var envelope = Forge.ByReplica(_cluster.Keys, MessageKind.Pack, [2, 0, .. entry, .. entry]);
 
-        Assert.Equal(RejectReason.SealNotAllowed, _cluster.Replicas[1].Receive(envelope));
+        Assert.Equal(RejectReason.TagNotAllowed, _cluster.Replicas[1].Receive(envelope));
     }
 
     [Fact]
     public void A_client_that_asks_with_a_mac_gets_macs_and_any_other_gets_signatures()
     {
         var replica = _cluster.Replicas[0];
-        var epoch = _cluster.Client.Sessions.Epoch;
+        var generation = _cluster.Client.Sessions.Generation;
         // The client has a session key, but has not shown yet that it knows ours.
-        Assert.Equal(SealType.BatchSignature, Answer(epoch).SealType);
+        Assert.Equal(TagType.BatchSignature, Answer(generation).TagType);
 
-        Assert.Equal(epoch, AskBy(_cluster.Client));
-        Assert.Equal(epoch, ReadBy(_cluster.Client));
-        var pack = Answer(epoch);
+        Assert.Equal(generation, AskBy(_cluster.Client));
+        Assert.Equal(generation, ReadBy(_cluster.Client));
+        var pack = Answer(generation);
 
-        Assert.Equal((MessageKind.Pack, SealType.Mac), (pack.Kind, pack.SealType));
+        Assert.Equal((MessageKind.Pack, TagType.Mac), (pack.Kind, pack.TagType));
         Assert.Equal(RejectReason.None, _cluster.Client.Receive(pack.Envelope));
         Assert.Equal(
             [InputKind.Reply, InputKind.Reply, InputKind.ReadReply],
             _cluster.Client.Inputs.Select(static input => input.Kind)
         );
-        Assert.Equal(SealType.BatchSignature, Answer(epoch: 0).SealType); // the client that asked has no session key
+        Assert.Equal(TagType.BatchSignature, Answer(generation: 0).TagType); // the client that asked has no session key
         _cluster.Time.Advance(TimeSpan.FromMinutes(10));
-        Assert.Equal(SealType.Mac, Answer(epoch).SealType); // an answer may take this long
+        Assert.Equal(TagType.Mac, Answer(generation).TagType); // an answer may take this long
         replica.Restart(); // it has no session keys now
-        Assert.Equal(SealType.BatchSignature, Answer(epoch).SealType);
+        Assert.Equal(TagType.BatchSignature, Answer(generation).TagType);
     }
 
     [Fact]
@@ -176,13 +176,13 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     {
         var (replica, request) = (
             _cluster.Replicas[0],
-            _cluster.Client.Client.SealRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope.ToArray()
+            _cluster.Client.Client.SignRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope.ToArray()
         );
         request[^(4 * EnvelopeEncoding.MacBytes)] ^= 1; // spoils the MAC for replica 0
 
         Assert.Equal(RejectReason.None, replica.Receive(request));
 
-        Assert.Equal(0, replica.Inputs[^1].Request.KeyEpoch);
+        Assert.Equal(0, replica.Inputs[^1].Request.KeyGeneration);
     }
 
     /// <summary>
@@ -192,13 +192,13 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     public void A_client_that_announces_its_key_again_still_gets_macs()
     {
         var (replica, from) = (_cluster.Replicas[0], _cluster.Log.Count);
-        var epoch = AskBy(_cluster.Client);
+        var generation = AskBy(_cluster.Client);
         _cluster.Client.Sessions.Announce();
         var announced = _cluster.Log.Skip(from).First(static sent => sent.Kind == MessageKind.SessionKey).Envelope;
 
-        Assert.Equal(RejectReason.None, replica.Opener.TryOpenOfClient(announced, out _, out _));
+        Assert.Equal(RejectReason.None, replica.Verifier.TryVerifyOfClient(announced, out _, out _));
 
-        Assert.Equal(SealType.Mac, Answer(epoch).SealType);
+        Assert.Equal(TagType.Mac, Answer(generation).TagType);
     }
 
     /// <summary>
@@ -208,13 +208,13 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     public void Programs_that_share_a_client_key_are_each_answered_with_their_own_macs()
     {
         var (one, two) = (_cluster.Client, _cluster.StartAnotherClient());
-        Assert.NotEqual(one.Sessions.Epoch, two.Sessions.Epoch);
-        Assert.Equal([one.Sessions.Epoch, two.Sessions.Epoch], [AskBy(one), AskBy(two)]);
+        Assert.NotEqual(one.Sessions.Generation, two.Sessions.Generation);
+        Assert.Equal([one.Sessions.Generation, two.Sessions.Generation], [AskBy(one), AskBy(two)]);
 
         foreach (var (asker, other) in new[] { (one, two), (two, one) })
         {
-            var pack = Answer(asker.Sessions.Epoch);
-            Assert.Equal(SealType.Mac, pack.SealType);
+            var pack = Answer(asker.Sessions.Generation);
+            Assert.Equal(TagType.Mac, pack.TagType);
             Assert.Equal(RejectReason.None, asker.Receive(pack.Envelope));
             Assert.Equal(RejectReason.UnknownSessionKey, other.Receive(pack.Envelope));
         }
@@ -233,7 +233,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
 
         var sent = _cluster.Log.Skip(before).Select(static one => Forge.Frame(one.Envelope.ToArray())).ToArray();
         Assert.Equal([MessageKind.Pack, MessageKind.Reply, MessageKind.Reply], sent.Select(static frame => frame.Kind));
-        Assert.Equal([SealType.Mac, SealType.Mac, SealType.Signature], sent.Select(static frame => frame.SealType));
+        Assert.Equal([TagType.Mac, TagType.Mac, TagType.Signature], sent.Select(static frame => frame.TagType));
         Assert.Equal(
             [RejectReason.None, RejectReason.UnknownSessionKey, RejectReason.None],
             sent.Select(frame => one.Receive(frame.Envelope))
@@ -260,36 +260,39 @@ public sealed class OutgoingEnvelopesTests : IDisposable
 
     private static Vote Vote(VotePhase phase, long sequence) => new(phase, new(0), new(sequence), D, new(0));
 
-    private EnvelopeFrame Answer(long epoch)
+    private EnvelopeFrame Answer(long generation)
     {
         var before = _cluster.Log.Count;
         _cluster
             .Replicas[0]
-            .Outgoing.Answer([ReplyTo(1, epoch), ReplyTo(2, epoch)], [_cluster.Keys.ReadReply(keyEpoch: epoch)]);
+            .Outgoing.Answer(
+                [ReplyTo(1, generation), ReplyTo(2, generation)],
+                [_cluster.Keys.ReadReply(keyGeneration: generation)]
+            );
         return Forge.Frame(_cluster.Log[before].Envelope.ToArray());
     }
 
-    private Reply ReplyTo(long number, long epoch) => _cluster.Keys.Reply(number, keyEpoch: epoch);
+    private Reply ReplyTo(long number, long generation) => _cluster.Keys.Reply(number, keyGeneration: generation);
 
-    /// <summary>Lets a program ask replica 0. Returns the epoch under which it can be answered.</summary>
+    /// <summary>Lets a program ask replica 0. Returns the generation under which it can be answered.</summary>
     private long AskBy(MacNode client)
     {
         Assert.Equal(
             RejectReason.None,
             _cluster
                 .Replicas[0]
-                .Receive(client.Client.SealRequest(new(client.Sessions.Epoch), 1, [new byte[1]]).Envelope)
+                .Receive(client.Client.SignRequest(new(client.Sessions.Generation), 1, [new byte[1]]).Envelope)
         );
-        return _cluster.Replicas[0].Inputs[^1].Request.KeyEpoch;
+        return _cluster.Replicas[0].Inputs[^1].Request.KeyGeneration;
     }
 
     private long ReadBy(MacNode client)
     {
         Assert.Equal(
             RejectReason.None,
-            _cluster.Replicas[0].Receive(client.Client.SealRead(1, [new byte[1]]).Envelope)
+            _cluster.Replicas[0].Receive(client.Client.SignRead(1, [new byte[1]]).Envelope)
         );
-        return _cluster.Replicas[0].Inputs[^1].Read.KeyEpoch;
+        return _cluster.Replicas[0].Inputs[^1].Read.KeyGeneration;
     }
 
     private static byte[] Entry(MessageKind kind, byte[] body) =>
@@ -308,7 +311,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
             .Concat(entries)
             .ToArray();
         var envelope = new byte[
-            EnvelopeEncoding.HeaderBytes(MessageKind.Pack) + body.Length + EnvelopeEncoding.MacSealBytes
+            EnvelopeEncoding.HeaderBytes(MessageKind.Pack) + body.Length + EnvelopeEncoding.MacTagBytes
         ];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, MessageKind.Pack, _cluster.Membership.Id, new(0), body.Length);
@@ -316,9 +319,9 @@ public sealed class OutgoingEnvelopesTests : IDisposable
         Assert.True(
             _cluster
                 .Replicas[0]
-                .Sessions.TrySeal(
+                .Sessions.TryWriteTag(
                     SessionParty.Of(new ReplicaId(1)),
-                    epoch: 0,
+                    generation: 0,
                     envelope.AsSpan(0, writer.Position),
                     envelope.AsSpan(writer.Position)
                 )

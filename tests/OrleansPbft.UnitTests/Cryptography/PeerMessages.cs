@@ -12,11 +12,11 @@ internal static class PeerMessages
 {
     public static readonly Digest StateDigest = Digest.Of("state"u8);
 
-    /// <summary>A CHECKPOINT with the envelope that its sender seals.</summary>
+    /// <summary>A CHECKPOINT with the envelope that its sender authenticates.</summary>
     public static Checkpoint Checkpoint(TestCluster cluster, int sender, long sequence = 128, Digest? digest = null)
     {
         var checkpoint = new Checkpoint(new(sequence), digest ?? StateDigest, new(sender));
-        return checkpoint with { Envelope = cluster.Sealer(checkpoint.Sender).Seal(checkpoint) };
+        return checkpoint with { Envelope = cluster.Signer(checkpoint.Sender).Sign(checkpoint) };
     }
 
     /// <summary>The certificate of a checkpoint, signed by the first q replicas.</summary>
@@ -46,22 +46,22 @@ internal static class PeerMessages
     }
 
     /// <summary>
-    /// For view 2, with q VIEW-CHANGEs, each sealed by its sender, and the decision that follows from them.
+    /// For view 2, with q VIEW-CHANGEs, each authenticated by its sender, and the decision that follows from them.
     /// </summary>
     public static NewView NewView(TestCluster cluster, ReplicaId sender)
     {
         ImmutableArray<ViewChange> set =
         [
-            .. Enumerable.Range(0, Options.Cluster.Quorum).Select(i => Sealed(cluster, ViewChange(cluster, new(i)))),
+            .. Enumerable.Range(0, Options.Cluster.Quorum).Select(i => Signed(cluster, ViewChange(cluster, new(i)))),
         ];
         return new(new(2), set, ViewChangeDecision.Decide(Options.Cluster, set)!, sender);
     }
 
-    /// <summary>The same VIEW-CHANGE with the envelope that its sender seals.</summary>
-    public static ViewChange Sealed(TestCluster cluster, ViewChange one) =>
+    /// <summary>The same VIEW-CHANGE with the envelope that its sender authenticates.</summary>
+    public static ViewChange Signed(TestCluster cluster, ViewChange one) =>
         one with
         {
-            Envelope = cluster.Sealer(one.Sender).Seal(one),
+            Envelope = cluster.Signer(one.Sender).Sign(one),
         };
 
     /// <summary>The encoded address of a chunk, canonical or not.</summary>

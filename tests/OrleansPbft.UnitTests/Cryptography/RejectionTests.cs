@@ -39,18 +39,18 @@ public sealed class RejectionTests : IDisposable
 
     [Theory, MemberData(nameof(Samples))]
     public void A_message_without_a_signature_is_refused(Sample sample) =>
-        Expect(RejectReason.NoSignature, Forge.WithSeal(Make(sample), (byte)SealType.None));
+        Expect(RejectReason.NoSignature, Forge.WithTag(Make(sample), (byte)TagType.None));
 
     [Theory, MemberData(nameof(Samples))]
-    public void A_seal_of_unknown_type_is_refused(Sample sample) =>
-        Expect(RejectReason.UnknownSeal, Forge.WithSeal(Make(sample), 5));
+    public void A_tag_of_unknown_type_is_refused(Sample sample) =>
+        Expect(RejectReason.UnknownTag, Forge.WithTag(Make(sample), 5));
 
     [Theory, MemberData(nameof(Samples))]
     public void A_batch_signature_on_anything_but_a_reply_is_refused(Sample sample)
     {
-        byte[] seal =
+        byte[] tag =
         [
-            (byte)SealType.BatchSignature,
+            (byte)TagType.BatchSignature,
             0,
             0,
             2,
@@ -60,8 +60,8 @@ public sealed class RejectionTests : IDisposable
 
         var expected = sample is Sample.Reply or Sample.ReplyOfThree or Sample.ReadReply
             ? RejectReason.BadSignature
-            : RejectReason.SealNotAllowed;
-        Expect(expected, Forge.WithSeal(Make(sample), seal));
+            : RejectReason.TagNotAllowed;
+        Expect(expected, Forge.WithTag(Make(sample), tag));
     }
 
     [Theory, MemberData(nameof(Samples))]
@@ -158,7 +158,7 @@ public sealed class RejectionTests : IDisposable
     public void A_pre_prepare_without_its_batch_cannot_pass_for_a_prepare()
     {
         var frame = Forge.Frame(Make(Sample.PrePrepare));
-        byte[] envelope = [.. frame.Signed.Span, (byte)SealType.Signature, .. frame.Signature.Span];
+        byte[] envelope = [.. frame.Signed.Span, (byte)TagType.Signature, .. frame.Signature.Span];
         envelope[1] = (byte)MessageKind.Prepare;
 
         Expect(RejectReason.BadSignature, envelope);
@@ -201,7 +201,7 @@ public sealed class RejectionTests : IDisposable
         var envelope = Make(sample);
         var frame = Forge.Frame(envelope);
         var end = EnvelopeFrame.HasPayload(frame.Kind)
-            ? frame.Signed.Length + EnvelopeEncoding.SignatureSealBytes
+            ? frame.Signed.Length + EnvelopeEncoding.SignatureTagBytes
             : envelope.Length;
 
         for (var i = end - EnvelopeEncoding.SignatureBytes; i < end; i++)
@@ -240,13 +240,13 @@ public sealed class RejectionTests : IDisposable
     public void A_message_with_any_changed_bit_is_refused(Sample sample)
     {
         var envelope = Make(sample);
-        var opener = _cluster.Opener();
+        var verifier = _cluster.Verifier();
 
         foreach (var i in PropertyCheck.Cases(Enumerable.Range(0, 8 * envelope.Length)))
         {
             var bit = (byte)(1 << (i % 8));
             envelope[i / 8] ^= bit;
-            Assert.NotEqual(RejectReason.None, opener.TryOpen(envelope, out var input));
+            Assert.NotEqual(RejectReason.None, verifier.TryVerify(envelope, out var input));
             Assert.Equal(InputKind.None, input.Kind);
             envelope[i / 8] ^= bit;
         }
@@ -294,13 +294,13 @@ public sealed class RejectionTests : IDisposable
     public void A_request_of_an_unlisted_client_is_refused()
     {
         var request = _cluster.Request();
-        var listed = _cluster.Opener(ClientAccess.Listed([request.Id.Client]));
-        var notListed = _cluster.Opener(ClientAccess.Listed([_other.Keys[0].PublicKey.ClientId]));
+        var listed = _cluster.Verifier(ClientAccess.Listed([request.Id.Client]));
+        var notListed = _cluster.Verifier(ClientAccess.Listed([_other.Keys[0].PublicKey.ClientId]));
 
-        Assert.Equal(RejectReason.None, listed.TryOpen(request.Envelope, out _));
-        Assert.Equal(RejectReason.ClientNotAllowed, notListed.TryOpen(request.Envelope, out _));
+        Assert.Equal(RejectReason.None, listed.TryVerify(request.Envelope, out _));
+        Assert.Equal(RejectReason.ClientNotAllowed, notListed.TryVerify(request.Envelope, out _));
         // The replicated list decides when it is executed.
-        Assert.Equal(RejectReason.None, notListed.TryOpen(_cluster.Sealer(R0).Seal(Proposal(request)), out _));
+        Assert.Equal(RejectReason.None, notListed.TryVerify(_cluster.Signer(R0).Sign(Proposal(request)), out _));
     }
 
     /// <summary>The list of allowed clients may have changed since the batch was proposed.</summary>
@@ -308,15 +308,15 @@ public sealed class RejectionTests : IDisposable
     public void A_fetched_batch_needs_valid_signatures_but_no_listed_clients()
     {
         var request = _cluster.Request();
-        var notListed = _cluster.Opener(ClientAccess.Listed([_other.Keys[0].PublicKey.ClientId]));
+        var notListed = _cluster.Verifier(ClientAccess.Listed([_other.Keys[0].PublicKey.ClientId]));
         var fetched = new FetchedBatch(new(5), BatchEncoding.Encode(new(1), [request]), R0);
         var altered = request.Envelope.ToArray();
         altered[^1] ^= 1;
         var forged = new FetchedBatch(new(5), BatchEncoding.Encode(new(1), [new(request.Id, [], altered)]), R0);
 
-        Assert.Equal(RejectReason.None, notListed.TryOpen(_cluster.Sealer(R0).Seal(fetched), out _));
-        Assert.Equal(RejectReason.BadRequestInBatch, notListed.TryOpen(_cluster.Sealer(R0).Seal(forged), out _));
-        Assert.Equal(RejectReason.ClientNotAllowed, notListed.TryOpen(request.Envelope, out _));
+        Assert.Equal(RejectReason.None, notListed.TryVerify(_cluster.Signer(R0).Sign(fetched), out _));
+        Assert.Equal(RejectReason.BadRequestInBatch, notListed.TryVerify(_cluster.Signer(R0).Sign(forged), out _));
+        Assert.Equal(RejectReason.ClientNotAllowed, notListed.TryVerify(request.Envelope, out _));
     }
 
     [Fact]
@@ -343,44 +343,44 @@ public sealed class RejectionTests : IDisposable
     private byte[] Make(Sample sample, TestCluster? of = null)
     {
         var cluster = of ?? _cluster;
-        var sealer = cluster.Sealer(R0);
+        var signer = cluster.Signer(R0);
         return sample switch
         {
             Sample.Request => cluster.Request().Envelope.ToArray(),
-            Sample.PrePrepare => sealer.Seal(Proposal(cluster.Request(1), cluster.Request(2))),
-            Sample.Prepare => sealer.Seal(new Vote(VotePhase.Prepare, new(0), new(5), Digest.Of("d"u8), R0)),
-            Sample.Commit => sealer.Seal(new Vote(VotePhase.Commit, new(0), new(5), Digest.Of("d"u8), R0)),
-            Sample.Checkpoint => sealer.Seal(new Checkpoint(new(128), Digest.Of("s"u8), R0)),
-            Sample.StableCheckpoint => sealer.Seal(new StableCheckpoint(PeerMessages.Certificate(cluster), R0)),
-            Sample.Status => sealer.Seal(new Status(new(0), true, new(128), new(130), R0)),
-            Sample.Suspect => sealer.Seal(new Suspect(new(1), R0)),
-            Sample.ViewChange => sealer.Seal(PeerMessages.ViewChange(cluster, R0)),
-            Sample.NewView => sealer.Seal(PeerMessages.NewView(cluster, R0)),
-            Sample.FetchBatch => sealer.Seal(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
-            Sample.Batch => sealer.Seal(
+            Sample.PrePrepare => signer.Sign(Proposal(cluster.Request(1), cluster.Request(2))),
+            Sample.Prepare => signer.Sign(new Vote(VotePhase.Prepare, new(0), new(5), Digest.Of("d"u8), R0)),
+            Sample.Commit => signer.Sign(new Vote(VotePhase.Commit, new(0), new(5), Digest.Of("d"u8), R0)),
+            Sample.Checkpoint => signer.Sign(new Checkpoint(new(128), Digest.Of("s"u8), R0)),
+            Sample.StableCheckpoint => signer.Sign(new StableCheckpoint(PeerMessages.Certificate(cluster), R0)),
+            Sample.Status => signer.Sign(new Status(new(0), true, new(128), new(130), R0)),
+            Sample.Suspect => signer.Sign(new Suspect(new(1), R0)),
+            Sample.ViewChange => signer.Sign(PeerMessages.ViewChange(cluster, R0)),
+            Sample.NewView => signer.Sign(PeerMessages.NewView(cluster, R0)),
+            Sample.FetchBatch => signer.Sign(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
+            Sample.Batch => signer.Sign(
                 new FetchedBatch(new(5), Proposal(cluster.Request(1), cluster.Request(2)).Batch, R0)
             ),
-            Sample.FetchChunks => sealer.Seal(
+            Sample.FetchChunks => signer.Sign(
                 new FetchChunks(new(128), [ChunkId.Header, PeerMessages.Id(1, 1, 3, 0xAB, 0xC0)], R0)
             ),
-            Sample.Chunks => sealer.Seal(
+            Sample.Chunks => signer.Sign(
                 new Chunks(
                     new(128),
                     [new(ChunkId.Header, Bytes("header")), new(PeerMessages.Id(2, 0, 1, 0x50), Bytes("c"))],
                     R0
                 )
             ),
-            Sample.Reply => sealer.SealReplies([cluster.Reply()])[0],
-            Sample.ReplyOfThree => sealer.SealReplies([cluster.Reply(1), cluster.Reply(2), cluster.Reply(3)])[1],
-            Sample.Read => cluster.Client.SealRead(9, [Bytes("get a")]).Envelope.ToArray(),
-            Sample.ReadReply => sealer.SealReplies([], [cluster.ReadReply()])[0],
+            Sample.Reply => signer.SignReplies([cluster.Reply()])[0],
+            Sample.ReplyOfThree => signer.SignReplies([cluster.Reply(1), cluster.Reply(2), cluster.Reply(3)])[1],
+            Sample.Read => cluster.Client.SignRead(9, [Bytes("get a")]).Envelope.ToArray(),
+            Sample.ReadReply => signer.SignReplies([], [cluster.ReadReply()])[0],
             _ => throw new ArgumentOutOfRangeException(nameof(sample)),
         };
     }
 
     private void Expect(RejectReason expected, byte[] envelope)
     {
-        Assert.Equal(expected, _cluster.Opener().TryOpen(envelope, out var input));
+        Assert.Equal(expected, _cluster.Verifier().TryVerify(envelope, out var input));
         Assert.Equal(expected == RejectReason.None, input.Kind != InputKind.None);
     }
 

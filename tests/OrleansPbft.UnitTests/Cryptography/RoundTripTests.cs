@@ -3,7 +3,7 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>A sealed message opens as the same message, with the sender that the seal proves.</summary>
+/// <summary>An authenticated message opens as the same message, with the sender that the tag proves.</summary>
 public sealed class RoundTripTests : IDisposable
 {
     private readonly TestCluster _cluster = new();
@@ -11,11 +11,11 @@ public sealed class RoundTripTests : IDisposable
     [Theory]
     [InlineData(VotePhase.Prepare)]
     [InlineData(VotePhase.Commit)]
-    internal void A_vote_opens_as_it_was_sealed(VotePhase phase)
+    internal void A_vote_opens_as_it_was_authenticated(VotePhase phase)
     {
         var vote = new Vote(phase, new(3), new(41), Digest.Of("batch"u8), R1);
 
-        var reason = _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(vote), out var input);
+        var reason = _cluster.Verifier().TryVerify(_cluster.Signer(R1).Sign(vote), out var input);
 
         Assert.Equal(RejectReason.None, reason);
         Assert.Equal(InputKind.Vote, input.Kind);
@@ -23,7 +23,7 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_checkpoint_and_a_status_open_as_they_were_sealed()
+    public void A_checkpoint_and_a_status_open_as_they_were_authenticated()
     {
         var checkpoint = new Checkpoint(new(128), Digest.Of("state"u8), R1);
         var status = new Status(new(2), false, new(128), new(140), R1)
@@ -36,33 +36,39 @@ public sealed class RoundTripTests : IDisposable
             Vouches = true,
         };
 
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(checkpoint), out var first));
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(status), out var second));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster.Verifier().TryVerify(_cluster.Signer(R1).Sign(checkpoint), out var first)
+        );
+        Assert.Equal(
+            RejectReason.None,
+            _cluster.Verifier().TryVerify(_cluster.Signer(R1).Sign(status), out var second)
+        );
 
         Assert.Equal(checkpoint, first.Checkpoint);
         Assert.Equal(status, second.Status);
         Assert.Equal(
             RejectReason.None,
-            _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(status with { IsActive = true }), out var third)
+            _cluster.Verifier().TryVerify(_cluster.Signer(R1).Sign(status with { IsActive = true }), out var third)
         );
         Assert.Equal(status with { IsActive = true }, third.Status);
         Assert.Equal(
             RejectReason.None,
             _cluster
-                .Opener()
-                .TryOpen(_cluster.Sealer(R1).Seal(status with { Incarnations = [3, 0, 6, 4] }), out var fourth)
+                .Verifier()
+                .TryVerify(_cluster.Signer(R1).Sign(status with { Incarnations = [3, 0, 6, 4] }), out var fourth)
         );
         Assert.Equal([3, 0, 6, 4], fourth.Status.Incarnations);
     }
 
     [Fact]
-    public void A_suspicion_and_a_view_change_open_as_they_were_sealed_and_keep_their_bytes()
+    public void A_suspicion_and_a_view_change_open_as_they_were_authenticated_and_keep_their_bytes()
     {
-        var suspicion = _cluster.Sealer(R1).Seal(new Suspect(new(2), R1));
-        var viewChange = _cluster.Sealer(R1).Seal(PeerMessages.ViewChange(_cluster, R1));
+        var suspicion = _cluster.Signer(R1).Sign(new Suspect(new(2), R1));
+        var viewChange = _cluster.Signer(R1).Sign(PeerMessages.ViewChange(_cluster, R1));
 
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(suspicion, out var first));
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(viewChange, out var second));
+        Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(suspicion, out var first));
+        Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(viewChange, out var second));
 
         Assert.Equal((new View(2), R1), (first.Suspect.View, first.Suspect.Sender));
         Assert.True(second.ViewChange.SaysTheSame(PeerMessages.ViewChange(_cluster, R1)));
@@ -70,12 +76,12 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_new_view_keeps_its_view_changes_as_their_senders_sealed_them()
+    public void A_new_view_keeps_its_view_changes_as_their_senders_authenticated_them()
     {
         var newView = PeerMessages.NewView(_cluster, R1);
-        var envelope = _cluster.Sealer(R1).Seal(newView);
+        var envelope = _cluster.Signer(R1).Sign(newView);
 
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(envelope, out var input));
+        Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(envelope, out var input));
 
         var opened = input.NewView;
         Assert.Equal((newView.View, newView.Decision, R1), (opened.View, opened.Decision, opened.Sender));
@@ -89,7 +95,7 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_new_primary_seals_its_own_view_change_within_its_new_view()
+    public void A_new_primary_authenticates_its_own_view_change_within_its_new_view()
     {
         var others = PeerMessages.NewView(_cluster, R1);
         var newView = new NewView(
@@ -99,25 +105,31 @@ public sealed class RoundTripTests : IDisposable
             R1
         );
 
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(newView), out var input));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster.Verifier().TryVerify(_cluster.Signer(R1).Sign(newView), out var input)
+        );
 
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(input.NewView.ViewChanges[1].Envelope, out var own));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster.Verifier().TryVerify(input.NewView.ViewChanges[1].Envelope, out var own)
+        );
         Assert.True(own.ViewChange.SaysTheSame(PeerMessages.ViewChange(_cluster, R1)));
         Assert.Throws<ArgumentException>(() =>
-            _cluster.Sealer(new(2)).Seal(new NewView(newView.View, newView.ViewChanges, newView.Decision, new(2)))
+            _cluster.Signer(new(2)).Sign(new NewView(newView.View, newView.ViewChanges, newView.Decision, new(2)))
         );
     }
 
     [Fact]
-    public void A_batch_and_the_request_to_fetch_it_open_as_they_were_sealed()
+    public void A_batch_and_the_request_to_fetch_it_open_as_they_were_authenticated()
     {
         var batch = Proposal(_cluster.Request(1), _cluster.Request(2, "x")).Batch;
         var fetch = new FetchBatch(new(5), batch.Digest, R1);
 
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(fetch), out var first));
+        Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(_cluster.Signer(R1).Sign(fetch), out var first));
         Assert.Equal(
             RejectReason.None,
-            _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(new FetchedBatch(new(5), batch, R1)), out var second)
+            _cluster.Verifier().TryVerify(_cluster.Signer(R1).Sign(new FetchedBatch(new(5), batch, R1)), out var second)
         );
 
         Assert.Equal(fetch, first.FetchBatch);
@@ -129,14 +141,17 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void Chunks_and_the_request_to_fetch_them_open_as_they_were_sealed()
+    public void Chunks_and_the_request_to_fetch_them_open_as_they_were_authenticated()
     {
         ChunkId[] ids = [ChunkId.Header, PeerMessages.Id(1, 1, 3, 0xAB, 0xC0), PeerMessages.Id(2, 0, 64, 0x12)];
         var fetch = new FetchChunks(new(256), [.. ids], R1);
         var chunks = new Chunks(new(256), [new(ids[2], Bytes("an entry")), new(ids[0], default)], R1);
 
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(fetch), out var first));
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(chunks), out var second));
+        Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(_cluster.Signer(R1).Sign(fetch), out var first));
+        Assert.Equal(
+            RejectReason.None,
+            _cluster.Verifier().TryVerify(_cluster.Signer(R1).Sign(chunks), out var second)
+        );
 
         Assert.Equal((new SequenceNumber(256), R1), (first.FetchChunks.Sequence, first.FetchChunks.Sender));
         Assert.Equal(ids, first.FetchChunks.Ids);
@@ -148,24 +163,24 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_request_opens_as_it_was_sealed_and_keeps_its_bytes()
+    public void A_request_opens_as_it_was_authenticated_and_keeps_its_bytes()
     {
-        var sealedRequest = _cluster.Request(number: 9, "get a", "", "put b 2");
+        var signedRequest = _cluster.Request(number: 9, "get a", "", "put b 2");
 
-        var reason = _cluster.Opener().TryOpen(sealedRequest.Envelope, out var input);
+        var reason = _cluster.Verifier().TryVerify(signedRequest.Envelope, out var input);
 
         Assert.Equal(RejectReason.None, reason);
         Assert.Equal(new RequestId(_cluster.ClientKey.PublicKey.ClientId, OpenSession, 9), input.Request.Id);
-        AssertSameRequest(sealedRequest, input.Request);
+        AssertSameRequest(signedRequest, input.Request);
     }
 
     [Fact]
     public void A_session_keeps_its_expiry_on_the_wire()
     {
         var expiry = new Instant(4_000_000_000_000_000); // in the year 2096, beyond 31 bits of seconds
-        var request = _cluster.Client.SealRequest(SessionId.Create(expiry, random: -1), 1, [Bytes("op")]);
+        var request = _cluster.Client.SignRequest(SessionId.Create(expiry, random: -1), 1, [Bytes("op")]);
 
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(request.Envelope, out var input));
+        Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(request.Envelope, out var input));
 
         Assert.Equal((request.Id, expiry), (input.Request.Id, input.Request.Id.Session.Expiry));
     }
@@ -181,24 +196,26 @@ public sealed class RoundTripTests : IDisposable
 
         Assert.Equal(
             RejectReason.None,
-            _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(new StableCheckpoint(certificate, R1)), out var input)
+            _cluster
+                .Verifier()
+                .TryVerify(_cluster.Signer(R1).Sign(new StableCheckpoint(certificate, R1)), out var input)
         );
 
         var opened = input.StableCheckpoint.Certificate;
         Assert.Equal((signed.Id, R1), (opened.Id, input.StableCheckpoint.Sender));
         Assert.Equal(signed.Checkpoints[2].Envelope.ToArray(), opened.Checkpoints[2].Envelope.ToArray());
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(opened.Checkpoints[1].Envelope, out var own));
+        Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(opened.Checkpoints[1].Envelope, out var own));
         Assert.Equal(signed.Checkpoints[1], own.Checkpoint);
-        Assert.Throws<ArgumentException>(() => _cluster.Sealer(R0).Seal(new StableCheckpoint(certificate, R0)));
+        Assert.Throws<ArgumentException>(() => _cluster.Signer(R0).Sign(new StableCheckpoint(certificate, R0)));
     }
 
     [Fact]
     public void A_proposal_opens_with_its_batch_and_every_request_in_it()
     {
         var proposal = Proposal(_cluster.Request(1), _cluster.Request(2, "x"), _cluster.Request(5, ""));
-        var envelope = _cluster.Sealer(R0).Seal(proposal);
+        var envelope = _cluster.Signer(R0).Sign(proposal);
 
-        var reason = _cluster.Opener().TryOpen(envelope, out var input);
+        var reason = _cluster.Verifier().TryVerify(envelope, out var input);
 
         Assert.Equal(RejectReason.None, reason);
         var opened = input.PrePrepare;
@@ -219,7 +236,7 @@ public sealed class RoundTripTests : IDisposable
     {
         var proposal = new PrePrepare(new(1), new(5), BatchEncoding.Null, R1);
 
-        var reason = _cluster.Opener().TryOpen(_cluster.Sealer(R1).Seal(proposal), out var input);
+        var reason = _cluster.Verifier().TryVerify(_cluster.Signer(R1).Sign(proposal), out var input);
 
         Assert.Equal(RejectReason.None, reason);
         Assert.Equal(BatchEncoding.Null.Digest, input.PrePrepare.Digest);
@@ -233,19 +250,19 @@ public sealed class RoundTripTests : IDisposable
     [InlineData(7)]
     [InlineData(8)]
     [InlineData(100)]
-    public void Replies_sealed_together_open_one_by_one(int count)
+    public void Replies_authenticated_together_open_one_by_one(int count)
     {
         var replies = Enumerable
             .Range(1, count)
             .Select(i => _cluster.Reply(number: i, results: i, sender: R1))
             .ToArray();
 
-        var envelopes = _cluster.Sealer(R1).SealReplies(replies);
+        var envelopes = _cluster.Signer(R1).SignReplies(replies);
 
-        var opener = _cluster.Opener();
+        var verifier = _cluster.Verifier();
         for (var i = 0; i < count; i++)
         {
-            Assert.Equal(RejectReason.None, opener.TryOpen(envelopes[i], out var input));
+            Assert.Equal(RejectReason.None, verifier.TryVerify(envelopes[i], out var input));
             var (expected, opened) = (replies[i], input.Reply);
             Assert.Equal(
                 (expected.View, expected.Request, expected.Sequence, expected.Status, R1),
@@ -256,23 +273,23 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_read_opens_as_it_was_sealed()
+    public void A_read_opens_as_it_was_authenticated()
     {
-        var sealedRead = _cluster.Client.SealRead(long.MaxValue, [Bytes("get a"), Bytes("")]);
+        var signedRead = _cluster.Client.SignRead(long.MaxValue, [Bytes("get a"), Bytes("")]);
 
-        Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(sealedRead.Envelope, out var input));
+        Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(signedRead.Envelope, out var input));
 
         Assert.Equal(InputKind.Read, input.Kind);
         var read = input.Read;
-        Assert.Equal((sealedRead.Client, long.MaxValue), (read.Client, read.Number));
+        Assert.Equal((signedRead.Client, long.MaxValue), (read.Client, read.Number));
         Assert.Equal(
-            sealedRead.Operations.Select(static o => o.ToArray()),
+            signedRead.Operations.Select(static o => o.ToArray()),
             read.Operations.Select(static o => o.ToArray())
         );
-        Assert.Equal(sealedRead.Envelope.ToArray(), read.Envelope.ToArray());
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealRead(0, [Bytes("get a")]));
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealRead(1, []));
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SealRead(1, [new byte[Options.MaxRequestBytes]]));
+        Assert.Equal(signedRead.Envelope.ToArray(), read.Envelope.ToArray());
+        Assert.Throws<ArgumentException>(() => _cluster.Client.SignRead(0, [Bytes("get a")]));
+        Assert.Throws<ArgumentException>(() => _cluster.Client.SignRead(1, []));
+        Assert.Throws<ArgumentException>(() => _cluster.Client.SignRead(1, [new byte[Options.MaxRequestBytes]]));
     }
 
     [Theory]
@@ -280,7 +297,7 @@ public sealed class RoundTripTests : IDisposable
     [InlineData(0, 3)]
     [InlineData(2, 1)]
     [InlineData(3, 5)]
-    public void Replies_to_reads_are_sealed_with_the_other_replies(int replyCount, int readCount)
+    public void Replies_to_reads_are_authenticated_with_the_other_replies(int replyCount, int readCount)
     {
         var replies = Enumerable
             .Range(1, replyCount)
@@ -291,12 +308,12 @@ public sealed class RoundTripTests : IDisposable
             .Select(i => _cluster.ReadReply(number: i, results: i, sender: R1))
             .ToArray();
 
-        var envelopes = _cluster.Sealer(R1).SealReplies(replies, reads);
+        var envelopes = _cluster.Signer(R1).SignReplies(replies, reads);
 
         Assert.Equal(replyCount + readCount, envelopes.Length);
         for (var i = 0; i < envelopes.Length; i++)
         {
-            Assert.Equal(RejectReason.None, _cluster.Opener().TryOpen(envelopes[i], out var input));
+            Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(envelopes[i], out var input));
             if (i < replyCount)
             {
                 Assert.Equal(replies[i].Request, input.Reply.Request);
@@ -329,28 +346,28 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void More_replies_than_one_signature_covers_are_sealed_under_several()
+    public void More_replies_than_one_signature_covers_are_authenticated_under_several()
     {
         var reply = _cluster.Reply(sender: R1);
-        var replies = Enumerable.Repeat(reply, EnvelopeEncoding.MaxBatchSealLeaves + 1).ToArray();
+        var replies = Enumerable.Repeat(reply, EnvelopeEncoding.MaxBatchSignatureLeaves + 1).ToArray();
 
-        var envelopes = _cluster.Sealer(R1).SealReplies(replies);
+        var envelopes = _cluster.Signer(R1).SignReplies(replies);
 
-        var opener = _cluster.Opener();
-        Assert.Equal(RejectReason.None, opener.TryOpen(envelopes[0], out _));
-        Assert.Equal(RejectReason.None, opener.TryOpen(envelopes[^2], out _));
-        Assert.Equal(RejectReason.None, opener.TryOpen(envelopes[^1], out _));
-        Assert.Empty(_cluster.Sealer(R1).SealReplies([]));
+        var verifier = _cluster.Verifier();
+        Assert.Equal(RejectReason.None, verifier.TryVerify(envelopes[0], out _));
+        Assert.Equal(RejectReason.None, verifier.TryVerify(envelopes[^2], out _));
+        Assert.Equal(RejectReason.None, verifier.TryVerify(envelopes[^1], out _));
+        Assert.Empty(_cluster.Signer(R1).SignReplies([]));
     }
 
     [Fact]
-    public void A_replica_refuses_to_seal_another_replicas_message_or_a_missing_one()
+    public void A_replica_refuses_to_authenticate_another_replicas_message_or_a_missing_one()
     {
         Assert.Throws<ArgumentException>(() =>
-            _cluster.Sealer(R1).Seal(new Vote(VotePhase.Prepare, default, new(1), default, R0))
+            _cluster.Signer(R1).Sign(new Vote(VotePhase.Prepare, default, new(1), default, R0))
         );
-        Assert.Throws<ArgumentException>(() => _cluster.Sealer(R1).Seal(new Suspect(new(1), R0)));
-        Assert.Throws<ArgumentNullException>(() => _cluster.Sealer(R1).Seal(default(Effect)));
+        Assert.Throws<ArgumentException>(() => _cluster.Signer(R1).Sign(new Suspect(new(1), R0)));
+        Assert.Throws<ArgumentNullException>(() => _cluster.Signer(R1).Sign(default(Effect)));
     }
 
     public void Dispose() => _cluster.Dispose();

@@ -16,8 +16,8 @@ public sealed class SessionKeyTests
             {
                 if (from == to)
                     continue;
-                var envelope = cluster.Seal(from, to, MacCluster.StatusOf(from));
-                Assert.Equal(SealType.Mac, Frame(envelope).SealType);
+                var envelope = cluster.Sign(from, to, MacCluster.StatusOf(from));
+                Assert.Equal(TagType.Mac, Frame(envelope).TagType);
                 Assert.Equal(RejectReason.None, cluster.Replicas[to].Receive(envelope));
             }
         }
@@ -38,11 +38,11 @@ public sealed class SessionKeyTests
             sent.Select(static one => one.Kind).Order().Reverse()
         );
         Assert.Equal(
-            SealType.Signature,
-            Frame(sent.Single(static one => one.Kind == MessageKind.Status).Envelope).SealType
+            TagType.Signature,
+            Frame(sent.Single(static one => one.Kind == MessageKind.Status).Envelope).TagType
         );
         cluster.Deliver();
-        Assert.Equal(SealType.Mac, Frame(cluster.Seal(0, 1, MacCluster.StatusOf(0))).SealType);
+        Assert.Equal(TagType.Mac, Frame(cluster.Sign(0, 1, MacCluster.StatusOf(0))).TagType);
     }
 
     [Fact]
@@ -54,8 +54,8 @@ public sealed class SessionKeyTests
         cluster.Replicas[1].Restart();
         cluster.Deliver();
 
-        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Seal(1, 0, MacCluster.StatusOf(1))));
-        Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(cluster.Seal(0, 1, MacCluster.StatusOf(0))));
+        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Sign(1, 0, MacCluster.StatusOf(1))));
+        Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(cluster.Sign(0, 1, MacCluster.StatusOf(0))));
     }
 
     [Fact]
@@ -65,12 +65,12 @@ public sealed class SessionKeyTests
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
         cluster.Replicas[1].Restart(announces: false); // the announcement at its start was lost
 
-        var stale = cluster.Seal(0, 1, MacCluster.StatusOf(0));
+        var stale = cluster.Sign(0, 1, MacCluster.StatusOf(0));
         Assert.Equal(RejectReason.UnknownSessionKey, cluster.Replicas[1].Receive(stale));
         cluster.Deliver();
 
-        Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(cluster.Seal(0, 1, MacCluster.StatusOf(0))));
-        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Seal(1, 0, MacCluster.StatusOf(1))));
+        Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(cluster.Sign(0, 1, MacCluster.StatusOf(0))));
+        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Sign(1, 0, MacCluster.StatusOf(1))));
         Assert.Equal(RejectReason.UnknownSessionKey, cluster.Replicas[1].Receive(stale));
     }
 
@@ -88,12 +88,12 @@ public sealed class SessionKeyTests
         cluster.Deliver();
         cluster.Time.Advance(TimeSpan.FromMinutes(2)); // the key in the old announcement has expired too
 
-        var before = cluster.Seal(0, 1, MacCluster.StatusOf(0));
+        var before = cluster.Sign(0, 1, MacCluster.StatusOf(0));
         for (var i = 0; i < 3; i++)
             cluster.Replicas[0].Receive(old);
-        var after = cluster.Seal(0, 1, MacCluster.StatusOf(0));
+        var after = cluster.Sign(0, 1, MacCluster.StatusOf(0));
 
-        Assert.Equal(Frame(before).ReceiverEpoch, Frame(after).ReceiverEpoch);
+        Assert.Equal(Frame(before).ReceiverGeneration, Frame(after).ReceiverGeneration);
         Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(after));
     }
 
@@ -101,39 +101,39 @@ public sealed class SessionKeyTests
     [InlineData(-3600)]
     [InlineData(3600)]
     [InlineData(-1)]
-    public void A_replica_that_restarts_with_a_wrong_clock_still_gets_a_higher_epoch(int seconds)
+    public void A_replica_that_restarts_with_a_wrong_clock_still_gets_a_higher_generation(int seconds)
     {
         using var cluster = new MacCluster();
-        var before = cluster.Replicas[1].Sessions.Epoch;
+        var before = cluster.Replicas[1].Sessions.Generation;
         cluster.Replicas[1].Time.Offset = TimeSpan.FromSeconds(seconds);
 
         cluster.Replicas[1].Restart();
         cluster.Deliver();
 
-        Assert.True(cluster.Replicas[1].Sessions.Epoch > before);
+        Assert.True(cluster.Replicas[1].Sessions.Generation > before);
         foreach (var other in new[] { 0, 2, 3 })
         {
             Assert.Equal(
                 RejectReason.None,
-                cluster.Replicas[other].Receive(cluster.Seal(1, other, MacCluster.StatusOf(1)))
+                cluster.Replicas[other].Receive(cluster.Sign(1, other, MacCluster.StatusOf(1)))
             );
             Assert.Equal(
                 RejectReason.None,
-                cluster.Replicas[1].Receive(cluster.Seal(other, 1, MacCluster.StatusOf(other)))
+                cluster.Replicas[1].Receive(cluster.Sign(other, 1, MacCluster.StatusOf(other)))
             );
         }
     }
 
     [Fact]
-    public void Nobody_but_its_owner_can_raise_an_epoch()
+    public void Nobody_but_its_owner_can_raise_a_generation()
     {
         using var cluster = new MacCluster();
-        var epoch = cluster.Replicas[1].Sessions.Epoch;
-        var forged = Announce(cluster, sender: 1, key: 2, epoch: WireLimits.MaxNumber);
+        var generation = cluster.Replicas[1].Sessions.Generation;
+        var forged = Announce(cluster, sender: 1, key: 2, generation: WireLimits.MaxNumber);
 
         Assert.Equal(RejectReason.BadSignature, cluster.Replicas[1].Receive(forged));
         Assert.Equal(RejectReason.BadSignature, cluster.Replicas[0].Receive(forged));
-        Assert.Equal(epoch, cluster.Replicas[1].Sessions.Epoch);
+        Assert.Equal(generation, cluster.Replicas[1].Sessions.Generation);
     }
 
     [Fact]
@@ -141,21 +141,21 @@ public sealed class SessionKeyTests
     {
         using var cluster = new MacCluster();
         // Replica 1 shows that it knows replica 0's key.
-        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Seal(1, 0, MacCluster.StatusOf(1))));
-        var old = cluster.Seal(0, 1, MacCluster.StatusOf(0));
+        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Sign(1, 0, MacCluster.StatusOf(1))));
+        var old = cluster.Sign(0, 1, MacCluster.StatusOf(0));
         cluster.Time.Advance(TimeSpan.FromMinutes(61));
 
-        var epoch = cluster.Replicas[0].Sessions.Epoch;
+        var generation = cluster.Replicas[0].Sessions.Generation;
         // Both replace their keys here, and the announcements are lost.
-        Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(cluster.Seal(0, 1, MacCluster.StatusOf(0))));
+        Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(cluster.Sign(0, 1, MacCluster.StatusOf(0))));
         Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(old));
-        Assert.True(cluster.Replicas[0].Sessions.Epoch > epoch);
+        Assert.True(cluster.Replicas[0].Sessions.Generation > generation);
         Assert.Contains(cluster.Log.TakeLast(8), static sent => sent.Kind == MessageKind.SessionKey);
 
         cluster.Time.Advance(TimeSpan.FromMinutes(2));
         Assert.Equal(RejectReason.UnknownSessionKey, cluster.Replicas[1].Receive(old));
         cluster.Deliver();
-        Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(cluster.Seal(0, 1, MacCluster.StatusOf(0))));
+        Assert.Equal(RejectReason.None, cluster.Replicas[1].Receive(cluster.Sign(0, 1, MacCluster.StatusOf(0))));
     }
 
     [Fact]
@@ -163,14 +163,14 @@ public sealed class SessionKeyTests
     {
         using var cluster = new MacCluster();
         // Replica 1 shows that it knows replica 0's key.
-        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Seal(1, 0, MacCluster.StatusOf(1))));
-        var epoch = cluster.Replicas[0].Sessions.Epoch;
+        Assert.Equal(RejectReason.None, cluster.Replicas[0].Receive(cluster.Sign(1, 0, MacCluster.StatusOf(1))));
+        var generation = cluster.Replicas[0].Sessions.Generation;
         cluster.Time.Advance(TimeSpan.FromMinutes(61));
 
-        var envelope = cluster.Seal(0, 1, MacCluster.StatusOf(0));
+        var envelope = cluster.Sign(0, 1, MacCluster.StatusOf(0));
 
-        Assert.True(cluster.Replicas[0].Sessions.Epoch > epoch);
-        Assert.Equal(epoch, Frame(envelope).SenderEpoch);
+        Assert.True(cluster.Replicas[0].Sessions.Generation > generation);
+        Assert.Equal(generation, Frame(envelope).SenderGeneration);
     }
 
     [Fact]
@@ -178,20 +178,20 @@ public sealed class SessionKeyTests
     {
         using var cluster = new MacCluster();
         using var others = new MacCluster(firstSecret: 11);
-        var good = cluster.Seal(0, 1, MacCluster.StatusOf(0));
+        var good = cluster.Sign(0, 1, MacCluster.StatusOf(0));
         var replica = cluster.Replicas[1];
         replica.Receive(good);
         var agreements = replica.Sessions.Agreements;
 
         for (var i = 0; i < 50; i++)
         {
-            replica.Receive(others.Seal(0, 1, MacCluster.StatusOf(0)));
+            replica.Receive(others.Sign(0, 1, MacCluster.StatusOf(0)));
             var spoiled = (byte[])good.Clone();
             spoiled[^1] ^= 1;
             replica.Receive(spoiled); // a bad MAC under known keys
             spoiled[good.Length - EnvelopeEncoding.MacBytes - 1] ^= 1;
             replica.Receive(spoiled); // under an unknown key
-            replica.Receive(Announce(cluster, sender: 0, key: 3, epoch: 5_000_000_000_000_000 + i));
+            replica.Receive(Announce(cluster, sender: 0, key: 3, generation: 5_000_000_000_000_000 + i));
         }
 
         Assert.Equal(agreements, replica.Sessions.Agreements);
@@ -205,7 +205,7 @@ public sealed class SessionKeyTests
         var replica = cluster.Replicas[1];
         var reasons = Enumerable
             .Range(1, 100)
-            .Select(i => replica.Receive(Announce(cluster, sender: 0, key: 0, epoch: 5_000_000_000_000_000 + i)))
+            .Select(i => replica.Receive(Announce(cluster, sender: 0, key: 0, generation: 5_000_000_000_000_000 + i)))
             .ToArray();
 
         Assert.InRange(reasons.Count(static reason => reason == RejectReason.None), 1, 10);
@@ -213,7 +213,7 @@ public sealed class SessionKeyTests
         cluster.Time.Advance(TimeSpan.FromSeconds(2));
         Assert.Equal(
             RejectReason.None,
-            replica.Receive(Announce(cluster, sender: 0, key: 0, epoch: 6_000_000_000_000_000))
+            replica.Receive(Announce(cluster, sender: 0, key: 0, generation: 6_000_000_000_000_000))
         );
     }
 
@@ -318,7 +318,7 @@ public sealed class SessionKeyTests
         Assert.False(pair.Sending.Bytes.ContainsAnyExcept((byte)0));
         Assert.False(pair.Receiving.Bytes.ContainsAnyExcept((byte)0));
         Assert.Equal(
-            $"session keys of r0, epoch {cluster.Replicas[0].Sessions.Epoch}",
+            $"session keys of r0, generation {cluster.Replicas[0].Sessions.Generation}",
             cluster.Replicas[0].Sessions.ToString()
         );
     }
@@ -331,7 +331,7 @@ public sealed class SessionKeyTests
             cluster,
             sender: 0,
             key: 0,
-            epoch: 5_000_000_000_000_000,
+            generation: 5_000_000_000_000_000,
             point: new(new byte[PublicKey.Bytes])
         );
 
@@ -339,16 +339,16 @@ public sealed class SessionKeyTests
     }
 
     [Theory]
-    [InlineData(0, 0)] // no epoch
+    [InlineData(0, 0)] // no generation
     [InlineData(-1, 0)]
     [InlineData(1, 2)] // neither yes (1) nor no (0)
-    public void A_malformed_announcement_is_refused(long epoch, byte asks)
+    public void A_malformed_announcement_is_refused(long generation, byte asks)
     {
         using var cluster = new MacCluster();
 
         Assert.Equal(
             RejectReason.Malformed,
-            cluster.Replicas[1].Receive(Announce(cluster, sender: 0, key: 0, epoch, asks: asks))
+            cluster.Replicas[1].Receive(Announce(cluster, sender: 0, key: 0, generation, asks: asks))
         );
     }
 
@@ -356,26 +356,26 @@ public sealed class SessionKeyTests
     public void A_cluster_that_signs_everything_refuses_session_keys_and_macs()
     {
         using var cluster = new MacCluster();
-        var opener = cluster.Keys.Opener();
+        var verifier = cluster.Keys.Verifier();
 
         Assert.Equal(
             RejectReason.WrongMode,
-            opener.TryOpen(Announce(cluster, sender: 0, key: 0, epoch: 1), new List<Input>())
+            verifier.TryVerify(Announce(cluster, sender: 0, key: 0, generation: 1), new List<Input>())
         );
         Assert.Equal(
             RejectReason.WrongMode,
-            opener.TryOpen(cluster.Seal(0, 1, MacCluster.StatusOf(0)), new List<Input>())
+            verifier.TryVerify(cluster.Sign(0, 1, MacCluster.StatusOf(0)), new List<Input>())
         );
         Assert.Equal(
             RejectReason.WrongMode,
-            opener.TryOpen(
-                cluster.Client.Client.SealRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope,
+            verifier.TryVerify(
+                cluster.Client.Client.SignRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope,
                 new List<Input>()
             )
         );
         Assert.Equal(
             RejectReason.WrongMode,
-            opener.TryOpenOfClient(Announce(cluster, sender: 0, key: 0, epoch: 1), out _, out _)
+            verifier.TryVerifyOfClient(Announce(cluster, sender: 0, key: 0, generation: 1), out _, out _)
         );
     }
 
@@ -385,7 +385,7 @@ public sealed class SessionKeyTests
         MacCluster cluster,
         int sender,
         int key,
-        long epoch,
+        long generation,
         PublicKey? point = null,
         byte asks = 0
     )
@@ -396,7 +396,7 @@ public sealed class SessionKeyTests
             {
                 Span<byte> bytes = stackalloc byte[PublicKey.Bytes];
                 (point ?? pair.PublicKey).CopyTo(bytes);
-                writer.WriteInt64(epoch);
+                writer.WriteInt64(generation);
                 writer.WriteBytes(bytes);
                 writer.WriteIdentifier(default);
                 writer.WriteByte(asks);

@@ -12,7 +12,7 @@ public sealed class SessionVectorTests : IDisposable
 
     private readonly TestCluster _cluster = new();
     private readonly SessionKeys _receiver;
-    private readonly EnvelopeOpener _opener;
+    private readonly EnvelopeVerifier _verifier;
 
     public SessionVectorTests()
     {
@@ -22,13 +22,13 @@ public sealed class SessionVectorTests : IDisposable
             SessionParty.Of(new ReplicaId(1)),
             _cluster.Keys[1],
             Secret(302),
-            epoch: 2000
+            generation: 2000
         );
-        _opener = new(_cluster.Membership, MacCluster.Options, new(new()), sessions: _receiver);
+        _verifier = new(_cluster.Membership, MacCluster.Options, new(new()), sessions: _receiver);
         foreach (var vector in Vectors().Take(2))
             Assert.Equal(
                 RejectReason.None,
-                _opener.TryOpen(Convert.FromHexString(vector["envelope"]), new List<Input>())
+                _verifier.TryVerify(Convert.FromHexString(vector["envelope"]), new List<Input>())
             );
     }
 
@@ -42,7 +42,7 @@ public sealed class SessionVectorTests : IDisposable
         var inputs = new List<Input>();
         var macs = _receiver.Agreements;
 
-        var reason = _opener.TryOpen(envelope, inputs);
+        var reason = _verifier.TryVerify(envelope, inputs);
 
         Assert.Equal(vector.GetValueOrDefault("rejected as", nameof(RejectReason.None)), reason.ToString());
         if (reason != RejectReason.None)
@@ -51,7 +51,7 @@ public sealed class SessionVectorTests : IDisposable
         var frame = Forge.Frame(envelope);
         if (vector.TryGetValue("signing hash", out var hash))
             Assert.Equal(hash, SigningHash.OfEnvelope(frame.Signed.Span).ToHex());
-        if (frame.SealType != SealType.SignatureAndMacs)
+        if (frame.TagType != TagType.SignatureAndMacs)
             return;
         Assert.True(_receiver.VerifyAuthenticator(frame, _cluster.Client.Client));
         Assert.Equal(macs + 1, _receiver.Agreements);
@@ -62,15 +62,15 @@ public sealed class SessionVectorTests : IDisposable
     [InlineData(303, 3000, "the client", 302, 2000, "replica 1")]
     public void The_derived_keys_match_the_documentation(
         int firstSecret,
-        long firstEpoch,
+        long firstGeneration,
         string first,
         int secondSecret,
-        long secondEpoch,
+        long secondGeneration,
         string second
     )
     {
-        using var one = new OwnSessionKey(firstEpoch, Secret(firstSecret), 0);
-        using var two = new OwnSessionKey(secondEpoch, Secret(secondSecret), 0);
+        using var one = new OwnSessionKey(firstGeneration, Secret(firstSecret), 0);
+        using var two = new OwnSessionKey(secondGeneration, Secret(secondSecret), 0);
         Assert.Equal(Values[$"session key of {first}"], one.PublicKey.ToString());
         Assert.Equal(Values[$"session key of {second}"], two.PublicKey.ToString());
 
@@ -79,14 +79,14 @@ public sealed class SessionVectorTests : IDisposable
             PartyOf(first),
             one,
             PartyOf(second),
-            new(secondEpoch, two.PublicKey, [])
+            new(secondGeneration, two.PublicKey, [])
         );
         var ofTwo = new PairKeys(
             _cluster.Membership.Id,
             PartyOf(second),
             two,
             PartyOf(first),
-            new(firstEpoch, one.PublicKey, [])
+            new(firstGeneration, one.PublicKey, [])
         );
 
         Assert.Equal(Values[$"key from {first} to {second}"], Convert.ToHexStringLower(ofOne.Sending.Bytes));

@@ -43,17 +43,17 @@ public sealed class SignatureCacheTests : IDisposable
     }
 
     [Fact]
-    public void Sealers_and_openers_of_one_process_share_verified_signatures()
+    public void Signers_and_verifiers_of_one_process_share_verified_signatures()
     {
         var signatures = new SignatureCache();
         var verifier = new SignatureVerifier(signatures);
-        var opener = new EnvelopeOpener(_cluster.Membership, Options, verifier);
-        var sealer = new ReplicaSealer(_cluster.Membership.Id, R1, _cluster.Keys[1], signatures);
+        var envelopes = new EnvelopeVerifier(_cluster.Membership, Options, verifier);
+        var signer = new ReplicaSigner(_cluster.Membership.Id, R1, _cluster.Keys[1], signatures);
 
-        var envelope = sealer.Seal(new Vote(VotePhase.Prepare, new(0), new(1), default, R1));
+        var envelope = signer.Sign(new Vote(VotePhase.Prepare, new(0), new(1), default, R1));
 
         Assert.Equal(1, signatures.Count);
-        Assert.Equal(RejectReason.None, opener.TryOpen(envelope, out _));
+        Assert.Equal(RejectReason.None, envelopes.TryVerify(envelope, out _));
         Assert.Equal(0, verifier.KeyCount); // no key was imported, so nothing was verified again
     }
 

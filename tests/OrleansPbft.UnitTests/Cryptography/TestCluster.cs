@@ -41,7 +41,7 @@ internal sealed class TestCluster : IDisposable
 
     public Membership Membership { get; }
 
-    public ClientSealer Client { get; }
+    public ClientSigner Client { get; }
 
     public static KeyPair KeyOf(int secret)
     {
@@ -50,15 +50,15 @@ internal sealed class TestCluster : IDisposable
         return KeyPair.FromSecret(bytes);
     }
 
-    /// <summary>An opener with an empty cache, so that every signature is really verified.</summary>
-    public EnvelopeOpener Opener(ClientAccess? access = null) =>
+    /// <summary>A verifier with an empty cache, so that every signature is really verified.</summary>
+    public EnvelopeVerifier Verifier(ClientAccess? access = null) =>
         new(Membership, Options, new SignatureVerifier(new()), access);
 
-    public ReplicaSealer Sealer(ReplicaId replica, int? key = null) =>
+    public ReplicaSigner Signer(ReplicaId replica, int? key = null) =>
         new(Membership.Id, replica, Keys[key ?? replica.Index]);
 
     public Request Request(long number = 3, params string[] operations) =>
-        Client.SealRequest(
+        Client.SignRequest(
             OpenSession,
             number,
             [.. (operations.Length == 0 ? ["put a 1", ""] : operations).Select(Bytes)]
@@ -67,16 +67,16 @@ internal sealed class TestCluster : IDisposable
     public static PrePrepare Proposal(params Request[] requests) =>
         new(new(0), new(5), BatchEncoding.Encode(new(1_700_000_000_000_000), [.. requests]), R0);
 
-    public Reply Reply(long number = 3, int results = 9, ReplicaId sender = default, long keyEpoch = 0) =>
+    public Reply Reply(long number = 3, int results = 9, ReplicaId sender = default, long keyGeneration = 0) =>
         new(new(2), new(Client.Client, OpenSession, number), new(5), ReplyStatus.Executed, new byte[results], sender)
         {
-            KeyEpoch = keyEpoch,
+            KeyGeneration = keyGeneration,
         };
 
-    public ReadReply ReadReply(long number = 3, int results = 9, ReplicaId sender = default, long keyEpoch = 0) =>
+    public ReadReply ReadReply(long number = 3, int results = 9, ReplicaId sender = default, long keyGeneration = 0) =>
         new(new(2), Client.Client, number, new(5), new(6), ReadStatus.Answered, new byte[results], sender)
         {
-            KeyEpoch = keyEpoch,
+            KeyGeneration = keyGeneration,
         };
 
     public static ReadOnlyMemory<byte> Bytes(string text) => System.Text.Encoding.UTF8.GetBytes(text);

@@ -17,7 +17,7 @@ public sealed class WireFormatVectorTests : IDisposable
         var vector = Blocks("vector").Single(block => block["name"] == name);
         var envelope = Convert.FromHexString(vector["envelope"]);
 
-        var reason = _cluster.Opener().TryOpen(envelope, out var input);
+        var reason = _cluster.Verifier().TryVerify(envelope, out var input);
 
         if (vector.TryGetValue("rejected as", out var expectedReason))
         {
@@ -31,7 +31,7 @@ public sealed class WireFormatVectorTests : IDisposable
     }
 
     [Fact]
-    public void Every_message_kind_and_seal_type_has_a_test_vector()
+    public void Every_message_kind_and_tag_type_has_a_test_vector()
     {
         var frames = Blocks("vector")
             .Concat(Blocks("mac-vector"))
@@ -44,8 +44,8 @@ public sealed class WireFormatVectorTests : IDisposable
             frames.Select(frame => frame.Kind).Distinct().Order()
         );
         Assert.Equal(
-            [SealType.Signature, SealType.BatchSignature, SealType.Mac, SealType.SignatureAndMacs],
-            frames.Select(frame => frame.SealType).Distinct().Order()
+            [TagType.Signature, TagType.BatchSignature, TagType.Mac, TagType.SignatureAndMacs],
+            frames.Select(frame => frame.TagType).Distinct().Order()
         );
         Assert.Equal(12, Blocks("vector").Count(vector => vector.ContainsKey("rejected as")));
     }
@@ -63,7 +63,7 @@ public sealed class WireFormatVectorTests : IDisposable
         Assert.Equal(values["digest of the null batch"], BatchEncoding.Null.Digest.ToHex());
 
         var proposal = Blocks("vector").Single(vector => vector["name"] == "a proposal of both requests");
-        _cluster.Opener().TryOpen(Convert.FromHexString(proposal["envelope"]), out var input);
+        _cluster.Verifier().TryVerify(Convert.FromHexString(proposal["envelope"]), out var input);
         Assert.Equal(values["digest of the batch of both requests"], input.PrePrepare.Digest.ToHex());
     }
 
@@ -82,7 +82,7 @@ public sealed class WireFormatVectorTests : IDisposable
 
     private static void AssertHashes(Dictionary<string, string> vector, EnvelopeFrame frame)
     {
-        if (frame.SealType == SealType.Signature)
+        if (frame.TagType == TagType.Signature)
         {
             Assert.Equal(vector["signing hash"], SigningHash.OfEnvelope(frame.Signed.Span).ToHex());
             return;

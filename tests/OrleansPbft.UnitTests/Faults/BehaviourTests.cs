@@ -169,7 +169,7 @@ public sealed class BehaviourTests
             1,
             [
                 .. new[] { replica.Client, replica.OtherClient }.Select(static client =>
-                    client.SealRequest(FaultyReplica.Session(1), 1, [new byte[] { 200 }])
+                    client.SignRequest(FaultyReplica.Session(1), 1, [new byte[] { 200 }])
                 ),
             ]
         );

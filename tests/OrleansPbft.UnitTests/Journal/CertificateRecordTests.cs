@@ -40,7 +40,7 @@ public sealed class CertificateRecordTests
             read.Select(static one => one.Kind)
         );
         Assert.All(read, message =>
-            Assert.Equal(RejectReason.None, keys.Opener().TryOpen(keys.Sealer(new(0)).Seal(message), out _))
+            Assert.Equal(RejectReason.None, keys.Verifier().TryVerify(keys.Signer(new(0)).Sign(message), out _))
         );
 
         RecoveredJournal Open(SimulatedStorage disk) =>
@@ -103,11 +103,11 @@ public sealed class CertificateRecordTests
             ViewChange[] set =
             [
                 .. stable.Select(
-                    (n, i) => (ViewChange)Make.Sealed(new ViewChange(new(view), CertificateOf(i, n), [], [], new(i)))
+                    (n, i) => (ViewChange)Make.Signed(new ViewChange(new(view), CertificateOf(i, n), [], [], new(i)))
                 ),
             ];
             return (NewView)
-                Make.Sealed(new NewView(new(view), [.. set], ViewChangeDecision.Decide(new(4), set)!, new(view)));
+                Make.Signed(new NewView(new(view), [.. set], ViewChangeDecision.Decide(new(4), set)!, new(view)));
         }
 
         CheckpointCertificate CertificateOf(int replica, long n) =>

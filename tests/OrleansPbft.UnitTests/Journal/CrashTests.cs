@@ -27,7 +27,7 @@ public sealed class CrashTests
     public void A_crash_at_any_point_loses_no_confirmed_record(int inlineSnapshotBytes)
     {
         var whole = new SimulatedStorage();
-        Assert.Equal(Script.Length, Run(whole, inlineSnapshotBytes, epoch: 1));
+        Assert.Equal(Script.Length, Run(whole, inlineSnapshotBytes, fencingToken: 1));
         Assert.DoesNotContain("0000000001.segment", whole.List()); // old segments were deleted,
         // And old snapshots too.
         Assert.Single(whole.List(), static name => name.EndsWith(".snapshot", StringComparison.Ordinal));
@@ -39,7 +39,7 @@ public sealed class CrashTests
             for (var seed = 0UL; seed < SeedsOfEach; seed++)
             {
                 var storage = new SimulatedStorage { CrashAt = crashAt };
-                var confirmed = Run(storage, inlineSnapshotBytes, epoch: 1);
+                var confirmed = Run(storage, inlineSnapshotBytes, fencingToken: 1);
                 storage = storage.AfterCrash(new(((ulong)crashAt * SeedsOfEach) + seed));
 
                 var recovered = Disk.Open(storage, Disk.Options(seed: 2, inlineSnapshotBytes: inlineSnapshotBytes));
@@ -71,7 +71,7 @@ public sealed class CrashTests
         for (var crashAt = 10L; crashAt < 400; crashAt += 13)
         {
             var storage = new SimulatedStorage { CrashAt = crashAt };
-            var confirmed = Run(storage, inlineSnapshotBytes: 700, epoch: 1);
+            var confirmed = Run(storage, inlineSnapshotBytes: 700, fencingToken: 1);
             for (var openCrashAt = 0L; ; openCrashAt++)
             {
                 storage = storage.AfterCrash(random.Fork());
@@ -97,14 +97,14 @@ public sealed class CrashTests
 
     /// <summary>Appends the script from the end of the journal on, with a flush for about every third record.</summary>
     /// <returns>How many records were confirmed.</returns>
-    private static int Run(SimulatedStorage storage, int inlineSnapshotBytes, ulong epoch)
+    private static int Run(SimulatedStorage storage, int inlineSnapshotBytes, ulong fencingToken)
     {
         var confirmed = 0;
         try
         {
             var journal = Disk.Open(
                 storage,
-                Disk.Options(seed: epoch, inlineSnapshotBytes: inlineSnapshotBytes)
+                Disk.Options(seed: fencingToken, inlineSnapshotBytes: inlineSnapshotBytes)
             ).Journal;
             confirmed = Append(journal, from: 0, Script.Length);
         }

@@ -25,7 +25,7 @@ public sealed class DirectoryStorageTests : IDisposable
         {
             using var directory = JournalDirectory.Acquire(Path, Make.Cluster, new(0), options);
             var recovered = directory.Open();
-            Assert.Equal((start == 1, start), (recovered.IsNew, recovered.Journal.Epoch));
+            Assert.Equal((start == 1, start), (recovered.IsNew, recovered.Journal.FencingToken));
             var actual = TestMember.From(0, cluster.Options, recovered.Records);
             Assert.Equal(
                 TestMember.From(0, cluster.Options, cluster.Records[0].Take(from)).Replica.Snapshot(),
@@ -44,7 +44,7 @@ public sealed class DirectoryStorageTests : IDisposable
         }
 
         var report = new JournalInspector(Path).Inspect();
-        Assert.Equal((JournalHealth.Sound, (string?)null, 3L), (report.Health, report.Problem, report.Epoch));
+        Assert.Equal((JournalHealth.Sound, (string?)null, 3L), (report.Health, report.Problem, report.FencingToken));
         Assert.NotNull(report.Snapshot);
         var others = Directory
             .EnumerateFiles(Path)

@@ -74,7 +74,7 @@ public sealed class JournaledOutboxTests
     {
         var backup = new TestMember(1, new TestCluster(replicas: 4).Options, records: null, new(), Make.Noon);
         backup.Replica.Step(Make.Noon, Input.Of(Make.Ping()), _leaving.Outbox);
-        backup.Replica.Step(Make.Noon, Make.Sealed(Make.PrePrepare(1, Make.Ping())).AsInput(), _leaving.Outbox);
+        backup.Replica.Step(Make.Noon, Make.Signed(Make.PrePrepare(1, Make.Ping())).AsInput(), _leaving.Outbox);
     }
 
     private sealed class GatedJournal : IReplicaJournal

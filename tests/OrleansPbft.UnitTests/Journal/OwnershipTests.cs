@@ -43,10 +43,10 @@ public sealed class OwnershipTests
 
         var second = directory.Open();
 
-        Assert.Equal((1, 2), (first.Epoch, second.Journal.Epoch));
+        Assert.Equal((1, 2), (first.FencingToken, second.Journal.FencingToken));
         Assert.Equal([Make.Describe(Make.Prepared(1))], second.Records.Described());
         Assert.Contains(
-            "epoch 1 is over, and 2 has begun",
+            "fencing token 1 is over, and 2 has begun",
             Assert.Throws<JournalFencedException>(() => first.Append(Make.Prepared(3))).Message,
             StringComparison.Ordinal
         );
@@ -76,16 +76,16 @@ public sealed class OwnershipTests
     }
 
     [Fact]
-    public void The_epoch_goes_up_with_every_opening()
+    public void The_fencing_token_goes_up_with_every_opening()
     {
         var storage = new SimulatedStorage();
-        for (var epoch = 1; epoch <= 5; epoch++)
+        for (var fencingToken = 1; fencingToken <= 5; fencingToken++)
         {
             var journal = Disk.Open(storage).Journal;
-            Assert.Equal(epoch, journal.Epoch);
-            if (epoch % 2 == 0)
-                journal.Save(Make.Prepared(epoch));
-            storage = storage.AfterCrash(new((ulong)epoch));
+            Assert.Equal(fencingToken, journal.FencingToken);
+            if (fencingToken % 2 == 0)
+                journal.Save(Make.Prepared(fencingToken));
+            storage = storage.AfterCrash(new((ulong)fencingToken));
         }
 
         Assert.Equal(2, Disk.Open(storage).Records.Count());

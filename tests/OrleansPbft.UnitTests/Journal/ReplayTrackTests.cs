@@ -12,7 +12,7 @@ public sealed class ReplayTrackTests
     [Fact]
     public void Proposals_that_never_committed_are_forgotten_at_the_next_snapshot()
     {
-        var track = new ReplayTrack();
+        var track = new ReplayCoverage();
         for (var n = 1; n <= 100; n++)
         {
             track.Note(JournalRecordKind.PrePrepared, n, Digest.Of("replaced"u8), hasBatch: true);

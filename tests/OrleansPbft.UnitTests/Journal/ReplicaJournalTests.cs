@@ -16,7 +16,7 @@ public sealed class ReplicaJournalTests
         Assert.True(recovered.IsNew);
         Assert.Null(recovered.Torn);
         Assert.Empty(recovered.Records);
-        Assert.Equal((1, JournalState.Healthy), (recovered.Journal.Epoch, recovered.Journal.State));
+        Assert.Equal((1, JournalState.Healthy), (recovered.Journal.FencingToken, recovered.Journal.State));
     }
 
     [Fact]
@@ -27,7 +27,7 @@ public sealed class ReplicaJournalTests
         {
             var recovered = Disk.Open(storage);
             // A recovering replica that crashed is still recovering.
-            Assert.Equal((true, start), (recovered.IsNew, recovered.Journal.Epoch));
+            Assert.Equal((true, start), (recovered.IsNew, recovered.Journal.FencingToken));
             // And starting takes no additional room.
             Assert.Single(storage.List(), static name => name.EndsWith(".segment", StringComparison.Ordinal));
             storage = storage.AfterKill();
@@ -38,8 +38,8 @@ public sealed class ReplicaJournalTests
     }
 
     /// <summary>
-    /// Every kind of record with its message, sealed and not sealed, through several view changes. States are in their
-    /// own files.
+    /// Every kind of record with its message, authenticated and not authenticated, through several view changes. States
+    /// are in their own files.
     /// </summary>
     [Fact]
     public void Every_record_is_read_as_it_was_appended()

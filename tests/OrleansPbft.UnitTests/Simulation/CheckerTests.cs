@@ -43,7 +43,9 @@ public sealed class CheckerTests
         Fails("Agreement", () => checker.Executed(R1, new(sequence), BatchOf()));
     }
 
-    /// <summary>Replica 1's clock is five minutes ahead. That excuses a timestamp only together with a liar.</summary>
+    /// <summary>
+    /// Replica 1's clock is five minutes ahead. That excuses a timestamp only together with a Byzantine replica.
+    /// </summary>
     [Theory]
     [InlineData(4, 30, true)]
     [InlineData(4, 31, false)]
@@ -111,7 +113,7 @@ public sealed class CheckerTests
     [Fact]
     public void A_replica_that_leaves_a_view_without_company_is_noticed()
     {
-        var checker = new CompanyChecker(new(4), static replica => replica.Index != 3);
+        var checker = new ViewSynchronizationChecker(new(4), static replica => replica.Index != 3);
         JournalRecord givenUp = new(JournalRecordKind.ViewsGivenUp, new(1), default, default, null),
             left = givenUp with { Kind = JournalRecordKind.ViewLeft };
         checker.Writes(R1, givenUp);
@@ -227,9 +229,9 @@ public sealed class CheckerTests
         checker.Made(R1, new(new(2), Stable(4), [], whole.PrePrepared, R1));
         Assert.True(_report[Occurrence.VotesAccountedForAfterRestart] > 0);
 
-        VoteAccountChecker Told()
+        ViewChangeVotesChecker Told()
         {
-            var told = new VoteAccountChecker(_report);
+            var told = new ViewChangeVotesChecker(_report);
             told.Sent(R1, Input.Of(new Vote(VotePhase.Prepare, new(0), new(7), d, R1)));
             told.Prepared(R1, new(0), new(7), d);
             told.Sent(R1, Input.Of(new Vote(VotePhase.Commit, new(0), new(7), d, R1)));
@@ -247,7 +249,7 @@ public sealed class CheckerTests
     [Fact]
     public void Proof_fails_when_a_replica_could_not_rebuild_what_it_said()
     {
-        var accounts = new VoteAccountChecker(_report);
+        var accounts = new ViewChangeVotesChecker(_report);
         var checker = new ShadowChecker(new() { Cluster = new(4) }, default, hasIncarnations: false, accounts, _report);
         checker.Vouched(R1, new(8), "a CHECKPOINT");
         checker.Vouched(R1, new(7), "an answer");
@@ -417,7 +419,7 @@ public sealed class CheckerTests
     }
 
     /// <summary>
-    /// The envelope ends with its signed part, because only what the client signed is compared, not its seal.
+    /// The envelope ends with its signed part, because only what the client signed is compared, not its tag.
     /// </summary>
     private static Request RequestOf(RequestId id, string operation)
     {

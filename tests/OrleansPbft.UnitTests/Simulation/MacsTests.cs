@@ -3,7 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Simulation.Tests;
 
 /// <summary>
-/// The same properties with real seals on every envelope, in both modes, and the possible attacks on MACs.
+/// The same properties with real signatures and MACs on every envelope, in both modes, and the possible attacks on
+/// MACs.
 /// </summary>
 public sealed class MacsTests(ITestOutputHelper output)
 {
@@ -11,7 +12,7 @@ public sealed class MacsTests(ITestOutputHelper output)
     [Theory]
     [InlineData(AuthenticationMode.Macs, 60)]
     [InlineData(AuthenticationMode.Signatures, 20)]
-    public void Many_seeds_keep_every_property_with_real_seals(AuthenticationMode mode, int seeds)
+    public void Many_seeds_keep_every_property_with_real_authenticates(AuthenticationMode mode, int seeds)
     {
         var reports = new SimulationReport[seeds];
 

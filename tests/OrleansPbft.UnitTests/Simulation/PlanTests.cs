@@ -26,7 +26,7 @@ public sealed class PlanTests
         var plan = SimulationPlan.Draw(48, changes);
 
         Assert.Equal(
-            "seed=48,replicas=7,ms=700,clients=2,liars=0,requests=3,drop=0,steady=1,faults=3:Silent+5:Wrong,keep=none",
+            "seed=48,replicas=7,ms=700,clients=2,faulty-clients=0,requests=3,drop=0,steady=1,faults=3:Silent+5:Wrong,keep=none",
             plan.Argument
         );
         Assert.Equal(plan.ToString(), SimulationPlan.Parse(plan.Argument).ToString());
@@ -139,10 +139,10 @@ public sealed class PlanTests
     }
 
     /// <summary>
-    /// More liars than f are detected, and the smaller plan that is printed fails like the large one.
+    /// More Byzantine replicas than f are detected, and the smaller plan that is printed fails like the large one.
     /// </summary>
     [Fact]
-    public void Two_liars_among_four_replicas_are_detected_by_the_checkers()
+    public void Two_Byzantine_replicas_among_four_replicas_are_detected_by_the_checkers()
     {
         var sweep = SimulationSweep.Run(1, 20, new() { Replicas = 4, Byzantine = 2 }, jobs: 2, static _ => { }, Stop);
         Assert.NotEmpty(sweep.Failures);

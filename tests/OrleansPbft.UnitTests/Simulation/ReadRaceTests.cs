@@ -40,17 +40,18 @@ public sealed class ReadRaceTests
     }
 
     /// <summary>
-    /// The worst case: a correct replica is behind, and a liar repeats its answers, so f + 1 agree on an old value.
+    /// The worst case: a correct replica is behind, and a Byzantine replica repeats its answers, so f + 1 agree on an
+    /// old value.
     /// </summary>
     [Fact]
-    public void A_liar_that_repeats_the_answers_of_a_lagging_replica_makes_no_read_stale()
+    public void A_Byzantine_replica_that_repeats_the_answers_of_a_lagging_replica_makes_no_read_stale()
     {
         var counted = new Counted();
         for (var seed = 1UL; seed <= Seeds; seed++)
         {
             Race(seed, FaultMode.None, counted, static cluster =>
                 cluster.Replicas[3].Behaviour = new Parrot(
-                    new(new(3), cluster.Options.Cluster, new WireSeals(cluster.Wire, new(3)), new(1)),
+                    new(new(3), cluster.Options.Cluster, new WireSigner(cluster.Wire, new(3)), new(1)),
                     cluster.Replicas[Laggard]
                 )
             );
@@ -105,7 +106,7 @@ public sealed class ReadRaceTests
             var faulty = cluster.Replicas[random.Between(0, 3)];
             faulty.Behaviour = Behaviour.Of(
                 Fault.Of(mode),
-                new(faulty.Id, options.Cluster, new WireSeals(wire, faulty.Id), random)
+                new(faulty.Id, options.Cluster, new WireSigner(wire, faulty.Id), random)
             );
         }
 

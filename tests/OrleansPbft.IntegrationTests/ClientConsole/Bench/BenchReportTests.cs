@@ -117,11 +117,11 @@ public sealed class BenchReportTests
         var (whole, gaveUp) = (new BenchTally(), new BenchTally());
         gaveUp.OnGaveUp("It is gone.");
 
-        Assert.Null(BenchRun.EndedEarly([whole], wasCancelled: false));
-        Assert.Equal("It was stopped before its end.", BenchRun.EndedEarly([whole], wasCancelled: true));
+        Assert.Null(ClosedLoops.EndedEarly([whole], wasCancelled: false));
+        Assert.Equal("It was stopped before its end.", ClosedLoops.EndedEarly([whole], wasCancelled: true));
         Assert.Equal(
             $"1 of 2 clients stopped after {BenchClient.MaxFailuresInARow} failures in a row, one of them with: It is gone.",
-            BenchRun.EndedEarly([whole, gaveUp], wasCancelled: true)
+            ClosedLoops.EndedEarly([whole, gaveUp], wasCancelled: true)
         );
     }
 

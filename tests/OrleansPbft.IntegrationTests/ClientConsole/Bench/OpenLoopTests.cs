@@ -152,8 +152,8 @@ public sealed class OpenLoopTests
     [Fact]
     public void Recovery_is_the_first_second_with_90_percent_of_the_rate_before()
     {
-        Assert.Equal(2, BenchRun.RecoveredAfter([10, 899, 900, 100], capacity: 1000));
-        Assert.Null(BenchRun.RecoveredAfter([10, 899], capacity: 1000));
+        Assert.Equal(2, OpenLoopRun.RecoveredAfter([10, 899, 900, 100], capacity: 1000));
+        Assert.Null(OpenLoopRun.RecoveredAfter([10, 899], capacity: 1000));
     }
 
     [Fact]

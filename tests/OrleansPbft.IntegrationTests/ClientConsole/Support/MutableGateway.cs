@@ -18,7 +18,7 @@ internal sealed class MutableGateway(IClientGateway gateway) : IClientGateway
 
     public ClusterId Cluster => gateway.Cluster;
 
-    public EnvelopeOpener Opener => gateway.Opener;
+    public EnvelopeVerifier Verifier => gateway.Verifier;
 
     public bool Serves(ReplicaId replica) => gateway.Serves(replica);
 

@@ -5,7 +5,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
 using OrleansPbft.Links;
 using OrleansPbft.Silo;
 using OrleansPbft.Silo.Api;

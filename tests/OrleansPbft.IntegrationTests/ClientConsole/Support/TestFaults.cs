@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using OrleansPbft.Client;
-using OrleansPbft.Grains;
+using OrleansPbft.Silo;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;
 

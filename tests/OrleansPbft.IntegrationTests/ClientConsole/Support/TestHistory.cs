@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using OrleansPbft.Client;
-using OrleansPbft.Observation;
+using OrleansPbft.Instrumentation;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;
 

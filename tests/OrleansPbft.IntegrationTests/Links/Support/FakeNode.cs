@@ -9,10 +9,10 @@ namespace OrleansPbft.Links.Tests;
 /// <summary>
 /// A node of four correct replicas behind a port. If one of them gets a request, all of them answer it.
 /// </summary>
-/// <param name="replicas">Seals the replies.</param>
+/// <param name="replicas">Authenticates the replies.</param>
 /// <param name="access">Which clients are allowed.</param>
 /// <param name="only">The only replica of this node, which alone answers; null for all four.</param>
-internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = null, int? only = null) : IClientGateway
+internal sealed class FakeNode(SignedReplicas replicas, ClientAccess? access = null, int? only = null) : IClientGateway
 {
     private readonly ConcurrentDictionary<RequestId, long> _executed = new();
     private readonly ConcurrentDictionary<ClientId, Link> _links = new();
@@ -21,7 +21,7 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
 
     public ClusterId Cluster => replicas.Cluster.Id;
 
-    public EnvelopeOpener Opener { get; } =
+    public EnvelopeVerifier Verifier { get; } =
         new(replicas.Cluster.Membership, replicas.Options, new SignatureVerifier(new()), access);
 
     /// <summary>The delivered requests, in order.</summary>
@@ -61,14 +61,14 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
 
     private void Deliver(Link link, ReplicaId to, ReadOnlyMemory<byte> envelope)
     {
-        Assert.Equal(RejectReason.None, Opener.TryOpen(envelope, out var input));
+        Assert.Equal(RejectReason.None, Verifier.TryVerify(envelope, out var input));
         if (input.Kind == InputKind.Read)
         {
             Interlocked.Increment(ref _reads);
             if (Answers)
                 link.Replies.Send(
                     to,
-                    replicas.SealRead(to.Index, input.Read.Client, input.Read.Number, SealedReplicas.Results("read"))
+                    replicas.SignRead(to.Index, input.Read.Client, input.Read.Number, SignedReplicas.Results("read"))
                 );
             return;
         }
@@ -79,7 +79,7 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
         var request = input.Request.Id;
         if (IsBusy)
         {
-            link.Replies.Send(to, replicas.Seal(to.Index, request, ReplyStatus.Busy));
+            link.Replies.Send(to, replicas.Sign(to.Index, request, ReplyStatus.Busy));
             return;
         }
 
@@ -88,10 +88,10 @@ internal sealed class FakeNode(SealedReplicas replicas, ClientAccess? access = n
         {
             if (only is not null && only != i)
                 continue;
-            var results = SealedReplicas.Results([.. input.Request.Operations.Select(static _ => "done")]);
+            var results = SignedReplicas.Results([.. input.Request.Operations.Select(static _ => "done")]);
             link.Replies.Send(
                 new(i),
-                replicas.Seal(
+                replicas.Sign(
                     i,
                     request,
                     ReplyStatus.Executed,

@@ -9,7 +9,7 @@ namespace OrleansPbft.Links.Tests;
 
 /// <summary>
 /// Keys, certificates and free loopback ports of a federation of four. Its secrets are those of
-/// <see cref="SealedReplicas"/>.
+/// <see cref="SignedReplicas"/>.
 /// </summary>
 internal sealed class LinkedCluster : IDisposable
 {
@@ -19,11 +19,11 @@ internal sealed class LinkedCluster : IDisposable
     {
         Replicas = new();
         _owned.Add(Replicas);
-        Keys = [.. Enumerable.Range(1, 4).Select(static secret => SealedReplicas.KeyOf(secret))];
+        Keys = [.. Enumerable.Range(1, 4).Select(static secret => SignedReplicas.KeyOf(secret))];
         Addresses = FreeAddresses(4);
     }
 
-    public SealedReplicas Replicas { get; }
+    public SignedReplicas Replicas { get; }
 
     public Membership Membership => Replicas.Cluster.Membership;
 

@@ -21,9 +21,9 @@ namespace OrleansPbft.Links.Tests;
 internal sealed class PortUnderTest : IAsyncDisposable
 {
     private readonly WebApplication _app;
-    private readonly KeyPair _key = SealedReplicas.KeyOf(101);
+    private readonly KeyPair _key = SignedReplicas.KeyOf(101);
 
-    private PortUnderTest(WebApplication app, SealedReplicas replicas, FakeNode node, ManualTime time)
+    private PortUnderTest(WebApplication app, SignedReplicas replicas, FakeNode node, ManualTime time)
     {
         _app = app;
         Replicas = replicas;
@@ -31,12 +31,12 @@ internal sealed class PortUnderTest : IAsyncDisposable
         Time = time;
         Counted = new(app.Services.GetRequiredService<IMeterFactory>());
         Endpoint = new(app.Urls.First());
-        Sealer = new(replicas.Cluster.Id, _key, new WireLimits(replicas.Options));
+        Signer = new(replicas.Cluster.Id, _key, new WireLimits(replicas.Options));
     }
 
     public Uri Endpoint { get; }
 
-    public SealedReplicas Replicas { get; }
+    public SignedReplicas Replicas { get; }
 
     public FakeNode Node { get; }
 
@@ -44,8 +44,8 @@ internal sealed class PortUnderTest : IAsyncDisposable
 
     public CountedMeasurements Counted { get; }
 
-    /// <summary>Seals requests of the client whose secret is 101.</summary>
-    public ClientSealer Sealer { get; }
+    /// <summary>Authenticates requests of the client whose secret is 101.</summary>
+    public ClientSigner Signer { get; }
 
     public ClientPort Port => _app.Services.GetRequiredService<ClientPort>();
 
@@ -57,7 +57,7 @@ internal sealed class PortUnderTest : IAsyncDisposable
         long? maxBytes = null
     )
     {
-        var replicas = new SealedReplicas();
+        var replicas = new SignedReplicas();
         var node = new FakeNode(replicas, access, only);
         var time = new ManualTime();
         var builder = WebApplication.CreateSlimBuilder();
@@ -128,7 +128,7 @@ internal sealed class PortUnderTest : IAsyncDisposable
     ) => socket.SendAsync(message, type, end, TestContext.Current.CancellationToken).AsTask().InTime();
 
     /// <summary>A frame with a new authentic request.</summary>
-    public byte[] RequestFrame(long number) => Frame(Sealer.SealSmall(number).Envelope);
+    public byte[] RequestFrame(long number) => Frame(Signer.SignSmall(number).Envelope);
 
     /// <summary>Reads until the silo's good-bye, answers it, and returns its status.</summary>
     public static async Task<WebSocketCloseStatus?> ReadToCloseAsync(WebSocket socket)

@@ -8,7 +8,7 @@ internal static class SmallRequests
 {
     public static readonly SessionId Session = new(1);
 
-    /// <summary>Seals a request with one operation of one byte.</summary>
-    public static Request SealSmall(this ClientSealer sealer, long number) =>
-        sealer.SealRequest(Session, number, [new byte[1]]);
+    /// <summary>Authenticates a request with one operation of one byte.</summary>
+    public static Request SignSmall(this ClientSigner signer, long number) =>
+        signer.SignRequest(Session, number, [new byte[1]]);
 }

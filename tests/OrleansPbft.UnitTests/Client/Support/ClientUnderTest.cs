@@ -8,7 +8,7 @@ namespace OrleansPbft.Client.Tests;
 /// <summary>One client of a cluster of four (f = 1). The test controls its network, replicas and clock.</summary>
 internal sealed class ClientUnderTest : IAsyncDisposable
 {
-    private readonly KeyPair _key = SealedReplicas.KeyOf(101);
+    private readonly KeyPair _key = SignedReplicas.KeyOf(101);
 
     public ClientUnderTest(PbftClientOptions? options = null, int window = 4, bool sharesRequests = false)
     {
@@ -22,7 +22,7 @@ internal sealed class ClientUnderTest : IAsyncDisposable
 
     public ManualTime Time { get; } = new();
 
-    public SealedReplicas Replicas { get; }
+    public SignedReplicas Replicas { get; }
 
     public ScriptedTransport Transport { get; }
 
@@ -55,16 +55,16 @@ internal sealed class ClientUnderTest : IAsyncDisposable
     )
     {
         if (status == ReplyStatus.Executed)
-            results ??= SealedReplicas.Results("r");
+            results ??= SignedReplicas.Results("r");
         foreach (var replica in replicas)
         {
-            Transport.Deliver(Replicas.Seal(replica, to.Request, status, results, sequence, view));
+            Transport.Deliver(Replicas.Sign(replica, to.Request, status, results, sequence, view));
         }
     }
 
     /// <summary>Lets two replicas refuse a request's session, and tell the agreed time.</summary>
     public void RefuseSession(Sent to, ReplyStatus status, Instant agreed) =>
-        Reply(to, status, replicas: [0, 1], TimeHint.Encode(agreed, Replicas.Options), sequence: 0);
+        Reply(to, status, replicas: [0, 1], AgreedTimeEncoding.Encode(agreed, Replicas.Options), sequence: 0);
 
     /// <summary>Starts a read, and returns it with the message that was sent.</summary>
     public Task<(Task<OperationOutcome> Task, Sent Sent)> QueryAsync() => QueryWithAsync(CancellationToken.None);
@@ -91,11 +91,11 @@ internal sealed class ClientUnderTest : IAsyncDisposable
         foreach (var i in replicas)
         {
             Transport.Deliver(
-                Replicas.SealRead(
+                Replicas.SignRead(
                     i,
                     to.Request.Client,
                     to.Request.Number,
-                    SealedReplicas.Results(result),
+                    SignedReplicas.Results(result),
                     executed,
                     prepared,
                     view: view

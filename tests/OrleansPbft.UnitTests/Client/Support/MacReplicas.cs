@@ -9,7 +9,7 @@ namespace OrleansPbft.Client.Tests;
 /// </summary>
 internal sealed class MacReplicas : IClusterTransport, IDisposable
 {
-    private readonly KeyPair[] _keys = [.. Enumerable.Range(1, 4).Select(SealedReplicas.KeyOf)];
+    private readonly KeyPair[] _keys = [.. Enumerable.Range(1, 4).Select(SignedReplicas.KeyOf)];
     private readonly List<IEnvelopeReceiver> _receivers = [];
     private readonly Lock _gate = new();
     private readonly Replica[] _replicas;
@@ -37,8 +37,8 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
     /// <summary>How many receivers get the envelopes for clients.</summary>
     public int Receivers => _receivers.Count;
 
-    /// <summary>The seals of all envelopes to clients, except session keys.</summary>
-    public List<SealType> Answers { get; } = [];
+    /// <summary>The tags of all envelopes to clients, except session keys.</summary>
+    public List<TagType> Answers { get; } = [];
 
     /// <summary>Whether answers are lost on their way. Session keys still arrive.</summary>
     public bool LosesAnswers { get; set; }
@@ -86,7 +86,7 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
     {
         Assert.Equal(RejectReason.None, EnvelopeFrame.TryRead(envelope, new(Cluster.Options), out var frame));
         if (frame.Kind != MessageKind.SessionKey)
-            Answers.Add(frame.SealType);
+            Answers.Add(frame.TagType);
         if (frame.Kind != MessageKind.SessionKey && LosesAnswers)
             return;
         foreach (var receiver in _receivers.ToArray())
@@ -98,7 +98,7 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
         private readonly MacReplicas _all;
         private readonly ReplicaId _id;
         private readonly SessionKeys _sessions;
-        private readonly EnvelopeOpener _opener;
+        private readonly EnvelopeVerifier _verifier;
         private readonly OutgoingEnvelopes _outgoing;
         private long _executed;
 
@@ -108,14 +108,14 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
             _id = id;
             _sessions = SessionKeys.OfReplica(all.Cluster.Id, 4, id, all._keys[id.Index], time: all.Time);
             _sessions.Attach(this);
-            _opener = new(all.Cluster.Membership, all.Cluster.Options, new(new()), sessions: _sessions);
-            _outgoing = new(new ReplicaSealer(all.Cluster.Id, id, all._keys[id.Index]), new(4), _sessions, this);
+            _verifier = new(all.Cluster.Membership, all.Cluster.Options, new(new()), sessions: _sessions);
+            _outgoing = new(new ReplicaSigner(all.Cluster.Id, id, all._keys[id.Index]), new(4), _sessions, this);
         }
 
         public void Receive(ReadOnlyMemory<byte> envelope)
         {
             var inputs = new List<Input>();
-            var reason = _opener.TryOpen(envelope, inputs);
+            var reason = _verifier.TryVerify(envelope, inputs);
             if (reason != RejectReason.None)
                 _all.Rejected.Add(reason);
             foreach (var input in inputs)
@@ -125,13 +125,13 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
                 {
                     var read = input.Read;
                     var executed = new SequenceNumber(_executed);
-                    var value = SealedReplicas.Results("r");
+                    var value = SignedReplicas.Results("r");
                     _outgoing.Answer(
                         [],
                         [
                             new(new(0), read.Client, read.Number, executed, executed, ReadStatus.Answered, value, _id)
                             {
-                                KeyEpoch = read.KeyEpoch,
+                                KeyGeneration = read.KeyGeneration,
                             },
                         ]
                     );
@@ -144,11 +144,11 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
                     request.Id,
                     new(_executed),
                     ReplyStatus.Executed,
-                    SealedReplicas.Results("r"),
+                    SignedReplicas.Results("r"),
                     _id
                 );
                 _outgoing.Answer(
-                    [reply with { RequestDigest = request.ComputeDigest(), KeyEpoch = request.KeyEpoch }],
+                    [reply with { RequestDigest = request.ComputeDigest(), KeyGeneration = request.KeyGeneration }],
                     []
                 );
             }

@@ -114,7 +114,7 @@ public sealed class RemovedClientTests
         var forwards = true;
         cluster.Loses = (from, to, input) =>
             input.Kind == InputKind.Request
-            // The opener refuses those of strangers.
+            // The verifier refuses those of strangers.
             && (!_lists[to].Allows(input.Request.Id.Client) || (!forwards && from >= 0));
         cluster.Submit(Make.Ping(client: Operator));
         cluster.Submit(Allow(1));

@@ -32,7 +32,7 @@ public sealed class SessionIdSourceTests
     [InlineData(ReplyStatus.ExpiryTooFar, -86_400)]
     internal void A_refusal_corrects_later_sessions(ReplyStatus status, int agreed)
     {
-        _ids.Learn(Refusal(status, TimeHint.Encode(At(agreed), Options)), At(0));
+        _ids.Learn(Refusal(status, AgreedTimeEncoding.Encode(At(agreed), Options)), At(0));
 
         var id = _ids.Next(At(10), random: 1);
 
@@ -44,7 +44,7 @@ public sealed class SessionIdSourceTests
     [Fact]
     public void An_old_time_in_a_refusal_that_was_not_ordered_does_not_set_the_client_back()
     {
-        _ids.Learn(Refusal(ReplyStatus.SessionExpired, TimeHint.Encode(At(0), Options)), At(3600));
+        _ids.Learn(Refusal(ReplyStatus.SessionExpired, AgreedTimeEncoding.Encode(At(0), Options)), At(3600));
 
         Assert.Equal(At(3720), _ids.Next(At(3600), random: 1).Expiry);
     }
@@ -52,10 +52,12 @@ public sealed class SessionIdSourceTests
     [Fact]
     public void Only_a_valid_time_in_a_refusal_of_the_session_is_a_hint()
     {
-        Assert.Null(TimeHint.Decode(Refusal(ReplyStatus.Executed, TimeHint.Encode(At(0), Options))));
-        Assert.Null(TimeHint.Decode(Refusal(ReplyStatus.Busy, TimeHint.Encode(At(0), Options))));
+        Assert.Null(
+            AgreedTimeEncoding.Decode(Refusal(ReplyStatus.Executed, AgreedTimeEncoding.Encode(At(0), Options)))
+        );
+        Assert.Null(AgreedTimeEncoding.Decode(Refusal(ReplyStatus.Busy, AgreedTimeEncoding.Encode(At(0), Options))));
         Assert.All([new byte[7], BitConverter.GetBytes(-1L), BitConverter.GetBytes(long.MaxValue)], static bytes =>
-            Assert.Null(TimeHint.Decode(Refusal(ReplyStatus.SessionExpired, bytes)))
+            Assert.Null(AgreedTimeEncoding.Decode(Refusal(ReplyStatus.SessionExpired, bytes)))
         );
     }
 

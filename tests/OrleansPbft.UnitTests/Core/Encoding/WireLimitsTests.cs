@@ -62,6 +62,6 @@ public sealed class WireLimitsTests
     public void No_path_is_longer_than_the_logarithm_of_its_leaves(int count, int longest)
     {
         Assert.Equal(longest, Enumerable.Range(0, count).Max(index => EnvelopeEncoding.PathLength(index, count)));
-        Assert.True(longest * Digest.Bytes <= EnvelopeEncoding.MaxBatchSealBytes);
+        Assert.True(longest * Digest.Bytes <= EnvelopeEncoding.MaxBatchTagBytes);
     }
 }

@@ -207,8 +207,8 @@ public sealed class IncarnationReportsTests
     }
 
     /// <summary>
-    /// q replicas gave up view 4, and the recovering replica may have left it. Liars and the fewest correct replicas
-    /// that it takes were among them.
+    /// q replicas gave up view 4, and the recovering replica may have left it. Byzantine and the fewest correct
+    /// replicas that it takes were among them.
     /// </summary>
     [Fact]
     public void The_view_is_never_below_one_that_a_lost_incarnation_can_have_gone_to()

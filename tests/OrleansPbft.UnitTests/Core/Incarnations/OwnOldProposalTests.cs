@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Promise 2, "I can prove what I said". A primary that lost its disk is shown a proposal of its own.
+/// <summary>A primary that lost its disk is shown a proposal of its own.
 /// It must not take that for one that its journal has.</summary>
 public sealed class OwnOldProposalTests
 {

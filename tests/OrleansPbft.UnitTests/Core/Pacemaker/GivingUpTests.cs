@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Promise 4: a replica gives a view up when f + 1 suspect it, and leaves it only when q have given it up. So nobody is
+/// A replica gives a view up when f + 1 suspect it, and leaves it only when q have given it up. So nobody is
 /// left behind, and nobody has to follow a single replica.
 /// </summary>
 public sealed class GivingUpTests

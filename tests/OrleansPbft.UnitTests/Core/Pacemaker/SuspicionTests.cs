@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Promise 4, "I do not walk alone": a correct replica leaves a view only for reasons that make the other correct
+/// A correct replica leaves a view only for reasons that make the other correct
 /// replicas leave too. A suspicion is a lease.
 /// </summary>
 public sealed class SuspicionTests

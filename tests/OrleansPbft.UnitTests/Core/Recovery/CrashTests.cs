@@ -198,17 +198,17 @@ public sealed class CrashTests
     public void A_late_replica_with_a_damaged_state_repairs_itself()
     {
         var donors = Donors(last: 4);
-        var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
-        Announce(rotten, donors, 4);
-        rotten.Service.Corrupt();
+        var corrupted = new ReplicaUnderTest(self: 3).WithFirstBatch();
+        Announce(corrupted, donors, 4);
+        corrupted.Service.Corrupt();
         for (var n = 2; n <= 4; n++)
-            rotten.Execute(Big(n));
-        Assert.Equal(ReplicaCondition.Diverged, rotten.Replica.Condition);
+            corrupted.Execute(Big(n));
+        Assert.Equal(ReplicaCondition.Diverged, corrupted.Replica.Condition);
 
-        Serve(rotten, donors);
+        Serve(corrupted, donors);
 
-        Assert.Equal(ReplicaCondition.Normal, rotten.Replica.Condition);
-        Assert.Equal(donors[0].State.ComputeDigest(), rotten.State.ComputeDigest());
+        Assert.Equal(ReplicaCondition.Normal, corrupted.Replica.Condition);
+        Assert.Equal(donors[0].State.ComputeDigest(), corrupted.State.ComputeDigest());
     }
 
     /// <summary>After its repair, a replica does not claim checkpoints with the digest of its damaged state.</summary>
@@ -216,24 +216,26 @@ public sealed class CrashTests
     public void A_repaired_replica_claims_no_checkpoint_of_its_damaged_state()
     {
         var donors = Donors(last: 4);
-        var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
-        rotten.Execute(Big(2));
-        rotten.Service.Corrupt();
+        var corrupted = new ReplicaUnderTest(self: 3).WithFirstBatch();
+        corrupted.Execute(Big(2));
+        corrupted.Service.Corrupt();
         for (var n = 3; n <= 8; n++)
-            rotten.Execute(Big(n));
-        var wrong = rotten.State.ComputeDigest();
-        rotten.StepAll(donors.Select(static (donor, i) => new Checkpoint(new(4), donor.State.ComputeDigest(), new(i))));
-        Assert.Equal(ReplicaCondition.Diverged, rotten.Replica.Snapshot().Condition);
-        List<(int, FetchChunks)> fetches = [.. Fetches(rotten)];
-        ViewChangeTests.Leave(rotten, 0, 2);
-        Serve(rotten, donors, fetches);
-        Assert.NotEqual(ReplicaCondition.Diverged, rotten.Replica.Snapshot().Condition);
-        Assert.NotEqual(wrong, rotten.State.ComputeDigest());
+            corrupted.Execute(Big(n));
+        var wrong = corrupted.State.ComputeDigest();
+        corrupted.StepAll(
+            donors.Select(static (donor, i) => new Checkpoint(new(4), donor.State.ComputeDigest(), new(i)))
+        );
+        Assert.Equal(ReplicaCondition.Diverged, corrupted.Replica.Snapshot().Condition);
+        List<(int, FetchChunks)> fetches = [.. Fetches(corrupted)];
+        ViewChangeTests.Leave(corrupted, 0, 2);
+        Serve(corrupted, donors, fetches);
+        Assert.NotEqual(ReplicaCondition.Diverged, corrupted.Replica.Snapshot().Condition);
+        Assert.NotEqual(wrong, corrupted.State.ComputeDigest());
 
-        rotten.Tick(TimeSpan.FromSeconds(2));
+        corrupted.Tick(TimeSpan.FromSeconds(2));
         Assert.Equal(
-            [rotten.State.ComputeDigest()],
-            rotten.Broadcast<Checkpoint>().Select(static c => c.Digest).Distinct()
+            [corrupted.State.ComputeDigest()],
+            corrupted.Broadcast<Checkpoint>().Select(static c => c.Digest).Distinct()
         );
     }
 
@@ -245,20 +247,25 @@ public sealed class CrashTests
     public void A_repaired_replica_ignores_its_own_old_checkpoint_from_a_Byzantine_replica()
     {
         var donors = Donors(last: 4);
-        var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
-        rotten.Execute(Big(2));
-        rotten.Service.Corrupt();
+        var corrupted = new ReplicaUnderTest(self: 3).WithFirstBatch();
+        corrupted.Execute(Big(2));
+        corrupted.Service.Corrupt();
         for (var n = 3; n <= 8; n++)
-            rotten.Execute(Big(n));
-        var wrong = Assert.Single(rotten.Broadcast<Checkpoint>());
-        rotten.StepAll(donors.Select(static (donor, i) => new Checkpoint(new(4), donor.State.ComputeDigest(), new(i))));
-        Serve(rotten, donors, [.. Fetches(rotten)]);
-        Assert.Equal((ReplicaCondition.Normal, 8L), (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value));
+            corrupted.Execute(Big(n));
+        var wrong = Assert.Single(corrupted.Broadcast<Checkpoint>());
+        corrupted.StepAll(
+            donors.Select(static (donor, i) => new Checkpoint(new(4), donor.State.ComputeDigest(), new(i)))
+        );
+        Serve(corrupted, donors, [.. Fetches(corrupted)]);
+        Assert.Equal(
+            (ReplicaCondition.Normal, 8L),
+            (corrupted.Replica.Condition, corrupted.Replica.LastExecuted.Value)
+        );
 
-        rotten.Step(wrong);
-        rotten.Tick(rotten.Options.StatusInterval);
+        corrupted.Step(wrong);
+        corrupted.Tick(corrupted.Options.StatusInterval);
 
-        Assert.Equal([wrong with { Digest = rotten.State.ComputeDigest() }], rotten.Broadcast<Checkpoint>());
+        Assert.Equal([wrong with { Digest = corrupted.State.ComputeDigest() }], corrupted.Broadcast<Checkpoint>());
     }
 
     /// <summary>
@@ -271,12 +278,12 @@ public sealed class CrashTests
         [
             .. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 7, last: 12)),
         ];
-        var rotten = VotesTests.Donor(6, replicas: 7, last: 3);
-        rotten.Service.Corrupt();
+        var corrupted = VotesTests.Donor(6, replicas: 7, last: 3);
+        corrupted.Service.Corrupt();
         for (var n = 4; n <= 8; n++)
-            rotten.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
-        var wrong = Assert.Single(rotten.Broadcast<Checkpoint>());
-        rotten.StepAll(
+            corrupted.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
+        var wrong = Assert.Single(corrupted.Broadcast<Checkpoint>());
+        corrupted.StepAll(
             Enumerable
                 .Range(0, 5)
                 .Select(static i => new Checkpoint(
@@ -285,19 +292,23 @@ public sealed class CrashTests
                     new(i)
                 ))
         );
-        Assert.Equal(ReplicaCondition.Diverged, rotten.Replica.Condition);
-        rotten.StepAll(
+        Assert.Equal(ReplicaCondition.Diverged, corrupted.Replica.Condition);
+        corrupted.StepAll(
             Enumerable.Range(0, 5).Select(i => new Checkpoint(new(12), donors[0].State.ComputeDigest(), new(i)))
         );
         // Nobody keeps that state any more.
-        rotten.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i))));
-        VotesTests.ServeTo(rotten, donors, Fetches(rotten).ToArray(), self: 6);
+        corrupted.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i))));
+        VotesTests.ServeTo(corrupted, donors, Fetches(corrupted).ToArray(), self: 6);
         Assert.Equal(
             (ReplicaCondition.Normal, 12L, 12L),
-            (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value, rotten.Replica.StableCheckpoint.Value)
+            (
+                corrupted.Replica.Condition,
+                corrupted.Replica.LastExecuted.Value,
+                corrupted.Replica.StableCheckpoint.Value
+            )
         );
 
-        var again = new ReplicaUnderTest(self: 6, replicas: 7, journal: rotten.Journal);
+        var again = new ReplicaUnderTest(self: 6, replicas: 7, journal: corrupted.Journal);
         again.Step(new Status(View.Initial, true, new(4), new(4), new(0)));
 
         Assert.Equal(donors[0].State.ComputeDigest(), again.State.ComputeDigest());
@@ -345,7 +356,7 @@ public sealed class CrashTests
         var replica = new ReplicaUnderTest(self: 0).WithFirstBatch();
         for (var n = 2; n <= 4; n++)
             replica.Execute(Big(n));
-        replica.Step(new Checkpoint(new(4), D("rotten"), new(3))); // 3 repairs itself later; 2 has crashed
+        replica.Step(new Checkpoint(new(4), D("corrupted"), new(3))); // 3 repairs itself later; 2 has crashed
         replica.Step(new Checkpoint(new(4), replica.State.ComputeDigest(), new(1)));
         replica.Step(new Checkpoint(new(4), replica.State.ComputeDigest(), new(3)));
         Assert.Equal(new(4), replica.Replica.StableCheckpoint);

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Promise 2, "I can prove what I said". f of 7 replicas, 5 and 6, tell the truth to some replicas only, and are silent
+/// F of 7 replicas, 5 and 6, tell the truth to some replicas only, and are silent
 /// later.
 /// </summary>
 public sealed class LostStateTests

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Promise 2, "I can prove what I said": after a crash at any moment, a replica can rebuild from its own journal
+/// After a crash at any moment, a replica can rebuild from its own journal
 /// whatever it answered or signed.
 /// </summary>
 public sealed class ProofTests

@@ -299,7 +299,7 @@ public sealed class RecoveryTests
     }
 
     /// <summary>
-    /// After a restart, a primary continues after its last proposal. It sends its old proposals again, with new seals.
+    /// After a restart, a primary continues after its last proposal. It sends its old proposals again, with new tags.
     /// </summary>
     [Fact]
     public void A_primary_reuses_no_sequence_number()

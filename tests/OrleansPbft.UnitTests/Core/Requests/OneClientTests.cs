@@ -203,8 +203,8 @@ public sealed class OneClientTests
     }
 
     /// <summary>
-    /// Each of these short requests made the primary seal the whole result, and its votes waited behind thousands of
-    /// them.
+    /// Each of these short requests made the primary authenticate the whole result, and its votes waited behind
+    /// thousands of them.
     /// </summary>
     [Fact]
     public void A_client_gets_large_results_from_the_cache_only_at_a_limited_rate()

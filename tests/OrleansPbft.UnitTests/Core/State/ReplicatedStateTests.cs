@@ -28,12 +28,13 @@ public sealed class ReplicatedStateTests
             var random = new Random(seed);
             var asked = new StateUnderTest();
             var left = new StateUnderTest();
-            for (var step = 0; step < 80; step++)
+            for (var step = 0; step < 120; step++)
             {
                 var client = 1 + random.Next(4);
                 var time = Make.Noon.Plus(TimeSpan.FromSeconds(5 * step));
+                var lag = random.Next(8) < 6 ? 0 : random.Next(1, 6);
                 var session = SessionId.Create(
-                    Make.Noon.Plus(TimeSpan.FromSeconds(100 * ((step / 20) + 1 - (random.Next(8) / 6)))),
+                    Make.Noon.Plus(TimeSpan.FromSeconds(100 * ((step / 20) + 1 - lag))),
                     random: 0
                 );
                 var batch = Make.Batch(

@@ -46,11 +46,11 @@ public sealed class SessionShareTests
     }
 
     [Fact]
-    public void Expired_sessions_free_their_share()
+    public void Sessions_free_their_share_after_their_retention()
     {
         Assert.Equal(24, Enumerable.Range(100, 4).Sum(key => OpenAll(Allow(key, by: Faulty))));
 
-        _table.Expire(Make.Session().Expiry);
+        _table.Expire(Make.Session().Expiry.Plus(Options.MaxSessionLifetime / 2));
 
         Assert.Equal(8, OpenAll(Allow(200, by: Faulty)));
     }

@@ -87,7 +87,7 @@ public sealed class SessionTableTests
     }
 
     [Fact]
-    public void A_client_may_have_a_quarter_of_the_sessions_alive()
+    public void A_client_may_have_a_quarter_of_the_sessions()
     {
         Assert.Equal(
             [.. Enumerable.Repeat(Executed, 16), Busy],
@@ -99,19 +99,31 @@ public sealed class SessionTableTests
             Run(99, Ask(expiry: 100, number: 2), Ask(expiry: 116, client: 2), Ask(expiry: 116))
         );
 
-        Assert.Equal([Executed, Busy], Run(100, Ask(expiry: 116), Ask(expiry: 117)));
+        Assert.Equal([Busy], Run(399, Ask(expiry: 500)));
+        Assert.Equal([Executed, Busy], Run(400, Ask(expiry: 500), Ask(expiry: 501)));
     }
 
     [Fact]
-    public void A_full_table_gives_up_expired_sessions_but_never_live_ones()
+    public void A_full_table_gives_up_a_session_five_minutes_after_its_expiry()
     {
         Request[] all = [.. Enumerable.Range(1, 64).Select(static client => Ask(expiry: 100 + client, client))];
         Run(0, all);
-        Assert.Equal([Busy], Run(100, Ask(expiry: 300, client: 99)));
+        Assert.Equal([Busy], Run(400, Ask(expiry: 600, client: 99)));
 
-        Assert.Equal([Executed, Busy], Run(101, Ask(expiry: 300, client: 99), Ask(expiry: 300, client: 98)));
-        Assert.Equal([SessionUnknown, .. Enumerable.Repeat(Executed, 63)], Run(101, all));
+        Assert.Equal([Executed, Busy], Run(401, Ask(expiry: 600, client: 99), Ask(expiry: 600, client: 98)));
+        Assert.Equal([SessionUnknown, .. Enumerable.Repeat(Executed, 63)], Run(401, all));
         Assert.Equal((64, 65), (_state.Sessions, _service.Applied.Count));
+    }
+
+    [Fact]
+    public void Short_sessions_of_others_do_not_shorten_the_retention()
+    {
+        Run(0, Ask(expiry: 10));
+
+        for (var now = 1; now < 300; now++)
+            Run(now, [.. Enumerable.Range(2, 8).Select(client => Ask(expiry: now + 1, client))]);
+
+        Assert.Equal([Executed, SessionExpired], Run(309, Ask(expiry: 10), Ask(expiry: 10, number: 2)));
     }
 
     [Fact]
@@ -195,7 +207,7 @@ public sealed class SessionTableTests
 
         var reply = Assert.Single(Execute(_state, Make.Batch(At(1009.9), Ask(expiry))));
 
-        Assert.Equal((status, At(1000)), (reply.Status, TimeHint.Decode(reply)));
+        Assert.Equal((status, At(1000)), (reply.Status, AgreedTimeEncoding.Decode(reply)));
     }
 
     /// <summary>
@@ -204,7 +216,7 @@ public sealed class SessionTableTests
     [Fact]
     public void Clients_that_come_go_and_pause_get_no_unknown_outcome_and_never_wait()
     {
-        _state = new(Options with { MaxSessions = 512 }, new(42), _service);
+        _state = new(Options with { MaxSessions = 768 }, new(42), _service);
         var random = new Random(1);
         List<(SessionIdSource Ids, SessionId Session, int Client, int Skew)> programs = [];
         var (calls, expired) = (0, 0);

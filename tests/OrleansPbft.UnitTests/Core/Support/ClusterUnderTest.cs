@@ -143,7 +143,7 @@ internal sealed class ClusterUnderTest
             Submit(request, to);
     }
 
-    public void Send(int from, int to, IPeerMessage message) => Deliver(from, to, Sealed(message).AsInput());
+    public void Send(int from, int to, IPeerMessage message) => Deliver(from, to, Signed(message).AsInput());
 
     public void Send(int from, int to, in Vote vote) => Deliver(from, to, Input.Of(vote));
 
@@ -289,7 +289,7 @@ internal sealed class ClusterUnderTest
             switch (effect.Kind)
             {
                 case EffectKind.Broadcast:
-                    var input = Sealed(effect);
+                    var input = Signed(effect);
                     for (var to = 0; to < _replicas; to++)
                     {
                         if (to != index || input.Kind == InputKind.PrePrepare)
@@ -298,7 +298,7 @@ internal sealed class ClusterUnderTest
 
                     break;
                 case EffectKind.Send:
-                    Deliver(index, effect.To.Index, Sealed(effect));
+                    Deliver(index, effect.To.Index, Signed(effect));
                     break;
                 case EffectKind.Relay:
                     Deliver(index, effect.To.Index, effect.AsInput());
@@ -320,14 +320,14 @@ internal sealed class ClusterUnderTest
         _sent.Enqueue((from, to, arriving, at), (at.Microseconds, _places++));
     }
 
-    private static Input Sealed(in Effect effect) =>
-        effect.IsVote ? effect.AsInput() : Sealed(effect.Message).AsInput();
+    private static Input Signed(in Effect effect) =>
+        effect.IsVote ? effect.AsInput() : Signed(effect.Message).AsInput();
 
     /// <summary>
     /// Gives a message an envelope, because every message that arrives has one. Nobody reads it, so a stand-in is
     /// enough.
     /// </summary>
-    private static IPeerMessage Sealed(IPeerMessage message) =>
+    private static IPeerMessage Signed(IPeerMessage message) =>
         message switch
         {
             PrePrepare { Envelope.IsEmpty: true } p => new PrePrepare(

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// What n replicas can have prepared and committed through several views, if f of them are liars. It is PBFT without
-/// messages, drawn from a seed.
+/// What n replicas can have prepared and committed through several views, if f of them are Byzantine replicas. It is
+/// PBFT without messages, drawn from a seed.
 /// </summary>
 /// <remarks>
 /// A model of the protocol's rules, written independently of the replica. It lets a correct replica prepare only what q
@@ -39,16 +39,16 @@ internal sealed class ViewHistory
     /// <summary>How many sets of VIEW-CHANGEs gave no decision.</summary>
     public int Waits { get; private set; }
 
-    private int Liars => _cluster.MaxFaulty;
+    private int Byzantine => _cluster.MaxFaulty;
 
     public ViewHistory Run(int views)
     {
-        // The numbers of the correct replicas are 0 ... n - f - 1. The primary of a view may be a liar, whatever its
-        // number.
+        // The numbers of the correct replicas are 0 ... n - f - 1. The primary of a view may be a Byzantine replica,
+        // whatever its number.
         for (var view = 0L; view < views; view++)
         {
-            var isLiar = _random.Next(2) == 0;
-            var decisions = view == 0 ? [null] : Decide(view, isLiar ? 2 : 1);
+            var isByzantine = _random.Next(2) == 0;
+            var decisions = view == 0 ? [null] : Decide(view, isByzantine ? 2 : 1);
             if (decisions.Count == 0)
                 continue; // nobody could begin this view
             var entering = new ViewChangeDecision?[_correct];
@@ -62,7 +62,7 @@ internal sealed class ViewHistory
             }
 
             for (var n = 1L; n <= _members.Max(static m => m.Stable) + Window; n++)
-                Order(view, n, entering, enters, isLiar);
+                Order(view, n, entering, enters, isByzantine);
             TakeCheckpoints();
         }
 
@@ -78,7 +78,7 @@ internal sealed class ViewHistory
         var decisions = new List<ViewChangeDecision?>();
         for (var i = 0; i < most; i++)
         {
-            ViewChange[] all = [.. correct, .. Enumerable.Range(_correct, Liars).Select(j => Lie(view, j))];
+            ViewChange[] all = [.. correct, .. Enumerable.Range(_correct, Byzantine).Select(j => Lie(view, j))];
             Assert.NotNull(ViewChangeDecision.Decide(_cluster, all)); // whatever the others say
             _random.Shuffle(all);
             var set = all[.._random.Next(_cluster.Quorum, all.Length + 1)];
@@ -114,7 +114,7 @@ internal sealed class ViewHistory
     }
 
     /// <summary>One sequence number in one view: who pre-prepares what, who prepares, who commits.</summary>
-    private void Order(long view, long n, ViewChangeDecision?[] entering, bool[] enters, bool isLiar)
+    private void Order(long view, long n, ViewChangeDecision?[] entering, bool[] enters, bool isByzantine)
     {
         var proposals = new[] { Claims.D($"{view}.{n}"), Claims.D($"{view}.{n} other") };
         var accepted = new Digest?[_correct];
@@ -127,7 +127,7 @@ internal sealed class ViewHistory
             {
                 { } decision when n <= decision.Start.Sequence.Value => null,
                 { } decision when n <= decision.Last.Value => decision.ReproposalAt(new(n)),
-                _ => proposals[isLiar ? _random.Next(2) : 0],
+                _ => proposals[isByzantine ? _random.Next(2) : 0],
             };
             if (accepted[i] is { } digest)
                 member.PrePrepare(n, digest, view);
@@ -135,7 +135,7 @@ internal sealed class ViewHistory
 
         foreach (var digest in accepted.OfType<Digest>().Distinct().ToArray())
         {
-            if (accepted.Count(d => d == digest) + Liars < _cluster.Quorum)
+            if (accepted.Count(d => d == digest) + Byzantine < _cluster.Quorum)
                 continue;
             var prepared = 0;
             for (var i = 0; i < _correct; i++)
@@ -146,7 +146,7 @@ internal sealed class ViewHistory
                 prepared++;
             }
 
-            if (prepared + Liars < _cluster.Quorum || _random.Next(5) == 0)
+            if (prepared + Byzantine < _cluster.Quorum || _random.Next(5) == 0)
                 continue;
             Assert.True(_committed.TryAdd(n, digest) || _committed[n] == digest, $"n{n} committed twice, differently");
             foreach (var member in _members.Where(_ => Chance()))
@@ -161,7 +161,7 @@ internal sealed class ViewHistory
         var highest = _members.Max(static m => m.Executed);
         for (var n = (long)K; n <= highest; n += K)
         {
-            if (_members.Count(m => m.Executed >= n) + Liars < _cluster.Quorum)
+            if (_members.Count(m => m.Executed >= n) + Byzantine < _cluster.Quorum)
                 continue;
             _certified = n;
             foreach (var member in _members.Where(m => m.Executed >= n && Chance()))
@@ -169,7 +169,9 @@ internal sealed class ViewHistory
         }
     }
 
-    /// <summary>What a liar says: anything that its receivers accept as valid, most of it close to the truth.</summary>
+    /// <summary>
+    /// What a Byzantine replica says: anything that its receivers accept as valid, most of it close to the truth.
+    /// </summary>
     private ViewChange Lie(long view, int sender)
     {
         var stable = _random.Next((int)(_certified / K) + 1) * K; // it cannot invent a certificate

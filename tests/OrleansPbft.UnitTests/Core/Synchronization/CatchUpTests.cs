@@ -251,7 +251,7 @@ public sealed class CatchUpTests
         Assert.Equal(new(2), Assert.Single(backup.Sent<Status>(1)).View);
     }
 
-    /// <summary>The primary sends its own NEW-VIEW again, with a new seal.</summary>
+    /// <summary>The primary sends its own NEW-VIEW again, with a new tag.</summary>
     [Fact]
     public void The_primary_sends_its_new_view_again()
     {

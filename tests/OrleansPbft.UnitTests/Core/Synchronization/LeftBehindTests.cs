@@ -230,36 +230,40 @@ public sealed class LeftBehindTests
         [
             .. Enumerable.Range(0, 3).Select(static i => VotesTests.Donor(i, replicas: 7, last: 8)),
         ];
-        var rotten = VotesTests.Donor(6, replicas: 7, last: 3);
-        rotten.Service.Corrupt();
-        rotten.Execute(Make.PrePrepare(4, Make.Request(3)));
-        rotten.StepAll(Enumerable.Range(0, 5).Select(static i => new Checkpoint(new(4), D("x"), new(i))));
+        var corrupted = VotesTests.Donor(6, replicas: 7, last: 3);
+        corrupted.Service.Corrupt();
+        corrupted.Execute(Make.PrePrepare(4, Make.Request(3)));
+        corrupted.StepAll(Enumerable.Range(0, 5).Select(static i => new Checkpoint(new(4), D("x"), new(i))));
         Assert.Equal(
             (ReplicaCondition.Diverged, 4L),
-            (rotten.Replica.Condition, rotten.Replica.StableCheckpoint.Value)
+            (corrupted.Replica.Condition, corrupted.Replica.StableCheckpoint.Value)
         );
         var five = Make.PrePrepare(5, Make.Request(4));
-        rotten.Step(five);
+        corrupted.Step(five);
 
-        rotten.StepAll(
+        corrupted.StepAll(
             Enumerable.Range(0, 3).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i)))
         );
         // Nobody keeps that state any more.
-        rotten.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i))));
+        corrupted.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i))));
         Assert.Equal(
             (ReplicaCondition.Diverged, 4L),
-            (rotten.Replica.Condition, rotten.Replica.StableCheckpoint.Value)
+            (corrupted.Replica.Condition, corrupted.Replica.StableCheckpoint.Value)
         );
 
-        rotten.StepAll(
+        corrupted.StepAll(
             Enumerable.Range(3, 2).Select(i => new Checkpoint(new(8), donors[0].State.ComputeDigest(), new(i)))
         );
-        rotten.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i))));
-        VotesTests.ServeTo(rotten, donors, Fetches(rotten).ToArray(), self: 6);
+        corrupted.StepAll(Enumerable.Range(0, 6).Select(static i => new Chunks(new(4), [], new(i))));
+        VotesTests.ServeTo(corrupted, donors, Fetches(corrupted).ToArray(), self: 6);
 
         Assert.Equal(
             (ReplicaCondition.Normal, 8L, 8L),
-            (rotten.Replica.Condition, rotten.Replica.LastExecuted.Value, rotten.Replica.StableCheckpoint.Value)
+            (
+                corrupted.Replica.Condition,
+                corrupted.Replica.LastExecuted.Value,
+                corrupted.Replica.StableCheckpoint.Value
+            )
         );
     }
 
@@ -273,10 +277,10 @@ public sealed class LeftBehindTests
     [InlineData(12)]
     public void A_wrong_state_that_f_plus_1_signed_is_not_fetched(int at)
     {
-        var rotten = VotesTests.Donor(5, replicas: 7, last: at - 1);
-        rotten.Service.Corrupt();
-        rotten.Execute(Make.PrePrepare(at, Make.Request(at - 1)));
-        var wrong = rotten.State.ComputeDigest();
+        var corrupted = VotesTests.Donor(5, replicas: 7, last: at - 1);
+        corrupted.Service.Corrupt();
+        corrupted.Execute(Make.PrePrepare(at, Make.Request(at - 1)));
+        var wrong = corrupted.State.ComputeDigest();
         var behind = new ReplicaUnderTest(self: 6, replicas: 7);
 
         behind.StepAll(
@@ -286,7 +290,7 @@ public sealed class LeftBehindTests
         );
         var asked = Fetches(behind).ToList();
         behind.Tick(behind.Options.StatusInterval);
-        VotesTests.ServeTo(behind, [rotten, rotten], [.. asked, .. Fetches(behind)], self: 6);
+        VotesTests.ServeTo(behind, [corrupted, corrupted], [.. asked, .. Fetches(behind)], self: 6);
 
         Assert.NotEqual(wrong, behind.State.ComputeDigest());
     }

@@ -321,37 +321,37 @@ public sealed class TransferTests
     public void A_replica_with_a_damaged_state_repairs_itself()
     {
         var donors = Donors(last: 4);
-        var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
-        rotten.Execute(Big(2));
-        rotten.Service.Corrupt();
-        rotten.Execute(Big(3));
-        rotten.Execute(Big(4));
-        Assert.Empty(rotten.Events(ProtocolEventKind.StateDiverged));
+        var corrupted = new ReplicaUnderTest(self: 3).WithFirstBatch();
+        corrupted.Execute(Big(2));
+        corrupted.Service.Corrupt();
+        corrupted.Execute(Big(3));
+        corrupted.Execute(Big(4));
+        Assert.Empty(corrupted.Events(ProtocolEventKind.StateDiverged));
 
-        Announce(rotten, donors, 4);
-        Assert.Single(rotten.Events(ProtocolEventKind.StateDiverged));
-        Assert.Equal(ReplicaCondition.Diverged, rotten.Replica.Snapshot().Condition);
-        List<(int, FetchChunks)> fetches = [.. Fetches(rotten)];
+        Announce(corrupted, donors, 4);
+        Assert.Single(corrupted.Events(ProtocolEventKind.StateDiverged));
+        Assert.Equal(ReplicaCondition.Diverged, corrupted.Replica.Snapshot().Condition);
+        List<(int, FetchChunks)> fetches = [.. Fetches(corrupted)];
         var next = Make.PrePrepare(5, Make.Request(4));
-        rotten.Step(next);
-        Assert.Empty(rotten.Votes);
-        rotten.Step(Make.Request(1));
-        Assert.Empty(rotten.Replies);
-        rotten.Step(new FetchBatch(new(5), next.Digest, new(0)));
-        Assert.Empty(rotten.Sent<FetchedBatch>(0));
+        corrupted.Step(next);
+        Assert.Empty(corrupted.Votes);
+        corrupted.Step(Make.Request(1));
+        Assert.Empty(corrupted.Replies);
+        corrupted.Step(new FetchBatch(new(5), next.Digest, new(0)));
+        Assert.Empty(corrupted.Sent<FetchedBatch>(0));
 
         var chunks = Answer(donors[fetches[0].Item1], fetches[0].Item2);
-        rotten.Step(chunks);
-        Serve(rotten, donors);
+        corrupted.Step(chunks);
+        Serve(corrupted, donors);
 
-        Assert.NotEmpty(Assert.Single(rotten.Events(ProtocolEventKind.DifferenceFound)).Detail!);
-        Assert.Equal(ReplicaCondition.Normal, rotten.Replica.Snapshot().Condition);
-        Assert.Equal(donors[0].State.ComputeDigest(), rotten.State.ComputeDigest());
-        rotten.Step(Make.Request(1));
-        Assert.Single(rotten.Replies);
+        Assert.NotEmpty(Assert.Single(corrupted.Events(ProtocolEventKind.DifferenceFound)).Detail!);
+        Assert.Equal(ReplicaCondition.Normal, corrupted.Replica.Snapshot().Condition);
+        Assert.Equal(donors[0].State.ComputeDigest(), corrupted.State.ComputeDigest());
+        corrupted.Step(Make.Request(1));
+        Assert.Single(corrupted.Replies);
         var after = Make.PrePrepare(6, Make.Request(5));
-        rotten.Step(after);
-        Assert.Equal([VotePhase.Prepare], rotten.Votes.Select(static v => v.Phase));
+        corrupted.Step(after);
+        Assert.Equal([VotePhase.Prepare], corrupted.Votes.Select(static v => v.Phase));
     }
 
     /// <summary>

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Promise 1: a PRE-PREPARE can come before its NEW-VIEW. Replicas once voted for it as soon as that NEW-VIEW moved the
+/// A PRE-PREPARE can come before its NEW-VIEW. Replicas once voted for it as soon as that NEW-VIEW moved the
 /// window, before they took its re-proposals.
 /// </summary>
 /// <remarks>

@@ -4,7 +4,7 @@ using static OrleansPbft.Core.Tests.TransferTests;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Promise 1, "I stand by my votes": whatever a replica voted for above its stable checkpoint is in its next
+/// Whatever a replica voted for above its stable checkpoint is in its next
 /// VIEW-CHANGE.
 /// </summary>
 public sealed class VotesTests
@@ -202,27 +202,27 @@ public sealed class VotesTests
     public void A_repaired_replica_remembers_what_it_committed_to()
     {
         var donors = Donors(last: 4);
-        var rotten = new ReplicaUnderTest(self: 3).WithFirstBatch();
-        rotten.Execute(Big(2));
-        rotten.Service.Corrupt();
-        rotten.Execute(Big(3));
-        rotten.Execute(Big(4));
-        Announce(rotten, donors, 4);
-        Assert.Equal(ReplicaCondition.Diverged, rotten.Replica.Snapshot().Condition);
-        List<(int, FetchChunks)> fetches = [.. Fetches(rotten)];
+        var corrupted = new ReplicaUnderTest(self: 3).WithFirstBatch();
+        corrupted.Execute(Big(2));
+        corrupted.Service.Corrupt();
+        corrupted.Execute(Big(3));
+        corrupted.Execute(Big(4));
+        Announce(corrupted, donors, 4);
+        Assert.Equal(ReplicaCondition.Diverged, corrupted.Replica.Snapshot().Condition);
+        List<(int, FetchChunks)> fetches = [.. Fetches(corrupted)];
         var next = Make.PrePrepare(5, Make.Request(4));
-        rotten.Step(next);
-        Serve(rotten, donors, fetches);
-        Assert.Equal(ReplicaCondition.Normal, rotten.Replica.Snapshot().Condition);
+        corrupted.Step(next);
+        Serve(corrupted, donors, fetches);
+        Assert.Equal(ReplicaCondition.Normal, corrupted.Replica.Snapshot().Condition);
         List<Vote> votes = [];
         foreach (var i in new[] { 1, 2 })
         {
-            rotten.Step(Make.Prepare(next, i));
-            votes.AddRange(rotten.Votes);
+            corrupted.Step(Make.Prepare(next, i));
+            votes.AddRange(corrupted.Votes);
         }
 
         Assert.Contains(votes, static v => v.Phase == VotePhase.Commit);
-        var again = new ReplicaUnderTest(self: 3, journal: rotten.Journal);
+        var again = new ReplicaUnderTest(self: 3, journal: corrupted.Journal);
         ViewChangeTests.Leave(again, 0, 2);
         Assert.Equal(next.Digest, again.Broadcast<ViewChange>().Last().PreparedAt(new(5))?.Digest);
     }

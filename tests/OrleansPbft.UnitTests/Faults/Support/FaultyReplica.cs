@@ -18,7 +18,7 @@ internal sealed class FaultyReplica : IDisposable
     private readonly KeyPair _clientKey = KeyOf(101);
     private readonly KeyPair _otherClientKey = KeyOf(102);
     private readonly Membership _membership;
-    private readonly EnvelopeOpener _opener;
+    private readonly EnvelopeVerifier _verifier;
     private readonly Replica _machine;
     private readonly Leader _leader;
     private readonly Outbox _outbox = new();
@@ -31,15 +31,15 @@ internal sealed class FaultyReplica : IDisposable
     {
         _self = self;
         _membership = new([.. _keys.Select(static key => key.PublicKey)]);
-        _opener = new(_membership, Options, new(new()));
-        Client = new(_membership.Id, _clientKey, _opener.Limits);
-        OtherClient = new(_membership.Id, _otherClientKey, _opener.Limits);
+        _verifier = new(_membership, Options, new(new()));
+        Client = new(_membership.Id, _clientKey, _verifier.Limits);
+        OtherClient = new(_membership.Id, _otherClientKey, _verifier.Limits);
         _machine = new(new(self), Options, new(Options, _membership.Id, new KeyValueStore()));
         _leader = new(new(self), Options);
         var context = new BehaviourContext(
             new(self),
             Cluster,
-            new ReplicaSeals(_membership.Id, new(self), _keys[self]),
+            new FaultSigner(_membership.Id, new(self), _keys[self]),
             new(seed)
         );
         Behaviour = behaviour(context with { Timeout = Options.RequestTimeout, OnActed = () => ActsSeen++ });
@@ -58,9 +58,9 @@ internal sealed class FaultyReplica : IDisposable
 
     public long ActsSeen { get; private set; }
 
-    public ClientSealer Client { get; }
+    public ClientSigner Client { get; }
 
-    public ClientSealer OtherClient { get; }
+    public ClientSigner OtherClient { get; }
 
     /// <summary>What it really sent to replicas so far, in order.</summary>
     public List<PeerEnvelope> Sent { get; } = [];
@@ -116,7 +116,7 @@ internal sealed class FaultyReplica : IDisposable
 
     /// <summary>The envelope as a peer reads it; null if the peer refuses it.</summary>
     public Input? Open(ReadOnlyMemory<byte> envelope) =>
-        _opener.TryOpen(envelope, out var input) == RejectReason.None ? input : null;
+        _verifier.TryVerify(envelope, out var input) == RejectReason.None ? input : null;
 
     public int CountRefused() =>
         Sent.Count(envelope => Open(envelope.Bytes) is null) + Answered.Count(envelope => Open(envelope.Bytes) is null);
@@ -147,14 +147,14 @@ internal sealed class FaultyReplica : IDisposable
     public static SessionId Session(int number) => SessionId.Create(Noon.Plus(TimeSpan.FromMinutes(2)), number);
 
     /// <summary>The first request of a session. Its operation does not matter.</summary>
-    public static Request Ping(ClientSealer client) =>
-        client.SealRequest(Session(7), 1, [KeyValueOperation.Put("ping", default)]);
+    public static Request Ping(ClientSigner client) =>
+        client.SignRequest(Session(7), 1, [KeyValueOperation.Put("ping", default)]);
 
     public Request Put(long number, string value) =>
-        Client.SealRequest(Session(1), number, [KeyValueOperation.Put("key", Encode(value))]);
+        Client.SignRequest(Session(1), number, [KeyValueOperation.Put("key", Encode(value))]);
 
     /// <summary>Lets the client read the value that <see cref="Put"/> wrote.</summary>
-    public void Read(long number) => Step(Input.Of(Client.SealRead(number, [KeyValueOperation.Get("key")])));
+    public void Read(long number) => Step(Input.Of(Client.SignRead(number, [KeyValueOperation.Get("key")])));
 
     public void Step(in Input input)
     {

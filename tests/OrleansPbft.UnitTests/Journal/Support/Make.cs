@@ -37,7 +37,7 @@ internal static class Make
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, Cluster, ClientKey, bodyBytes);
         MessageEncoding.WriteRequest(ref writer, id, number, operations);
-        writer.WriteByte((byte)SealType.Signature);
+        writer.WriteByte((byte)TagType.Signature);
         return new(new(ClientId.Of(ClientKey), id, number), [.. operations], envelope);
     }
 
@@ -56,7 +56,7 @@ internal static class Make
         new(JournalRecordKind.Prepared, new(view), new(sequence), Digest.Of(BitConverter.GetBytes(sequence)), null);
 
     /// <summary>The message as it arrives, with an envelope.</summary>
-    public static IPeerMessage Sealed(IPeerMessage message) =>
+    public static IPeerMessage Signed(IPeerMessage message) =>
         !message.Envelope.IsEmpty
             ? message
             : message.SignNested(Envelope) switch
@@ -123,7 +123,7 @@ internal static class Make
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, message.Kind, Cluster, message.Sender, message.BodyBytes);
         message.WriteBody(ref writer);
-        writer.WriteByte((byte)SealType.Signature);
+        writer.WriteByte((byte)TagType.Signature);
         writer.WriteBytes(new byte[EnvelopeEncoding.SignatureBytes]);
         if (!hasPayload)
             return envelope;

@@ -154,7 +154,7 @@ internal sealed class TestCluster
             switch (effect.Kind)
             {
                 case EffectKind.Broadcast:
-                    var input = Sealed(effect);
+                    var input = Signed(effect);
                     for (var to = 0; to < Members.Length; to++)
                     {
                         if (to != index || input.Kind == InputKind.PrePrepare)
@@ -163,7 +163,7 @@ internal sealed class TestCluster
 
                     break;
                 case EffectKind.Send:
-                    _sent.Enqueue((index, effect.To.Index, Sealed(effect)));
+                    _sent.Enqueue((index, effect.To.Index, Signed(effect)));
                     break;
                 case EffectKind.Relay:
                     _sent.Enqueue((index, effect.To.Index, effect.AsInput()));
@@ -181,6 +181,6 @@ internal sealed class TestCluster
         }
     }
 
-    private static Input Sealed(in Effect effect) =>
-        effect.IsVote ? effect.AsInput() : Make.Sealed(effect.Message).AsInput();
+    private static Input Signed(in Effect effect) =>
+        effect.IsVote ? effect.AsInput() : Make.Signed(effect.Message).AsInput();
 }

@@ -4,7 +4,7 @@ using OrleansPbft.Simulation.Costs;
 
 namespace OrleansPbft.Simulation.Tests.Costs;
 
-/// <summary>Counting messages, and the seals that were made for them.</summary>
+/// <summary>Counting messages, and the tags that were made for them.</summary>
 public sealed class EnvelopeTallyTests : IDisposable
 {
     private static readonly ProtocolOptions Options = new()
@@ -23,7 +23,7 @@ public sealed class EnvelopeTallyTests : IDisposable
     [Fact]
     public void A_broadcast_counts_as_one_message_per_receiver_and_one_signature()
     {
-        var vote = Sealer(1).Seal(new Vote(VotePhase.Prepare, View.Initial, new(1), Digest.Of("a"u8), new(1)));
+        var vote = Signer(1).Sign(new Vote(VotePhase.Prepare, View.Initial, new(1), Digest.Of("a"u8), new(1)));
         for (var i = 0; i < 3; i++)
             _tally.Add(vote);
 
@@ -46,7 +46,7 @@ public sealed class EnvelopeTallyTests : IDisposable
                     new(2)
                 )),
         ];
-        var envelopes = Sealer(2).SealReplies(replies);
+        var envelopes = Signer(2).SignReplies(replies);
         foreach (var envelope in envelopes)
             _tally.Add(envelope);
 
@@ -60,11 +60,11 @@ public sealed class EnvelopeTallyTests : IDisposable
         var first = Sessions(0, wire);
         var second = Sessions(1, wire);
         first.Announce();
-        wire.Deliver(Opener(second));
+        wire.Deliver(Verifier(second));
         second.Announce();
-        wire.Deliver(Opener(first));
+        wire.Deliver(Verifier(first));
 
-        var outgoing = new OutgoingEnvelopes(Sealer(0), Options.Cluster, first, wire);
+        var outgoing = new OutgoingEnvelopes(Signer(0), Options.Cluster, first, wire);
         var to = ReplicaSet.Empty.With(new(1));
         outgoing.Send(to, new Vote(VotePhase.Prepare, View.Initial, new(2), Digest.Of("a"u8), new(0)));
         outgoing.Send(to, new Vote(VotePhase.Commit, View.Initial, new(1), Digest.Of("a"u8), new(0)));
@@ -90,13 +90,13 @@ public sealed class EnvelopeTallyTests : IDisposable
         Sessions(3, wire).Announce();
         wire.Deliver(new(_membership, Options, new(new()), sessions: client));
 
-        var request = new ClientSealer(_membership.Id, key, new(Options), sessions: client).SealRequest(
+        var request = new ClientSigner(_membership.Id, key, new(Options), sessions: client).SignRequest(
             new(1),
             1,
             [new byte[1]]
         );
         _tally.Add(request.Envelope);
-        _tally.Add(request.Envelope); // forwarded, so no new seal is made
+        _tally.Add(request.Envelope); // forwarded, so no new tag is made
 
         Assert.Equal(new KindCost(2, 2L * request.Envelope.Length, 1, 1), _tally.Snapshot()[MessageKind.Request]);
     }
@@ -104,7 +104,7 @@ public sealed class EnvelopeTallyTests : IDisposable
     [Fact]
     public void A_cleared_tally_starts_again_but_never_counts_a_signature_twice()
     {
-        var vote = Sealer(1).Seal(new Vote(VotePhase.Commit, View.Initial, new(1), Digest.Of("a"u8), new(1)));
+        var vote = Signer(1).Sign(new Vote(VotePhase.Commit, View.Initial, new(1), Digest.Of("a"u8), new(1)));
         _tally.Add(vote);
         _tally.Clear();
         Assert.Equal((0L, default(KindCost)), (_tally.Envelopes, _tally.Total));
@@ -125,9 +125,10 @@ public sealed class EnvelopeTallyTests : IDisposable
             key.Dispose();
     }
 
-    private ReplicaSealer Sealer(int id) => new(_membership.Id, new(id), _keys[id]);
+    private ReplicaSigner Signer(int id) => new(_membership.Id, new(id), _keys[id]);
 
-    private EnvelopeOpener Opener(SessionKeys sessions) => new(_membership, Options, new(new()), sessions: sessions);
+    private EnvelopeVerifier Verifier(SessionKeys sessions) =>
+        new(_membership, Options, new(new()), sessions: sessions);
 
     private SessionKeys Sessions(int id, Wire wire)
     {
@@ -146,12 +147,12 @@ public sealed class EnvelopeTallyTests : IDisposable
 
         public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) => Sent.Add(envelope);
 
-        public void Deliver(EnvelopeOpener opener)
+        public void Deliver(EnvelopeVerifier verifier)
         {
             ReadOnlyMemory<byte>[] sent = [.. Sent];
             Sent.Clear();
             foreach (var envelope in sent)
-                opener.TryOpen(envelope, new List<Input>());
+                verifier.TryVerify(envelope, new List<Input>());
             Sent.Clear();
         }
     }

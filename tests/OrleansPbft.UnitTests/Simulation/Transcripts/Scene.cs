@@ -105,14 +105,14 @@ internal sealed class Scene : IDisposable
     public void Lie(int from, int to, in Vote vote)
     {
         _transcript.OnSent(from, ReplicaSet.Empty.With(new(to)), Input.Of(vote));
-        _cluster.Network.Send(from, to, _cluster.Wire.Seal(vote));
+        _cluster.Network.Send(from, to, _cluster.Wire.Sign(vote));
     }
 
     /// <summary>Sends a message that no correct replica sends.</summary>
     public void Lie(int from, int to, IPeerMessage message)
     {
         _transcript.OnSent(from, ReplicaSet.Empty.With(new(to)), message.AsInput());
-        _cluster.Network.Send(from, to, _cluster.Wire.Seal(message));
+        _cluster.Network.Send(from, to, _cluster.Wire.Sign(message));
     }
 
     /// <summary>The last message of a kind that a replica gave to the network, whether or not it arrived.</summary>

@@ -167,7 +167,7 @@ public sealed class TranscriptTests
             }
         );
         scene.WithFirstBatch();
-        scene.Replicas[2].Service.Rot();
+        scene.Replicas[2].Service.Corrupt();
         scene.Submit("increment k");
         scene.Run();
         scene.Note("2 has the state that the quorum certified, and takes part");

@@ -1,0 +1,48 @@
+namespace OrleansPbft.ClientConsole.Bench;
+
+/// <summary>The callers of a benchmark. Each sends its next request when the last one is answered.</summary>
+internal sealed class ClosedLoops(BenchClient[] loops, ConsoleIo io, TimeProvider time)
+{
+    /// <summary>How many clients connect at a time.</summary>
+    private const int OpenedAtOnce = 32;
+
+    /// <summary>Connects all callers.</summary>
+    public Task OpenAsync(CancellationToken cancellationToken) =>
+        Parallel.ForEachAsync(
+            loops,
+            new ParallelOptions { MaxDegreeOfParallelism = OpenedAtOnce, CancellationToken = cancellationToken },
+            static async (loop, cancelled) => await loop.OpenAsync(cancelled)
+        );
+
+    /// <summary>Makes an empty tally for each caller.</summary>
+    public BenchTally[] CreateTallies() => [.. loops.Select(static _ => new BenchTally())];
+
+    /// <summary>Runs all callers until the gate closes, and shows their progress.</summary>
+    public async Task<BenchTally[]> RunAsync(ProgressLine line, BenchGate gate, CancellationToken cancellationToken)
+    {
+        var tallies = CreateTallies();
+        await new BenchProgress(io, time).ShowWhileAsync(line, tallies, CountAsync(tallies, gate, cancellationToken));
+        return tallies;
+    }
+
+    /// <summary>Runs all callers until the gate closes, each counting in its tally.</summary>
+    public Task CountAsync(BenchTally[] tallies, BenchGate gate, CancellationToken cancellationToken) =>
+        Task.WhenAll(
+            loops.Select(
+                (loop, i) => Task.Run(() => loop.RunAsync(gate, tallies[i], cancellationToken), CancellationToken.None)
+            )
+        );
+
+    /// <summary>Says why a run ended early; null if it did not.</summary>
+    public static string? EndedEarly(IReadOnlyCollection<BenchTally> tallies, bool wasCancelled)
+    {
+        var gaveUp = tallies.Where(static tally => tally.GaveUpBecause is not null).ToArray();
+        if (gaveUp.Length > 0)
+        {
+            return $"{gaveUp.Length} of {tallies.Count} clients stopped after {BenchClient.MaxFailuresInARow} failures in a row, "
+                + $"one of them with: {gaveUp[0].GaveUpBecause}";
+        }
+
+        return wasCancelled ? "It was stopped before its end." : null;
+    }
+}

@@ -1,0 +1,25 @@
+namespace OrleansPbft.Core;
+
+/// <summary>How an envelope is authenticated. The number is a byte on the wire.</summary>
+internal enum TagType : byte
+{
+    /// <summary>Not at all: never accepted.</summary>
+    None = 0,
+
+    /// <summary>By the sender's signature of these bytes.</summary>
+    Signature = 1,
+
+    /// <summary>
+    /// By the sender's signature of the root of a Merkle tree in which these bytes are a leaf. Only for REPLY and
+    /// READ-REPLY.
+    /// </summary>
+    BatchSignature = 2,
+
+    /// <summary>
+    /// By a MAC under a key that only the sender and one receiver have. Only for messages that never serve as evidence.
+    /// </summary>
+    Mac = 3,
+
+    /// <summary>By the client's signature and, beside it, a MAC for each replica. Only for REQUEST and READ.</summary>
+    SignatureAndMacs = 4,
+}

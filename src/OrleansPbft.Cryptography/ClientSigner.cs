@@ -1,0 +1,200 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.Runtime.InteropServices;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Cryptography;
+
+/// <summary>
+/// Authenticates the requests and reads of one client. Each is signed. In mode <see cref="AuthenticationMode.Macs"/> it
+/// also has a MAC for each replica. Thread-safe.
+/// </summary>
+internal sealed class ClientSigner
+{
+    private readonly ClusterId _cluster;
+    private readonly WireLimits _limits;
+    private readonly EnvelopeSigner _signer;
+    private readonly SessionKeys? _sessions;
+    private readonly byte[] _publicKey = new byte[PublicKey.Bytes];
+
+    /// <summary>Makes a signer for one client of one cluster.</summary>
+    /// <param name="cluster">The cluster the requests are for.</param>
+    /// <param name="keyPair">The client's keys. The signer does not dispose them.</param>
+    /// <param name="limits">The cluster's limits. What would exceed them is not authenticated.</param>
+    /// <param name="signatures">The process's cache of signatures, if replicas run in it, too.</param>
+    /// <param name="sessions">The client's session keys in mode Macs; null in mode Signatures.</param>
+    public ClientSigner(
+        ClusterId cluster,
+        KeyPair keyPair,
+        WireLimits limits,
+        SignatureCache? signatures = null,
+        SessionKeys? sessions = null
+    )
+    {
+        _sessions = sessions;
+        _cluster = cluster;
+        _limits = limits;
+        _signer = new(keyPair, signatures);
+        keyPair.PublicKey.CopyTo(_publicKey);
+        Client = keyPair.PublicKey.ClientId;
+    }
+
+    /// <summary>The client's id.</summary>
+    public ClientId Client { get; }
+
+    /// <summary>How many bytes the MACs take in each envelope.</summary>
+    public int AuthenticatorBytes => _sessions is null ? 0 : EnvelopeEncoding.AuthenticatorBytes(_limits.Replicas);
+
+    /// <summary>Authenticates a request of one or more operations.</summary>
+    /// <param name="session">1 or more.</param>
+    /// <param name="number">The request's number in the session, 1 or more.</param>
+    /// <param name="operations">
+    /// The bundle, 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
+    /// </param>
+    /// <exception cref="ArgumentException">
+    /// A number is out of range, there are no or too many operations, or they are too long together.
+    /// </exception>
+    public Request SignRequest(SessionId session, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
+    {
+        if (session.Value < 1)
+            throw new ArgumentException($"{session} is not a session.", nameof(session));
+        if (operations.IsEmpty || operations.Length > _limits.MaxOperationsPerRequest)
+        {
+            throw new ArgumentException(
+                $"A request has 1 to {_limits.MaxOperationsPerRequest} operations, not {operations.Length}.",
+                nameof(operations)
+            );
+        }
+
+        return Sign(session, number, operations);
+    }
+
+    /// <summary>
+    /// Prepares a request to be sent again. Replicas answer under the session key that the request's MACs name. If that
+    /// key was replaced meanwhile, the client could not read the answer, so the MACs are made anew. The signature
+    /// stays.
+    /// </summary>
+    /// <param name="request">A request that this signer has authenticated.</param>
+    public Request Renew(Request request)
+    {
+        ArgumentNullException.ThrowIfNull(request);
+        if (_sessions is null)
+            return request;
+        var macs = request.Envelope.Length - AuthenticatorBytes;
+        if (_sessions.Generation == BinaryPrimitives.ReadInt64LittleEndian(request.Envelope.Span[macs..]))
+            return request;
+        var envelope = request.Envelope.ToArray(); // a copy, because the old envelope may still be on its way
+        _sessions.WriteAuthenticator(
+            envelope.AsSpan(0, macs - EnvelopeEncoding.SignatureTagBytes),
+            envelope.AsSpan(macs)
+        );
+        return new(request.Id, request.Operations, envelope);
+    }
+
+    /// <summary>Authenticates a read of one or more operations.</summary>
+    /// <param name="number">1 or more. The client must not use it for another read.</param>
+    /// <param name="operations">
+    /// The bundle, 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
+    /// </param>
+    /// <exception cref="ArgumentException">
+    /// The number is below 1, there are no or too many operations, or they are too long together.
+    /// </exception>
+    public Read SignRead(long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
+    {
+        if (number < 1)
+            throw new ArgumentException($"{number} is not the number of a read.", nameof(number));
+        if (operations.IsEmpty || operations.Length > _limits.MaxOperationsPerRequest)
+        {
+            throw new ArgumentException(
+                $"A read has 1 to {_limits.MaxOperationsPerRequest} operations, not {operations.Length}.",
+                nameof(operations)
+            );
+        }
+
+        var operationBytes = 0L;
+        foreach (var operation in operations)
+            operationBytes += operation.Length;
+        var length = MessageEncoding.ReadEnvelopeBytes(operations.Length, operationBytes) + AuthenticatorBytes;
+        if (length > _limits.MaxRequestBytes)
+        {
+            throw new ArgumentException(
+                $"The read takes {length} bytes; at most {_limits.MaxRequestBytes} are allowed.",
+                nameof(operations)
+            );
+        }
+
+        var envelope = new byte[length];
+        var writer = new WireWriter(envelope);
+        EnvelopeEncoding.WriteHeader(
+            ref writer,
+            _cluster,
+            _publicKey,
+            envelope.Length - AuthenticatorBytes - EnvelopeEncoding.SignedBytes(MessageKind.Read),
+            MessageKind.Read
+        );
+        MessageEncoding.WriteRead(ref writer, number, operations);
+        Finish(envelope, ref writer);
+        return new(Client, number, Slices(envelope, operations, MessageEncoding.MinReadBodyBytes), envelope);
+    }
+
+    private Request Sign(SessionId session, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
+    {
+        if (number is < 1 or > WireLimits.MaxNumber)
+        {
+            throw new ArgumentException($"{number} is not the number of a request.", nameof(number));
+        }
+
+        var operationBytes = 0L;
+        foreach (var operation in operations)
+            operationBytes += operation.Length;
+        var length = MessageEncoding.RequestEnvelopeBytes(operations.Length, operationBytes) + AuthenticatorBytes;
+        if (length > _limits.MaxRequestBytes)
+        {
+            throw new ArgumentException(
+                $"The request takes {length} bytes; at most {_limits.MaxRequestBytes} are allowed.",
+                nameof(operations)
+            );
+        }
+
+        var envelope = new byte[length];
+        var writer = new WireWriter(envelope);
+        EnvelopeEncoding.WriteHeader(
+            ref writer,
+            _cluster,
+            _publicKey,
+            envelope.Length - AuthenticatorBytes - EnvelopeEncoding.SignedBytes(MessageKind.Request)
+        );
+        MessageEncoding.WriteRequest(ref writer, session, number, operations);
+        Finish(envelope, ref writer);
+        return new(
+            new(Client, session, number),
+            Slices(envelope, operations, MessageEncoding.MinRequestBodyBytes),
+            envelope
+        );
+    }
+
+    private void Finish(Span<byte> envelope, ref WireWriter writer)
+    {
+        var signed = envelope[..writer.Position];
+        _signer.Sign(envelope, ref writer, _sessions is null ? TagType.Signature : TagType.SignatureAndMacs);
+        _sessions?.WriteAuthenticator(signed, envelope[writer.Position..]);
+    }
+
+    private static ImmutableArray<ReadOnlyMemory<byte>> Slices(
+        byte[] envelope,
+        ReadOnlySpan<ReadOnlyMemory<byte>> operations,
+        int minBodyBytes
+    )
+    {
+        var slices = new ReadOnlyMemory<byte>[operations.Length];
+        var position = EnvelopeEncoding.HeaderBytes(MessageKind.Request) + minBodyBytes;
+        for (var i = 0; i < slices.Length; i++)
+        {
+            position += MessageEncoding.OperationHeaderBytes;
+            slices[i] = envelope.AsMemory(position, operations[i].Length);
+            position += operations[i].Length;
+        }
+
+        return ImmutableCollectionsMarshal.AsImmutableArray(slices);
+    }
+}

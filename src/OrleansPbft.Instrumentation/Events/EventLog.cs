@@ -1,0 +1,131 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Instrumentation.Events;
+
+/// <summary>
+/// Keeps the newest events of all replicas of this process, in the order in which they were added. Thread-safe.
+/// </summary>
+/// <param name="capacity">How many are kept.</param>
+internal sealed class EventLog(int capacity)
+{
+    private readonly RecordedEvent[] _events = new RecordedEvent[capacity];
+    private readonly Lock _gate = new();
+    private long _last; // the number of the newest event; guarded by _gate
+
+    /// <summary>Adds an event and gives it a number.</summary>
+    public void Add(in RecordedEvent what)
+    {
+        lock (_gate)
+        {
+            _last++;
+            _events[_last % _events.Length] = what with { Id = _last };
+        }
+    }
+
+    /// <summary>
+    /// Gets the events after a number, oldest first. If there are more than the limit, these are the oldest that are
+    /// still kept.
+    /// </summary>
+    public RecordedEvent[] After(long id, int limit)
+    {
+        lock (_gate)
+        {
+            var first = Math.Max(Math.Min(id, _last), _last - _events.Length) + 1;
+            return Copy(first, Math.Min(limit, _last - first + 1));
+        }
+    }
+
+    /// <summary>Gets the newest events, oldest first.</summary>
+    public RecordedEvent[] Newest(int limit)
+    {
+        lock (_gate)
+        {
+            var count = Math.Min(Math.Min(limit, _events.Length), _last);
+            return Copy(_last - count + 1, count);
+        }
+    }
+
+    /// <summary>The number of the newest event; 0 if there is none.</summary>
+    public long Last
+    {
+        get
+        {
+            lock (_gate)
+                return _last;
+        }
+    }
+
+    private RecordedEvent[] Copy(long first, long count)
+    {
+        var copy = new RecordedEvent[Math.Max(0, count)];
+        for (var i = 0; i < copy.Length; i++)
+            copy[i] = _events[(first + i) % _events.Length];
+        return copy;
+    }
+}
+
+/// <summary>
+/// Adds the events of one replica to the log. Frequent kinds of events are added at most once a second, with a count,
+/// so that they do not push out rare ones.
+/// </summary>
+/// <param name="replica">Which replica.</param>
+/// <param name="log">The log of all replicas.</param>
+internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
+{
+    private const long IntervalUs = 1_000_000;
+
+    private readonly Lock _gate = new();
+    private readonly long[] _toldAt = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
+    private readonly long[] _held = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
+
+    /// <summary>
+    /// Adds an event, or only counts it if its kind is frequent and one was added less than a second ago.
+    /// </summary>
+    /// <returns>False if it was only counted.</returns>
+    public bool Add(
+        EventKind kind,
+        Instant at,
+        long view,
+        long sequence = 0,
+        int about = 0,
+        long amount = 0,
+        string? detail = null
+    )
+    {
+        lock (_gate)
+        {
+            if (!MayTell(kind, at.Microseconds, out var held))
+                return false;
+            log.Add(new(0, at.Microseconds, replica.Index, kind, view, sequence, about, amount, held, detail));
+            return true;
+        }
+    }
+
+    /// <summary>Decides whether to add an event now, and says how many were only counted before it.</summary>
+    private bool MayTell(EventKind kind, long at, out long held)
+    {
+        held = 0;
+        if (!IsFrequent(kind))
+            return true;
+        if (_toldAt[(int)kind] != 0 && at < _toldAt[(int)kind] + IntervalUs)
+        {
+            _held[(int)kind]++;
+            return false;
+        }
+
+        (held, _held[(int)kind], _toldAt[(int)kind]) = (_held[(int)kind], 0, at);
+        return true;
+    }
+
+    private static bool IsFrequent(EventKind kind) =>
+        kind
+            is EventKind.CheckpointStable
+                or EventKind.RefusedBusy
+                or EventKind.Deferred
+                or EventKind.Resent
+                or EventKind.DonorDropped
+                or EventKind.BatchFetched
+                or EventKind.Accused
+                or EventKind.AnsweredDifferently
+                or EventKind.StatesDiffer;
+}

@@ -1,0 +1,62 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Instrumentation.Events;
+
+/// <summary>
+/// The kinds of events. Those of <see cref="ProtocolEventKind"/> that interest people have the same names and numbers
+/// here. The host adds the rest.
+/// </summary>
+internal enum EventKind : byte
+{
+    None = 0,
+    CheckpointStable = ProtocolEventKind.CheckpointStable,
+    RefusedBusy = ProtocolEventKind.RefusedBusy,
+    Deferred = ProtocolEventKind.Deferred,
+    Resent = ProtocolEventKind.Resent,
+    TransferStarted = ProtocolEventKind.TransferStarted,
+    TransferCompleted = ProtocolEventKind.TransferCompleted,
+    DonorDropped = ProtocolEventKind.DonorDropped,
+    StateDiverged = ProtocolEventKind.StateDiverged,
+    Suspected = ProtocolEventKind.Suspected,
+    ViewGivenUp = ProtocolEventKind.ViewGivenUp,
+    ViewChangeStarted = ProtocolEventKind.ViewChangeStarted,
+    ViewEntered = ProtocolEventKind.ViewEntered,
+    BatchFetched = ProtocolEventKind.BatchFetched,
+    RecoveryStarted = ProtocolEventKind.RecoveryStarted,
+    RecoveryBounded = ProtocolEventKind.RecoveryBounded,
+    RecoveryCompleted = ProtocolEventKind.RecoveryCompleted,
+    StatesDiffer = ProtocolEventKind.StatesDiffer,
+    DifferenceFound = ProtocolEventKind.DifferenceFound,
+    Accused = 64,
+    Rotated,
+    MadeFaulty,
+    Healed,
+    AnsweredDifferently,
+    Halted, // the last one: others are counted up to it
+}
+
+/// <summary>
+/// Something that happened at a replica. <see cref="EventWording"/> makes a sentence of it when somebody reads it.
+/// </summary>
+/// <param name="Id">Its number, from 1. The log sets it.</param>
+/// <param name="At">When it happened, in microseconds since 1970.</param>
+/// <param name="Replica">The replica that it happened at.</param>
+/// <param name="Kind">What happened.</param>
+/// <param name="View">v.</param>
+/// <param name="Sequence">n, or 0.</param>
+/// <param name="About">The replica it concerns.</param>
+/// <param name="Amount">Its meaning depends on the kind.</param>
+/// <param name="Held">How many more of this kind happened here since the last one in the log.</param>
+/// <param name="Detail">More text, if the kind has any.</param>
+internal readonly record struct RecordedEvent(
+    long Id,
+    long At,
+    int Replica,
+    EventKind Kind,
+    long View,
+    long Sequence,
+    int About,
+    long Amount,
+    long Held = 0,
+    string? Detail = null
+);

@@ -1,0 +1,242 @@
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Instrumentation;
+
+/// <summary>The log messages of the protocol. Their numbers are in the 2000s.</summary>
+internal static partial class ProtocolLog
+{
+    /// <summary>Logs an event if its kind has a log message.</summary>
+    public static void Write(this ILogger log, ReplicaId replica, in ProtocolEvent what)
+    {
+        switch (what.Kind)
+        {
+            case ProtocolEventKind.CheckpointStable:
+                log.CheckpointStable(replica, what.Sequence, what.Digest);
+                break;
+            case ProtocolEventKind.TransferStarted:
+                log.TransferStarted(replica, what.Sequence);
+                break;
+            case ProtocolEventKind.TransferCompleted:
+                log.TransferCompleted(replica, what.Sequence, what.Amount);
+                break;
+            case ProtocolEventKind.DonorDropped:
+                log.DonorDropped(replica, what.About, what.Sequence);
+                break;
+            case ProtocolEventKind.Suspected:
+                log.Suspected(replica, what.View, what.About, (SuspicionCause)what.Amount);
+                break;
+            case ProtocolEventKind.ViewGivenUp:
+                log.ViewGivenUp(replica, what.View);
+                break;
+            case ProtocolEventKind.ViewChangeStarted:
+                log.ViewChangeStarted(replica, what.View);
+                break;
+            case ProtocolEventKind.ViewEntered:
+                log.ViewEntered(replica, what.View, what.About, what.Sequence, what.Amount);
+                break;
+            case ProtocolEventKind.RecoveryStarted:
+                log.RecoveryStarted(replica);
+                break;
+            case ProtocolEventKind.RecoveryBounded:
+                log.RecoveryBounded(replica, what.Sequence);
+                break;
+            case ProtocolEventKind.RecoveryCompleted when what.Amount == (long)IncarnationStage.Original:
+                log.RecoveryCompleted(replica);
+                break;
+            case ProtocolEventKind.RecoveryCompleted:
+                log.TookPartAgain(replica, what.Sequence, what.View);
+                break;
+            case ProtocolEventKind.StatesDiffer:
+                log.StatesDiffer(replica, what.Sequence);
+                break;
+            case ProtocolEventKind.DifferenceFound:
+                log.DifferenceFound(replica, what.Sequence, what.Detail);
+                break;
+            case ProtocolEventKind.StateDiverged:
+                log.StateDiverged(replica, what.Sequence, what.Digest);
+                break;
+        }
+    }
+
+    [LoggerMessage(
+        2002,
+        LogLevel.Critical,
+        "{Replica} has state {Digest} at {Sequence}, but a quorum certified another. It neither votes nor replies until it is repaired. "
+            + "If it has a journal, it has kept a copy in a subdirectory diverged-first or diverged-last"
+    )]
+    private static partial void StateDiverged(
+        this ILogger log,
+        ReplicaId replica,
+        SequenceNumber sequence,
+        Digest digest
+    );
+
+    [LoggerMessage(
+        2018,
+        LogLevel.Critical,
+        "{Replica} sees that more than f replicas have different states at {Sequence}. Is the service deterministic?"
+    )]
+    private static partial void StatesDiffer(this ILogger log, ReplicaId replica, SequenceNumber sequence);
+
+    [LoggerMessage(
+        2019,
+        LogLevel.Error,
+        "{Replica} had other values at {Sequence} than the others, probably in {Names}. Is that code deterministic?"
+    )]
+    private static partial void DifferenceFound(
+        this ILogger log,
+        ReplicaId replica,
+        SequenceNumber sequence,
+        string? names
+    );
+
+    [LoggerMessage(
+        2017,
+        LogLevel.Error,
+        "{Replica} answered operation {Operation} of a request at {Sequence} otherwise than {Other}. Is the service deterministic?"
+    )]
+    public static partial void AnsweredDifferently(
+        this ILogger log,
+        ReplicaId replica,
+        int operation,
+        SequenceNumber sequence,
+        ReplicaId other
+    );
+
+    [LoggerMessage(2003, LogLevel.Warning, "{Replica} fetches the state at {Sequence} from its peers")]
+    private static partial void TransferStarted(this ILogger log, ReplicaId replica, SequenceNumber sequence);
+
+    [LoggerMessage(2005, LogLevel.Debug, "{Replica} has stable checkpoint {Sequence} with digest {Digest}")]
+    private static partial void CheckpointStable(
+        this ILogger log,
+        ReplicaId replica,
+        SequenceNumber sequence,
+        Digest digest
+    );
+
+    [LoggerMessage(2006, LogLevel.Information, "{Replica} has fetched the state at {Sequence}, {Bytes} bytes")]
+    private static partial void TransferCompleted(
+        this ILogger log,
+        ReplicaId replica,
+        SequenceNumber sequence,
+        long bytes
+    );
+
+    [LoggerMessage(2007, LogLevel.Debug, "{Replica} no longer asks {Donor} for the state at {Sequence}")]
+    private static partial void DonorDropped(
+        this ILogger log,
+        ReplicaId replica,
+        ReplicaId donor,
+        SequenceNumber sequence
+    );
+
+    [LoggerMessage(
+        2012,
+        LogLevel.Information,
+        "{Replica} has no journal of earlier votes. It asks its peers whether it ever voted, and is silent until then"
+    )]
+    private static partial void RecoveryStarted(this ILogger log, ReplicaId replica);
+
+    [LoggerMessage(
+        2013,
+        LogLevel.Warning,
+        "{Replica} may have sent messages before it lost its journal. It takes part again beyond {Sequence}"
+    )]
+    private static partial void RecoveryBounded(this ILogger log, ReplicaId replica, SequenceNumber sequence);
+
+    [LoggerMessage(2014, LogLevel.Information, "{Replica} takes part, because it never sent anything before")]
+    private static partial void RecoveryCompleted(this ILogger log, ReplicaId replica);
+
+    [LoggerMessage(2015, LogLevel.Warning, "{Replica} takes part again beyond {Sequence}, from {View} on")]
+    private static partial void TookPartAgain(this ILogger log, ReplicaId replica, SequenceNumber sequence, View view);
+
+    /// <summary>Says where a replica stands once it has read its journal.</summary>
+    public static void Began(
+        this ILogger log,
+        ReplicaId replica,
+        View view,
+        ReplicaId primary,
+        SequenceNumber sequence
+    ) =>
+        log.OfView(
+            new(2020, nameof(Began)),
+            LogLevel.Information,
+            "{Replica} begins in {View}, whose primary is {Primary}, after {Sequence}",
+            replica,
+            view,
+            primary,
+            sequence
+        );
+
+    /// <summary>Says that a view has begun because the last primary's term was over.</summary>
+    public static void Rotated(this ILogger log, ReplicaId replica, View view, ReplicaId primary) =>
+        log.OfView(
+            new(2022, nameof(Rotated)),
+            LogLevel.Debug,
+            "{Replica} is in {View} after the planned rotation to {Primary}",
+            replica,
+            view,
+            primary
+        );
+
+    private static void Suspected(
+        this ILogger log,
+        ReplicaId replica,
+        View view,
+        ReplicaId primary,
+        SuspicionCause cause
+    ) =>
+        log.OfView(
+            new(2008, nameof(Suspected)),
+            LogLevel.Warning,
+            "{Replica} suspects {View}, whose primary is {Primary}: {Cause}",
+            replica,
+            view,
+            primary,
+            cause
+        );
+
+    private static void ViewGivenUp(this ILogger log, ReplicaId replica, View view) =>
+        log.OfView(
+            new(2021, nameof(ViewGivenUp)),
+            LogLevel.Warning,
+            "{Replica} has given up {View}, and leaves it once a quorum has",
+            replica,
+            view
+        );
+
+    private static void ViewChangeStarted(this ILogger log, ReplicaId replica, View view) =>
+        log.OfView(
+            new(2009, nameof(ViewChangeStarted)),
+            LogLevel.Warning,
+            "{Replica} changes to {View}",
+            replica,
+            view
+        );
+
+    private static void ViewEntered(
+        this ILogger log,
+        ReplicaId replica,
+        View view,
+        ReplicaId primary,
+        SequenceNumber start,
+        long reproposals
+    ) =>
+        log.OfView(
+            new(2010, nameof(ViewEntered)),
+            LogLevel.Information,
+            "{Replica} is in {View}, whose primary is {Primary}. It starts after {Start} and proposes {Reproposals} batches again",
+            [replica, view, primary, start, reproposals]
+        );
+
+    /// <summary>
+    /// Logs with code that all these messages share, and that <see cref="Began"/> has run before. Each generated
+    /// message has 25 methods of its own. To compile them took two fifths of a process's first view change, while
+    /// clients waited (ADR 0031).
+    /// </summary>
+#pragma warning disable CA1848, CA2254 // Generated messages are what this avoids. The callers' templates are constant, and they log only a few times in a view.
+    private static void OfView(this ILogger log, EventId id, LogLevel level, string template, params object[] values) =>
+        log.Log(level, id, template, values);
+#pragma warning restore CA1848, CA2254
+}

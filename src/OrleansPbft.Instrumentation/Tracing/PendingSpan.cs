@@ -1,0 +1,66 @@
+using System.Diagnostics;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Instrumentation.Tracing;
+
+/// <summary>A span for something that takes a while, in a trace of its own. It is written when that is over.</summary>
+/// <param name="replica">The replica that it belongs to.</param>
+/// <param name="name">The span's name.</param>
+/// <param name="began">When it began.</param>
+/// <param name="cause">Why it began; null if that is not known.</param>
+/// <param name="links">The traced requests that wait for its end.</param>
+internal sealed class PendingSpan(
+    ReplicaId replica,
+    string name,
+    Instant began,
+    string? cause,
+    List<ActivityLink> links
+)
+{
+    // The most events in one span.
+    private const int MaxEvents = 32;
+
+    private readonly List<ActivityEvent> _events = [];
+
+    public Instant Began => began;
+
+    /// <summary>What failed; null if nothing did.</summary>
+    public string? Error { get; set; }
+
+    /// <summary>Adds an event to the span.</summary>
+    public void Add(string what, Instant at, params ReadOnlySpan<(string Name, object Value)> tags)
+    {
+        if (_events.Count >= MaxEvents)
+            return;
+        var collection = new ActivityTagsCollection();
+        foreach (var (key, value) in tags)
+            collection.Add(key, value);
+        _events.Add(new(what, at.ToDateTimeOffset(), collection));
+    }
+
+    /// <summary>Writes the span, if anybody records it.</summary>
+    public void Write(ActivityContext trace, Instant ended, params ReadOnlySpan<(string Name, object? Value)> tags)
+    {
+        var span = Spans.Begin(
+            PbftTelemetry.SourceOf(replica),
+            name,
+            ActivityKind.Internal,
+            trace,
+            began.ToDateTimeOffset(),
+            links.Count > 0 ? links : null
+        );
+        if (span is null)
+            return;
+        span.SetTag(PbftTelemetry.Replica, replica.Index);
+        if (cause is not null)
+            span.SetTag(PbftTelemetry.Cause, cause);
+        foreach (var (key, value) in tags)
+            span.SetTag(key, value);
+        foreach (var happened in _events)
+            span.AddEvent(happened);
+        if (Error is not null)
+            span.SetStatus(ActivityStatusCode.Error, Error).SetTag(PbftTelemetry.ErrorType, Error);
+        Spans.End(span, ended.ToDateTimeOffset());
+    }
+}

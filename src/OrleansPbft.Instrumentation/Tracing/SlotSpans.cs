@@ -1,0 +1,46 @@
+using System.Diagnostics;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Instrumentation.Timelines;
+
+namespace OrleansPbft.Instrumentation.Tracing;
+
+/// <summary>
+/// Writes the spans of a slot when their phases are over. A phase takes many turns of the loop, and an open activity
+/// would leak into other work in between.
+/// </summary>
+internal static class SlotSpans
+{
+    /// <summary>Writes a span; returns null if nobody records it.</summary>
+    /// <param name="replica">The replica that it belongs to.</param>
+    /// <param name="name">One of <see cref="SpanNames"/>.</param>
+    /// <param name="kind">How it relates to its parent.</param>
+    /// <param name="phase">Its parent, its times and its tags.</param>
+    /// <param name="links">Links to related spans.</param>
+    public static Activity? Write(
+        ReplicaId replica,
+        string name,
+        ActivityKind kind,
+        in SlotPhase phase,
+        ActivityLink[]? links = null
+    )
+    {
+        var span = Spans.Begin(
+            PbftTelemetry.SourceOf(replica),
+            name,
+            kind,
+            phase.Trace,
+            new Instant(phase.Began).ToDateTimeOffset(),
+            links
+        );
+        if (span is null)
+            return null;
+        span.SetTag(PbftTelemetry.Replica, replica.Index);
+        span.SetTag(PbftTelemetry.View, phase.View);
+        span.SetTag(PbftTelemetry.Sequence, phase.Sequence);
+        span.SetTag(PbftTelemetry.BatchSize, phase.BatchSize);
+        span.SetTag(PbftTelemetry.Digest, DigestStart.Show(phase.Digest));
+        Spans.End(span, new Instant(phase.Ended).ToDateTimeOffset());
+        return span;
+    }
+}

@@ -1,0 +1,40 @@
+using OrleansPbft.Journal.Storage;
+
+namespace OrleansPbft.Journal;
+
+/// <summary>A file in a journal's directory that lets its replica help to found the cluster, once.</summary>
+/// <remarks>
+/// It is made with the keys, and deleted when the replica first votes. So an empty directory without it means a lost
+/// journal, and no number of such replicas begins a second history.
+/// </remarks>
+/// <param name="directory">The directory of one replica's journal.</param>
+internal sealed class BootstrapMarker(string directory)
+{
+    /// <summary>The file's name.</summary>
+    public const string Name = "founding";
+
+    private readonly DirectoryStorage _storage = new(directory);
+
+    /// <summary>Whether the file is there.</summary>
+    /// <exception cref="IOException">The directory cannot be read.</exception>
+    public bool Exists => _storage.ReadText(Name) is not null;
+
+    /// <summary>Makes the file, and the directory if needed.</summary>
+    /// <exception cref="IOException">It cannot be written.</exception>
+    public void Create() =>
+        _storage.WriteText(
+            Name,
+            "This file lets the replica found its cluster. The silo deletes it once it has.\n"
+                + "Move it to where the journal is kept, but never copy it: replicas that start from copies would begin a second history.\n"
+        );
+
+    /// <summary>Deletes the file for good, if it is there.</summary>
+    /// <exception cref="IOException">It cannot be deleted.</exception>
+    public void Delete()
+    {
+        if (!Exists)
+            return;
+        _storage.Delete(Name);
+        _storage.FlushDirectory();
+    }
+}

@@ -1,0 +1,74 @@
+using OrleansPbft.Core;
+using OrleansPbft.Journal.Format;
+using OrleansPbft.Journal.Storage;
+using OrleansPbft.Journal.Writing;
+
+namespace OrleansPbft.Journal.Reading;
+
+/// <summary>What must be known of the existing records before new ones are appended.</summary>
+internal sealed class JournalSummary
+{
+    private readonly List<(long Segment, long Highest)> _segments = [];
+
+    /// <summary>The segments, each with the highest sequence number in it.</summary>
+    public IReadOnlyList<(long Segment, long Highest)> Segments => _segments;
+
+    /// <summary>The records that say in which view the replica was.</summary>
+    public ViewRecords Views { get; } = new();
+
+    /// <summary>How far the records lead from the newest snapshot on.</summary>
+    public ReplayCoverage Track { get; } = new();
+
+    /// <summary>
+    /// How many bytes of segments were in use when the checkpoint of the newest snapshot became stable.
+    /// </summary>
+    public long SnapshotAt { get; private set; }
+
+    /// <summary>How many records were appended by the replica.</summary>
+    public long Records { get; private set; }
+
+    /// <summary>The highest sequence number that was committed; zero if none was.</summary>
+    public SequenceNumber HighestCommitted { get; private set; }
+
+    /// <summary>True if the last record says that everything before it is durable.</summary>
+    public bool EndsWithMark { get; private set; }
+
+    /// <summary>Reads all segments of a journal.</summary>
+    public static JournalSummary Read(IJournalStorage storage, JournalLayout layout)
+    {
+        var facts = new JournalSummary();
+        if (layout.Snapshot is { } snapshot)
+            facts.Track.OnSnapshot(snapshot.Sequence.Value);
+        var used = 0L;
+        for (var i = 0; i < layout.Segments.Count; i++)
+        {
+            var highest = 0L;
+            var file = SegmentFile.Read(storage, layout.Segments[i].Segment);
+            foreach (var (offset, head, body) in file.Records(layout.EndOf(i)))
+            {
+                var kind = (byte)(head.Kind & ~RecordKinds.Repeated);
+                facts.EndsWithMark = kind == RecordKinds.Mark;
+                if (!RecordKinds.IsOfReplica(kind))
+                    continue;
+                facts.Records++;
+                facts.Views.Note(kind, body.Span);
+                if (
+                    !RecordKinds.IsOfSequence(kind)
+                    || !RecordCodec.TryReadHead((JournalRecordKind)kind, body, out var record)
+                )
+                    continue;
+                highest = Math.Max(highest, record.Sequence.Value);
+                facts.Track.Note(record.Kind, record.Sequence.Value, record.Digest, RecordCodec.HasBatch(body));
+                if (record.Kind == JournalRecordKind.Committed && record.Sequence > facts.HighestCommitted)
+                    facts.HighestCommitted = record.Sequence;
+                if (record.Kind == JournalRecordKind.StableState && record.Sequence == layout.Snapshot?.Sequence)
+                    facts.SnapshotAt = used + offset;
+            }
+
+            used += layout.Segments[i].Length;
+            facts._segments.Add((layout.Segments[i].Segment, highest));
+        }
+
+        return facts;
+    }
+}

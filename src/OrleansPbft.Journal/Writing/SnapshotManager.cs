@@ -1,0 +1,292 @@
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Core;
+using OrleansPbft.Journal.Reading;
+using OrleansPbft.Journal.Storage;
+
+namespace OrleansPbft.Journal.Writing;
+
+/// <summary>
+/// Decides when a state is written to disk, and writes one at a time beside the records. Thread-safe.
+/// </summary>
+/// <remarks>
+/// A fetched state is written at once, because no records lead to it. The state of a stable checkpoint is written if
+/// the records do not lead to it from the last snapshot. It is also written once as much was appended since the last
+/// snapshot as that took, and at least <see cref="JournalOptions.MinSnapshotLogBytes"/>. So snapshots cost no more than
+/// the records do.
+/// </remarks>
+[SuppressMessage(
+    "Design",
+    "CA1001:Types that own disposable fields should be disposable",
+    Justification = "Stopping ends the writer, and the source has neither a timer nor a wait handle."
+)]
+internal sealed class SnapshotManager(
+    IJournalStorage storage,
+    ClusterId cluster,
+    ReplicaId replica,
+    JournalOptions options,
+    JournalSummary facts,
+    SnapshotReference? newest
+)
+{
+    private const int StepBytes = 4 << 20;
+    private const long AllBytes = 1L << 40;
+    private const int RetryPart = 4;
+
+    // How often a fetched state that found no room is tried again.
+    private static readonly TimeSpan RoomAfter = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _gate = new(); // guards what is marked "gate"
+    private readonly ReplayCoverage _track = facts.Track; // gate
+    private readonly CancellationTokenSource _stopping = new();
+    private ReplicaJournal? _journal;
+    private SnapshotReference? _newest = newest; // gate
+
+    // Gate: how many bytes of segments were used when its checkpoint became stable.
+    private long _newestAt = facts.SnapshotAt;
+    private long _retryAt; // gate
+    private Due? _underWay; // gate: the one being written, until a durable record names it
+    private bool _isWritten; // gate: the one under way is written, but not named yet
+    private Due? _next; // gate: to be written after the one under way
+    private SnapshotWriter? _writer; // only for whoever writes
+    private SnapshotReference? _named; // gate: durable and named, but what it makes unnecessary is not deleted yet
+    private Task _task = Task.CompletedTask; // gate
+
+    /// <summary>How many snapshots became durable.</summary>
+    public long Written { get; private set; }
+
+    /// <summary>Sets the journal, which is told of durable snapshots.</summary>
+    public void Attach(ReplicaJournal journal) => _journal = journal;
+
+    /// <summary>Notes an appended record. If it has a state that is due, starts to write that.</summary>
+    public void OnAppended(in JournalRecord record, long usedBytes)
+    {
+        lock (_gate)
+        {
+            _track.Note(record.Kind, record.Sequence.Value, record.Digest, record.Subject is PrePrepare);
+            if (record.Subject is not StateSnapshot snapshot)
+                return;
+            var due = new Due(snapshot, record.Kind == JournalRecordKind.StateFetched, usedBytes);
+            if (snapshot.Sequence.Value > _track.Snapshot)
+            {
+                if (!due.IsFetched && !IsWorthwhile(due))
+                    return;
+                _next = due;
+                BeginNext();
+                return;
+            }
+
+            if (!due.IsFetched)
+                return;
+        }
+
+        _journal!.OnStateSaved(record.Sequence); // that state, or a later one, is kept already
+    }
+
+    /// <summary>True if the state at <paramref name="sequence"/>, or a later one, is durable.</summary>
+    public bool Has(SequenceNumber sequence)
+    {
+        lock (_gate)
+            return _track.Snapshot >= sequence.Value;
+    }
+
+    /// <summary>
+    /// Writes a state, worthwhile or not. Nothing may be appended meanwhile. Only for journals with threads.
+    /// </summary>
+    /// <returns>Completes when the state is durable, or could not be written.</returns>
+    public async Task SaveAsync(StateSnapshot snapshot, long usedBytes)
+    {
+        await IdleAsync().ConfigureAwait(false);
+        lock (_gate)
+        {
+            if (_track.Snapshot >= snapshot.Sequence.Value)
+                return;
+            _next = new(snapshot, IsFetched: false, usedBytes);
+            BeginNext();
+        }
+
+        await IdleAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// For journals without threads: writes some more of a snapshot after a flush, or all of it if a replica waits for
+    /// a fetched state.
+    /// </summary>
+    /// <returns>True if the record that names the snapshot must be flushed at once.</returns>
+    public bool WriteInline()
+    {
+        if (Unwritten is not { } due)
+            return false;
+        var isAwaited = due.IsFetched || _next is not null;
+        var isWritten = !Write(isAwaited ? AllBytes : options.InlineSnapshotBytes);
+        return isWritten && isAwaited;
+    }
+
+    /// <summary>Notes that the record that names a snapshot is durable.</summary>
+    public void OnNamed(in SnapshotReference snapshot)
+    {
+        lock (_gate)
+        {
+            _newest = _named = snapshot;
+            _newestAt = _underWay!.UsedBytes;
+            _track.OnSnapshot(snapshot.Sequence.Value);
+            _underWay = null;
+            Written++;
+            if (_next?.Snapshot.Sequence <= snapshot.Sequence)
+                _next = null;
+            BeginNext();
+        }
+
+        _journal!.OnStateSaved(snapshot.Sequence);
+    }
+
+    /// <summary>Returns the last snapshot that <see cref="OnNamed"/> reported, but only once; otherwise null.</summary>
+    public SnapshotReference? TakeNamed()
+    {
+        lock (_gate)
+        {
+            var named = _named;
+            _named = null;
+            return named;
+        }
+    }
+
+    /// <summary>Stops writing. Completes when nothing is being written.</summary>
+    public async Task StopAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        Task task;
+        lock (_gate)
+            task = _task; // no other begins from now on
+        await task.ConfigureAwait(false);
+        _writer?.Abandon();
+        _writer = null;
+    }
+
+    /// <summary>The state that is being written, or is about to be.</summary>
+    private Due? Unwritten
+    {
+        get
+        {
+            lock (_gate)
+                return _isWritten ? null : _underWay;
+        }
+    }
+
+    /// <summary>Completes when no state is being written. One that ends may begin the next.</summary>
+    private async Task IdleAsync()
+    {
+        while (true)
+        {
+            Task task;
+            lock (_gate)
+                task = _task;
+            if (task.IsCompleted)
+                return;
+            await task.ConfigureAwait(false);
+        }
+    }
+
+    private bool IsWorthwhile(Due due) =>
+        _underWay is null
+        && due.UsedBytes >= _retryAt
+        && (due.Snapshot.Sequence.Value > _track.ReplayableTo || due.UsedBytes - _newestAt >= LogBytes);
+
+    /// <summary>How many bytes must be appended before the next snapshot is worth its cost.</summary>
+    private long LogBytes => Math.Max(options.MinSnapshotLogBytes, _newest?.FileBytes ?? 0);
+
+    private void BeginNext()
+    {
+        if (_underWay is not null || _next is null || _stopping.IsCancellationRequested)
+            return;
+        (_underWay, _next, _isWritten) = (_next, null, false);
+        if (!options.Inline)
+            _task = Task.Run(WriteAllAsync);
+    }
+
+    private async Task WriteAllAsync()
+    {
+        while (!_stopping.IsCancellationRequested && Write(StepBytes))
+        {
+            // There was no room.
+            if (_writer is null)
+                await Task.Delay(RoomAfter, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        // The record that names the snapshot needs a flush. A replica that waits for this very state may flush nothing
+        // else, so try until there is room.
+        while (!_stopping.IsCancellationRequested)
+        {
+            // The journal itself reports a failure.
+            await _journal!
+                .FlushAsync(CancellationToken.None)
+                .AsTask()
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (_journal.State != JournalState.OutOfSpace)
+                return;
+            await Task.Delay(RoomAfter, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Writes about <paramref name="bytes"/> bytes of the state under way.</summary>
+    /// <returns>True if there is more to write.</returns>
+    private bool Write(long bytes)
+    {
+        try
+        {
+            _writer ??= new(storage, cluster, replica, Unwritten!.Snapshot, options.DrawNonce());
+            if (!_writer.Step(bytes, out var reference))
+                return true;
+            _writer.Dispose();
+            _writer = null;
+            Name(reference);
+            return false;
+        }
+        catch (StorageFullException)
+        {
+            _writer?.Abandon();
+            _writer = null;
+            return TriesAgain();
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or DamagedMemoryException)
+        {
+            // For damaged memory too: the last snapshot and the records after it are right, and are kept.
+            _journal!.Fail(failure);
+            return false;
+        }
+    }
+
+    private void Name(SnapshotReference reference)
+    {
+        lock (_gate)
+            _isWritten = true;
+        _journal!.AppendReference(reference);
+    }
+
+    /// <summary>
+    /// Handles that there was no room. A replica waits for a fetched state, so that is tried until it is kept. For
+    /// others, a later checkpoint will do.
+    /// </summary>
+    /// <remarks>What must be durable are the records. These still find room, or report that there is none.</remarks>
+    private bool TriesAgain()
+    {
+        lock (_gate)
+        {
+            if (_underWay!.IsFetched)
+            {
+                (_underWay, _next) = (_next ?? _underWay, null);
+                return true;
+            }
+
+            _retryAt = _underWay.UsedBytes + (LogBytes / RetryPart);
+            _underWay = null;
+            BeginNext();
+            return false;
+        }
+    }
+
+    /// <summary>A state that is to be written.</summary>
+    /// <param name="Snapshot">The state.</param>
+    /// <param name="IsFetched">True if it was fetched, so that the replica waits for it.</param>
+    /// <param name="UsedBytes">How many bytes of segments were used when it was appended.</param>
+    private sealed record Due(StateSnapshot Snapshot, bool IsFetched, long UsedBytes);
+}

@@ -1,0 +1,60 @@
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Instrumentation;
+
+namespace OrleansPbft.Silo.Clients;
+
+/// <summary>
+/// Has the replies compared that a silo with one replica gets to see, so that an event names an operation that is not
+/// deterministic.
+/// </summary>
+/// <remarks>
+/// In an Orleans cluster, those are the replies to all clients of this silo. In a federation, they are the replies to
+/// the silo's own clients.
+/// </remarks>
+internal sealed class ReplyMonitor(PbftCluster cluster, ProtocolHistory history, ILogger<ReplyMonitor> log)
+    : IClientObserver
+{
+    /// <summary>
+    /// Looks into an envelope on its way to a client. Only the client can verify it, but an event decides nothing.
+    /// </summary>
+    public void OnRouted(ReadOnlyMemory<byte> envelope)
+    {
+        if (
+            EnvelopeFrame.TryRead(envelope, cluster.Verifier.Limits, out var frame) != RejectReason.None
+            || !cluster.Callable.Contains(frame.Replica)
+        )
+            return;
+        Read(frame);
+        var pack = new WireReader(frame.Body);
+        if (frame.Kind != MessageKind.Pack || !pack.TryReadUInt16(out _))
+            return;
+        while (
+            pack.TryReadByte(out var kind)
+            && pack.TryReadLength(out var length)
+            && pack.TryReadBytes(length, out var body)
+        )
+            Read(frame.InPack((MessageKind)kind, body));
+    }
+
+    // The results are copied, because the comparison keeps them, and would keep their whole envelope.
+    public void OnReply(Reply reply) =>
+        history.Compare(
+            new(reply.View, reply.Request, reply.Sequence, reply.Status, reply.Results.ToArray(), reply.Sender),
+            log
+        );
+
+    public void OnSent(RequestId request, ReplicaSet to) { }
+
+    public void OnRejected(RequestId request, RejectReason reason) { }
+
+    private void Read(in EnvelopeFrame frame)
+    {
+        if (
+            frame.Kind == MessageKind.Reply
+            && MessageEncoding.TryRead(frame, cluster.Verifier.Limits, out var input) == RejectReason.None
+        )
+            OnReply(input.Reply);
+    }
+}

@@ -1,0 +1,87 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Silo.Network;
+
+namespace OrleansPbft.Silo.Clients;
+
+/// <summary>
+/// A client inside a silo, with a session of its own. It reaches the replicas of this process by grain calls, and
+/// others through <see cref="RemoteCluster"/>.
+/// </summary>
+/// <remarks>
+/// The silo makes one for each client grain and each session of the HTTP API, and disposes it with its owner.
+/// </remarks>
+internal sealed class SiloClient : IPbftClient, IAsyncDisposable
+{
+    private readonly KeyPair? _keys; // null if it belongs to somebody else
+    private readonly PbftClient _client;
+
+    private SiloClient(
+        PbftCluster cluster,
+        ReplicaGrains replicas,
+        ReplyRouter replies,
+        IOptions<PbftOptions> options,
+        TimeProvider time,
+        RemoteCluster? remote,
+        KeyPair? keys = null
+    )
+    {
+        var behaviour = new PbftClientOptions { RequestTimeout = options.Value.ClientTimeout };
+        if (remote is not null)
+        {
+            _client = remote.CreateClient(behaviour);
+            return;
+        }
+
+        if (keys is null)
+            keys = _keys = KeyPair.Create();
+        _client = new(
+            new(cluster.Membership, cluster.Options, cluster.Service),
+            keys,
+            new GrainTransport(replicas, replies),
+            cluster.Signatures,
+            behaviour,
+            time
+        );
+    }
+
+    /// <summary>Makes a client from what the silo has.</summary>
+    /// <param name="provider">The silo's services.</param>
+    /// <param name="keys">
+    /// Its key, which is not disposed with it; null for a new one. A federation always uses that of the silo.
+    /// </param>
+    public static SiloClient Create(IServiceProvider provider, KeyPair? keys = null) =>
+        new(
+            provider.GetRequiredService<PbftCluster>(),
+            provider.GetRequiredService<ReplicaGrains>(),
+            provider.GetRequiredService<ReplyRouter>(),
+            provider.GetRequiredService<IOptions<PbftOptions>>(),
+            provider.GetRequiredService<TimeProvider>(),
+            provider.GetService<RemoteCluster>(),
+            keys
+        );
+
+    /// <inheritdoc/>
+    public IPbftClient For(string service) => _client.For(service);
+
+    /// <inheritdoc/>
+    public Task<BundleOutcome> SubmitAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => _client.SubmitAsync(operations, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task<BundleOutcome> QueryAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => _client.QueryAsync(operations, cancellationToken);
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _client.DisposeAsync();
+        _keys?.Dispose();
+    }
+}

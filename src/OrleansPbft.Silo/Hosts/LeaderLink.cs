@@ -1,0 +1,29 @@
+using OrleansPbft.Core;
+using OrleansPbft.EventLoop;
+
+namespace OrleansPbft.Silo.Hosts;
+
+/// <summary>
+/// Connects a replica with its own leader, which is always in the same process. It calls the leader directly, and the
+/// leader's grain only if no activation drives the leader.
+/// </summary>
+internal sealed class LeaderLink(LeaderHost leader, IGrainFactory grains) : ILeaderLink
+{
+    public void Order(Request request, string? traceParent)
+    {
+        Wake();
+        leader.Deliver(new(request.Envelope, leader.Id.Index, traceParent, request));
+    }
+
+    public void Inform(LeaderUpdate update)
+    {
+        Wake();
+        leader.Update(update);
+    }
+
+    private void Wake()
+    {
+        if (!leader.IsDriven)
+            grains.GetGrain<ILeaderGrain>(leader.Id.Index).Wake().Ignore();
+    }
+}

@@ -1,0 +1,245 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.EventLoop;
+using OrleansPbft.Faults;
+using OrleansPbft.Instrumentation;
+using OrleansPbft.Instrumentation.Metrics;
+using OrleansPbft.Journal;
+using OrleansPbft.Silo.Network;
+
+namespace OrleansPbft.Silo.Hosts;
+
+/// <summary>Hosts the <see cref="Replica"/> machine, reports its status, and can make it faulty on purpose.</summary>
+internal sealed class ReplicaHost : MachineHost
+{
+    private const int MaxEvidence = 16; // the newest accusations, for the status
+
+    private static readonly string[] IgnoreNames = Enum.GetNames<IgnoreReason>();
+
+    private readonly Replica _machine;
+    private readonly ReplicaLoop _loop;
+    private readonly ProtocolOptions _options;
+    private readonly IFaultSigner _faultSigner;
+    private readonly IPeers _peers;
+    private readonly ReplicaObserver _observer;
+    private readonly long[] _ignored = new long[IgnoreNames.Length];
+
+    // Replaced, never changed, because others read it while the loop runs.
+    private ImmutableArray<string> _evidence = [];
+    private long _accusations;
+    private long _refusedBusy;
+    private long _view;
+    private long _lastExecuted;
+    private long _stableCheckpoint;
+    private int _pending;
+    private int _inFlight;
+    private int _sessionsOpen;
+    private ReplicaCondition _condition;
+
+    public ReplicaHost(
+        Replica machine,
+        ReplicaKeys keys,
+        EnvelopeVerifier verifier,
+        ProtocolOptions options,
+        HostClock clock,
+        IReplicaJournal journal,
+        IPeers peers,
+        LeaderLink leader,
+        ReplicaMetrics metrics,
+        FaultSwitch? faults,
+        ReplicaObserver observer,
+        ILogger<ReplicaHost> log
+    )
+        : base(keys.Replica, clock, faults, observer, log)
+    {
+        _machine = machine;
+        _options = options;
+        _faultSigner = keys.FaultSigner;
+        _peers = peers;
+        _observer = observer;
+        Rejects = new(metrics, Id.Index);
+        _loop = new(machine, MakeContext(options, journal, keys, verifier, peers), keys.Sessions, leader);
+        keys.Sessions?.Attach(new PeerSink(Id, peers));
+    }
+
+    public override RejectCounter Rejects { get; }
+
+    /// <summary>The values of the gauges, as of the last turn of the loop.</summary>
+    public ReplicaGauges Gauges =>
+        new(
+            Id.Index,
+            Halted is not null ? ReplicaStatusDocument.Halted
+                : Silent is not null ? ReplicaStatusDocument.OutOfSpace
+                : _condition.ToString(),
+            Volatile.Read(ref _view),
+            Volatile.Read(ref _lastExecuted),
+            Volatile.Read(ref _stableCheckpoint),
+            Volatile.Read(ref _pending),
+            Volatile.Read(ref _inFlight),
+            Volatile.Read(ref _sessionsOpen),
+            _loop.Inbound.Waiting,
+            _loop.Inbound.Backlog,
+            _loop.Outbound.Waiting,
+            _observer.Peers
+        );
+
+    protected override MachineLoop Loop => _loop;
+
+    /// <summary>Gets the status of this replica.</summary>
+    public ReplicaStatusDocument GetStatus()
+    {
+        lock (_loop.Stepping)
+        {
+            // A halted machine may be inconsistent, so this shows its last known numbers.
+            var snapshot = Halted is null ? _machine.Snapshot() : null;
+            return new()
+            {
+                Id = Id.Index,
+                State = Silent is not null
+                    ? ReplicaStatusDocument.OutOfSpace
+                    : snapshot?.Condition.ToString() ?? ReplicaStatusDocument.Halted,
+                View = snapshot?.View.Number ?? _view,
+                LastExecuted = snapshot?.LastExecuted.Value ?? _lastExecuted,
+                StableCheckpoint = snapshot?.StableCheckpoint.Value ?? _stableCheckpoint,
+                StateDigest = snapshot?.StateDigest.ToHex() ?? "",
+                Pending = snapshot?.Pending ?? _pending,
+                InFlight = snapshot?.InFlight ?? _inFlight,
+                Sessions = snapshot?.Sessions ?? 0,
+                Accusations = _accusations,
+                Evidence = _evidence,
+                Rejected = Rejects.ByReason(),
+                Ignored = IgnoredByReason(),
+                RefusedBusy = _refusedBusy,
+                HaltedBecause = Halted ?? Silent,
+                Fault = Faults?.Current?.Fault?.ToString(),
+                AgreedTime = snapshot is { AgreedTime.Microseconds: > 0 }
+                    ? snapshot.AgreedTime.ToDateTimeOffset()
+                    : null,
+                SilentUpTo = snapshot?.SilentUpTo?.Value,
+            };
+        }
+    }
+
+    /// <inheritdoc cref="Replica.StableState"/>
+    public StateSnapshot? StableState
+    {
+        get
+        {
+            lock (_loop.Stepping)
+                return _machine.StableState;
+        }
+    }
+
+    /// <summary>Called when the replica has recovered, and its journal says so.</summary>
+    public required Action OnVoting { get; init; }
+
+    /// <summary>True if the queue has room for more messages of a peer.</summary>
+    public bool HasRoom(ReplicaId from) => _loop.HasRoom(from);
+
+    /// <summary>Drops the waiting messages of a peer.</summary>
+    public void Forget(ReplicaId from) => _loop.Forget(from);
+
+    /// <summary>The primary of the replica's view, as of the last turn of the loop.</summary>
+    public ReplicaId Primary => _options.Cluster.PrimaryOf(new(Volatile.Read(ref _view)));
+
+    /// <inheritdoc cref="ReplicaLoop.Resign"/>
+    public void Resign() => _loop.Resign();
+
+    /// <inheritdoc cref="ReplicaLoop.OnGone"/>
+    public void OnGone(ReplicaId peer) => _loop.OnGone(peer);
+
+    /// <summary>Gets the fault that the replica has on purpose.</summary>
+    public FaultDocument GetFault()
+    {
+        var fault = Faults?.Current;
+        return new()
+        {
+            Replica = Id.Index,
+            Mode = fault?.Fault?.ToString(),
+            Acts = fault?.Acts ?? 0,
+        };
+    }
+
+    /// <summary>Makes the replica faulty from the next turn of its loop on; null ends the fault.</summary>
+    /// <exception cref="InvalidOperationException">Faults are not enabled.</exception>
+    public FaultDocument SetFault(Fault? fault)
+    {
+        if (Faults is null)
+            throw new InvalidOperationException(FaultInjectionOptions.Disabled);
+        Faults.Set(fault is null ? null : Behaviour.Of(fault, MakeFaultContext()), fault);
+        _observer.OnFaultSet(fault?.ToString());
+        if (fault is null)
+            Log.Healed(Id);
+        else
+            Log.MadeFaulty(Id, fault);
+        return GetFault();
+    }
+
+    public override void OnRejected(int origin, RejectReason reason)
+    {
+        base.OnRejected(origin, reason);
+        if (origin is not IncomingEnvelope.FromClients)
+            _peers.OnRejected(Id, new(origin), reason);
+    }
+
+    public override string? OnPerforming(Instant now, in Effect effect)
+    {
+        if (effect.Kind == EffectKind.Accuse)
+            OnAccused(effect.Evidence);
+        else if (effect.Kind == EffectKind.Report)
+            OnReported(effect.Event);
+        return base.OnPerforming(now, effect);
+    }
+
+    public override void OnDrained()
+    {
+        Volatile.Write(ref _view, _machine.View.Number);
+        Volatile.Write(ref _lastExecuted, _machine.LastExecuted.Value);
+        Volatile.Write(ref _stableCheckpoint, _machine.StableCheckpoint.Value);
+        Volatile.Write(ref _pending, _machine.Pending);
+        Volatile.Write(ref _inFlight, _machine.InFlight);
+        Volatile.Write(ref _sessionsOpen, _machine.Sessions);
+        _condition = _machine.Condition;
+        base.OnDrained();
+    }
+
+    // The replica's id is the seed. So a fault does the same again if the messages are the same.
+    private BehaviourContext MakeFaultContext() =>
+        new(Id, _options.Cluster, _faultSigner, new Prng((ulong)Id.Index)) { Timeout = _options.RequestTimeout };
+
+    private void OnAccused(Evidence evidence)
+    {
+        _accusations++;
+        _evidence = [.. _evidence.TakeLast(MaxEvidence - 1), evidence.ToString()];
+
+        // A faulty replica may go on for ever, so the log has only the first accusation, the second, the fourth, the
+        // eighth and so on.
+        if (System.Numerics.BitOperations.IsPow2(_accusations))
+            Log.Accused(Id, evidence);
+    }
+
+    private void OnReported(in ProtocolEvent what)
+    {
+        if (what.Kind == ProtocolEventKind.Ignored)
+            _ignored[(int)what.Amount]++;
+        else if (what.Kind == ProtocolEventKind.RefusedBusy)
+            _refusedBusy++;
+        else if (what.Kind == ProtocolEventKind.RecoveryCompleted)
+            OnVoting();
+    }
+
+    private ImmutableDictionary<string, long> IgnoredByReason()
+    {
+        var counts = ImmutableDictionary.CreateBuilder<string, long>(StringComparer.Ordinal);
+        for (var i = 0; i < _ignored.Length; i++)
+        {
+            if (_ignored[i] > 0)
+                counts.Add(IgnoreNames[i], _ignored[i]);
+        }
+
+        return counts.ToImmutable();
+    }
+}

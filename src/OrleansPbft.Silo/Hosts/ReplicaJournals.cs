@@ -1,0 +1,270 @@
+using System.Security.Cryptography;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal;
+using OrleansPbft.Journal.Storage;
+using OrleansPbft.Silo.Programs;
+
+namespace OrleansPbft.Silo.Hosts;
+
+/// <summary>
+/// Opens the journals of this process's replicas before their machines are made, and closes them after the machines
+/// have stopped.
+/// </summary>
+/// <param name="options">Say whether there are journals, and where.</param>
+/// <param name="log">Reports what was found.</param>
+/// <param name="media">Opens the storage at a path. The file system by default.</param>
+internal sealed class ReplicaJournals(
+    IOptions<PbftOptions> options,
+    ILogger<ReplicaJournals> log,
+    Func<string, IJournalStorage>? media = null
+) : IAsyncDisposable, IDisposable
+{
+    private readonly Dictionary<ReplicaId, JournalDirectory> _directories = [];
+    private readonly Dictionary<ReplicaId, ReplicaJournal> _opened = [];
+
+    // Each only until its replica has recovered, because it holds the whole state.
+    private readonly Dictionary<ReplicaId, RecoveredJournal> _recovered = [];
+
+    /// <summary>
+    /// Opens the journals of this process's replicas. With <see cref="Durability.None"/> it only checks that there are
+    /// none to ignore.
+    /// </summary>
+    /// <param name="cluster">The cluster.</param>
+    /// <param name="program">The application code of this process.</param>
+    /// <exception cref="JournalException">
+    /// A journal is in use, damaged, lost, unreadable, another replica's or another program's. Or there is one, but
+    /// durability is off.
+    /// </exception>
+    public void Open(PbftCluster cluster, ApplicationProgram program)
+    {
+        if (options.Value.Durability == Durability.None)
+        {
+            RefuseToPassOver(cluster);
+            return;
+        }
+
+        var (present, identity) = (cluster.Hosted.Where(Exists).ToArray(), program.Identify());
+        foreach (var replica in present)
+            Acquire(cluster.Id, replica);
+        foreach (var replica in present)
+            Access(replica, () => RequireCompatible(cluster, replica, program, identity));
+        foreach (var replica in present)
+            Open(replica);
+        RequireEnough(cluster);
+        foreach (var replica in cluster.Hosted.Except(present))
+        {
+            Acquire(cluster.Id, replica);
+            Open(replica);
+        }
+
+        foreach (var (replica, directory) in _directories)
+            Access(replica, () => Record(directory, identity));
+        HasProgram = !identity.IsEmpty;
+    }
+
+    /// <summary>Restores a replica from its journal, or begins an incarnation if the journal is new.</summary>
+    /// <returns>The journal to go on with. It keeps nothing if durability is off.</returns>
+    /// <exception cref="JournalException">
+    /// The journal is damaged, or was written with another service or other options.
+    /// </exception>
+    public IReplicaJournal Recover(ReplicaId replica, Replica machine)
+    {
+        if (!_opened.ContainsKey(replica))
+            return new NullJournal();
+        if (!_recovered.Remove(replica, out var recovered))
+            throw new InvalidOperationException(
+                $"{replica} has already recovered from its journal, which has grown since."
+            );
+        try
+        {
+            machine.Recover(recovered.Records);
+            if (recovered.IsNew)
+                machine.Join(DrawIncarnation());
+            if (!machine.IsRecovering)
+                EndFounding(replica); // a crash may have come between its first vote and that
+            machine.IsFounder = IsFounder(replica);
+            if (machine is { IsRecovering: true, IsFounder: false })
+                log.JournalMissing(replica, PathOf(replica));
+            return recovered.Journal;
+        }
+        catch (ArgumentException refused)
+        {
+            throw new JournalMismatchException(
+                $"{replica} cannot recover from its journal in {PathOf(replica)}. {refused.Message}"
+            );
+        }
+    }
+
+    /// <summary>Deletes the founding mark of a replica that votes now.</summary>
+    public void EndFounding(ReplicaId replica) => Access(replica, new BootstrapMarker(PathOf(replica)).Delete);
+
+    /// <summary>
+    /// True if the journals name application code, so that a clean stop should save the state for its next version.
+    /// </summary>
+    public bool HasProgram { get; private set; }
+
+    /// <summary>The open journals and their folders, in the order of their replicas.</summary>
+    public IEnumerable<(ReplicaId Replica, ReplicaJournal Journal, string Directory)> Opened =>
+        _opened.OrderBy(static one => one.Key).Select(one => (one.Key, one.Value, PathOf(one.Key)));
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var journal in _opened.Values)
+            await journal.DisposeAsync();
+        foreach (var directory in _directories.Values)
+            directory.Dispose();
+        _opened.Clear();
+        _directories.Clear();
+    }
+
+    /// <summary>
+    /// Waits for the last flush. Service containers that are disposed synchronously need this method.
+    /// </summary>
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    /// <summary>
+    /// Refuses to start a replica without the journal that it has. It would acknowledge writes that the journal lacks,
+    /// and could contradict what it signed before.
+    /// </summary>
+    private void RefuseToPassOver(PbftCluster cluster)
+    {
+        if (options.Value.JournalDirectory.Trim().Length == 0)
+            return;
+        foreach (var replica in cluster.Hosted.Where(Exists))
+        {
+            throw new JournalPassedOverException(
+                $"There is a journal of {replica} in {PathOf(replica)}, but Durability is None. The journal would miss what the replica sends now, so the replica could "
+                    + "contradict itself later. Set Durability to Sync. To work without journals, "
+                    + (
+                        cluster.IsLocal
+                            ? "leave out JournalDirectory."
+                            : "make another federation with the console's 'keys init'."
+                    )
+            );
+        }
+    }
+
+    /// <summary>
+    /// Draws a random number for an incarnation. No two incarnations of a replica may have the same number, and a clock
+    /// cannot promise that.
+    /// </summary>
+    private static long DrawIncarnation() =>
+        1 + (BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & (WireLimits.MaxNumber >> 1));
+
+    private static void Record(JournalDirectory directory, ProgramIdentity identity)
+    {
+        if (directory.Program != identity.ToString())
+            directory.Program = identity.ToString();
+    }
+
+    /// <summary>
+    /// Refuses other code than that which wrote a journal, unless it would execute no old request and can read all that
+    /// is stored.
+    /// </summary>
+    private void RequireCompatible(
+        PbftCluster cluster,
+        ReplicaId replica,
+        ApplicationProgram program,
+        ProgramIdentity identity
+    )
+    {
+        var directory = _directories[replica];
+        if (directory.Program == identity.ToString())
+            return;
+        var difference = identity.DescribeChangeFrom(directory.Program);
+        var refusal =
+            $"The journal in {PathOf(replica)} was written by other code: {difference}. Nothing was changed, and all data is still there.";
+        var isFinal = directory.TryLoadFinalState(out var state);
+        if (isFinal && state is null)
+            return; // it has executed nothing
+        if (!cluster.IsLocal)
+        {
+            throw new JournalMismatchException(
+                $"{refusal} A cluster of several processes cannot change its code, because its replicas would disagree. Start the previous build."
+            );
+        }
+
+        if (state is null)
+        {
+            throw new JournalMismatchException(
+                $"{refusal} That code did not stop cleanly, so this build would execute its last calls again, perhaps with other results. "
+                    + "Start the previous build, stop it with Ctrl-C or SIGTERM, and then start this one."
+            );
+        }
+
+        if (program.FindLosses(state) is [_, ..] losses)
+        {
+            throw new JournalMismatchException(
+                $"{refusal} This build would lose some of it:{string.Concat(losses.Select(static loss => $"\n  * {loss}"))}\n"
+                    + "Change the code as it says, or start the previous build."
+            );
+        }
+
+        log.ProgramChanged(replica, state.Sequence, difference);
+    }
+
+    /// <summary>
+    /// Refuses a local cluster that has lost more than f journals, because confirmed requests may be gone with them.
+    /// Fewer are fetched from the others.
+    /// </summary>
+    private void RequireEnough(PbftCluster cluster)
+    {
+        var size = cluster.Options.Cluster;
+        var lost = cluster
+            .Hosted.Where(replica => _recovered.GetValueOrDefault(replica)?.IsNew != false && !IsFounder(replica))
+            .ToArray();
+        if (!cluster.IsLocal || lost.Length <= size.MaxFaulty)
+            return;
+        throw new JournalLostException(
+            $"The journals of {string.Join(", ", lost)} are lost, and the cluster in {options.Value.JournalDirectory} is not new. At most {size.MaxFaulty} of "
+                + $"{size.Replicas} replicas can lose their journals at a time. Put their folders back, or give a new cluster another JournalDirectory."
+        );
+    }
+
+    private void Acquire(ClusterId cluster, ReplicaId replica) =>
+        _directories.Add(replica, Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica)));
+
+    private void Open(ReplicaId replica)
+    {
+        var recovered = Access(replica, _directories[replica].Open);
+        _opened.Add(replica, recovered.Journal);
+        _recovered.Add(replica, recovered);
+        log.JournalOpened(replica, PathOf(replica), recovered.Journal.FencingToken);
+        if (recovered.Torn is { } torn)
+            log.TornTailCut(replica, torn.File, torn.Offset, torn.Record);
+    }
+
+    private bool Exists(ReplicaId replica) =>
+        Access(replica, () =>
+            MediumOf(replica).List().Any(static name => name.EndsWith(".segment", StringComparison.Ordinal))
+        );
+
+    private bool IsFounder(ReplicaId replica) => Access(replica, () => new BootstrapMarker(PathOf(replica)).Exists);
+
+    private void Access(ReplicaId replica, Action action) => Access(replica, () =>
+        {
+            action();
+            return true;
+        });
+
+    /// <summary>Uses a replica's directory, and names it if the operating system refuses.</summary>
+    private T Access<T>(ReplicaId replica, Func<T> use)
+    {
+        try
+        {
+            return use();
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            throw new JournalAccessException(PathOf(replica), failure);
+        }
+    }
+
+    private IJournalStorage MediumOf(ReplicaId replica) =>
+        media?.Invoke(PathOf(replica)) ?? new DirectoryStorage(PathOf(replica));
+
+    private string PathOf(ReplicaId replica) => ConfigFolder.JournalOf(options.Value.JournalDirectory, replica.Index);
+}

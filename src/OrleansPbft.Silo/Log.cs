@@ -1,0 +1,156 @@
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Core;
+using OrleansPbft.Faults;
+
+namespace OrleansPbft.Silo;
+
+/// <summary>
+/// All log messages of this project. 1000s: start and stop. 2000s: protocol, most of them in ProtocolLog. 3000s:
+/// machines and their activations.
+/// </summary>
+internal static partial class Log
+{
+    [LoggerMessage(1001, LogLevel.Information, "Cluster {Cluster}: {Size}, service {Service}, durability {Durability}")]
+    public static partial void ClusterStarted(
+        this ILogger log,
+        ClusterId cluster,
+        ClusterSize size,
+        string service,
+        Durability durability
+    );
+
+    [LoggerMessage(
+        1002,
+        LogLevel.Warning,
+        "Everyone who reaches the HTTP API can make replicas of this cluster faulty (Pbft:FaultInjection:Enabled)"
+    )]
+    public static partial void FaultsEnabled(this ILogger log);
+
+    [LoggerMessage(
+        1003,
+        LogLevel.Information,
+        "{Replica} opened its journal in {Directory}, fencing token {FencingToken}"
+    )]
+    public static partial void JournalOpened(this ILogger log, ReplicaId replica, string directory, long fencingToken);
+
+    [LoggerMessage(
+        1004,
+        LogLevel.Warning,
+        "{Replica} cut off what a crash left unfinished in {File} at byte {Offset}. Nothing from record {Record} on had been confirmed"
+    )]
+    public static partial void TornTailCut(this ILogger log, ReplicaId replica, string file, long offset, long record);
+
+    [LoggerMessage(
+        1005,
+        LogLevel.Warning,
+        "{Replica} found neither its journal nor a founding mark in {Directory}, so it waits for the state of the others. "
+            + "That is right after a lost disk. If its journal is elsewhere, stop the silo, and mount the volume or correct JournalDirectory. "
+            + "If the cluster is new, stop the silo, and move the file 'founding', which 'keys init' made below the folder 'journal', into this directory. Leave the other files here"
+    )]
+    public static partial void JournalMissing(this ILogger log, ReplicaId replica, string directory);
+
+    [LoggerMessage(
+        1007,
+        LogLevel.Information,
+        "{Replica} continues from the state at {Sequence} with new code: {Difference}"
+    )]
+    public static partial void ProgramChanged(
+        this ILogger log,
+        ReplicaId replica,
+        SequenceNumber sequence,
+        string difference
+    );
+
+    [LoggerMessage(
+        1008,
+        LogLevel.Information,
+        "All replicas saved the state at {Sequence}. The next start may have other code"
+    )]
+    public static partial void StateSaved(this ILogger log, SequenceNumber sequence);
+
+    [LoggerMessage(
+        1009,
+        LogLevel.Warning,
+        "The state was not saved, so the next start needs the same code. Nothing is lost. {Reason}"
+    )]
+    public static partial void StateNotSaved(this ILogger log, string reason);
+
+    [LoggerMessage(
+        1006,
+        LogLevel.Warning,
+        "The clock of this silo is off by {Offset} on purpose (Pbft:FaultInjection:ClockOffset)"
+    )]
+    public static partial void ClockIsOff(this ILogger log, TimeSpan offset);
+
+    [LoggerMessage(1101, LogLevel.Warning, "{Replica} cannot be reached on its silo: {Reason}")]
+    public static partial void PeerNotReached(this ILogger log, ReplicaId replica, string reason);
+
+    [LoggerMessage(1102, LogLevel.Information, "{Replica} is reached on its silo again")]
+    public static partial void PeerReached(this ILogger log, ReplicaId replica);
+
+    [LoggerMessage(
+        1201,
+        LogLevel.Warning,
+        "Nothing stops an endless loop in {Grains}, because their project was built without OrleansPbft.Weaver.targets"
+    )]
+    public static partial void GrainsNotCounted(this ILogger log, string grains);
+
+    [LoggerMessage(
+        1202,
+        LogLevel.Error,
+        "Most replicas have other replicated grains than this silo. Only here: {Mine}. Only there: {Theirs}. Install the same version everywhere"
+    )]
+    public static partial void GrainsDiffer(this ILogger log, string mine, string theirs);
+
+    [LoggerMessage(
+        1203,
+        LogLevel.Error,
+        "The replicas disagree on which replicated grains there are. Install the same version everywhere"
+    )]
+    public static partial void GrainsDisagree(this ILogger log);
+
+    [LoggerMessage(1205, LogLevel.Warning, "A reminder is due, but the cluster does not answer: {Reason}")]
+    public static partial void RemindersLate(this ILogger log, string reason);
+
+    [LoggerMessage(
+        1206,
+        LogLevel.Warning,
+        "{Operation} failed, and has changed nothing. Reports of failures left out since the last one: {Suppressed}"
+    )]
+    public static partial void OperationFailed(this ILogger log, string operation, long suppressed, Exception reason);
+
+    [LoggerMessage(1207, LogLevel.Warning, "{Operation} failed with {Type}, which cannot be logged")]
+    public static partial void FailureNotLogged(this ILogger log, string operation, string type);
+
+    [LoggerMessage(2001, LogLevel.Warning, "{Replica} has evidence of a faulty replica: {Evidence}")]
+    public static partial void Accused(this ILogger log, ReplicaId replica, Evidence evidence);
+
+    [LoggerMessage(3001, LogLevel.Critical, "{Machine} of {Replica} stopped for good after an internal error")]
+    public static partial void MachineHalted(this ILogger log, ReplicaId replica, string machine, Exception reason);
+
+    [LoggerMessage(
+        3002,
+        LogLevel.Warning,
+        "A second activation took over {Machine} of {Replica}. The first one no longer drives it"
+    )]
+    public static partial void ClaimTakenOver(this ILogger log, ReplicaId replica, string machine);
+
+    [LoggerMessage(3003, LogLevel.Warning, "{Replica} is now faulty on purpose: {Fault}")]
+    public static partial void MadeFaulty(this ILogger log, ReplicaId replica, Fault fault);
+
+    [LoggerMessage(3004, LogLevel.Warning, "{Replica} is healed. It is no longer faulty on purpose")]
+    public static partial void Healed(this ILogger log, ReplicaId replica);
+
+    [LoggerMessage(
+        3005,
+        LogLevel.Debug,
+        "A connection between silos ended, and this silo could not check whether the primary is still there"
+    )]
+    public static partial void PrimaryNotChecked(this ILogger log, Exception reason);
+
+    [LoggerMessage(3101, LogLevel.Error, "{Machine} of {Replica} sends nothing: {Reason}")]
+    public static partial void OutOfSpace(this ILogger log, ReplicaId replica, string machine, string reason);
+
+    [LoggerMessage(3102, LogLevel.Warning, "{Machine} of {Replica} sends again, because its journal has space")]
+    public static partial void RoomAgain(this ILogger log, ReplicaId replica, string machine);
+}

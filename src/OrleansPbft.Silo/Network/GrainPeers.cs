@@ -1,0 +1,11 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Silo.Network;
+
+/// <summary>Reaches peers and clients of the same Orleans cluster, of one silo or several.</summary>
+internal sealed class GrainPeers(ReplicaGrains replicas) : IPeers
+{
+    public void Send(ReplicaId from, ReplicaId to, in Envelope envelope) => replicas.Deliver(to, envelope);
+
+    public void Reply(ReplicaId from, ClientId to, in Envelope envelope) => replicas.Reply(from, to, envelope);
+}

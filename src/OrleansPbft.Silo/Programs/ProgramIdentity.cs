@@ -1,0 +1,41 @@
+namespace OrleansPbft.Silo.Programs;
+
+/// <summary>
+/// Names a version of the application code that replicas execute: a line with name and digest for each assembly and
+/// injected service.
+/// </summary>
+internal sealed class ProgramIdentity
+{
+    private readonly SortedDictionary<string, string> _digests = new(StringComparer.Ordinal);
+
+    /// <param name="assemblies">The name and the digest of each assembly. A digest has no spaces.</param>
+    public ProgramIdentity(IEnumerable<(string Name, string Digest)> assemblies)
+    {
+        foreach (var (name, digest) in assemblies)
+            _digests[name] = digest;
+    }
+
+    /// <summary>True if the replicas run only services that come with the library.</summary>
+    public bool IsEmpty => _digests.Count == 0;
+
+    /// <summary>Says which assemblies differ, such as "Bank.Grains has changed, Bank.Fees is new".</summary>
+    /// <param name="earlier">The text of another identity.</param>
+    public string DescribeChangeFrom(string earlier)
+    {
+        var lines = earlier
+            .Split('\n')
+            .Select(static line => line.Split(' ', 2))
+            .Where(static words => words.Length == 2);
+        var before = new ProgramIdentity(lines.Select(static words => (words[1], words[0])))._digests;
+        var changes = _digests
+            .Keys.Union(before.Keys)
+            .Where(name => _digests.GetValueOrDefault(name) != before.GetValueOrDefault(name))
+            .Select(name =>
+                $"{name} {(!before.ContainsKey(name) ? "is new" : _digests.ContainsKey(name) ? "has changed" : "is gone")}"
+            );
+        return string.Join(", ", changes.DefaultIfEmpty("its file 'program' was edited"));
+    }
+
+    /// <summary>The text that a journal keeps.</summary>
+    public override string ToString() => string.Concat(_digests.Select(static one => $"{one.Value} {one.Key}\n"));
+}

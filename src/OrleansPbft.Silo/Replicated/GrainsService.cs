@@ -1,0 +1,57 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using Orleans.Serialization.Configuration;
+using OrleansPbft.Client;
+using OrleansPbft.Cryptography;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Silo.Clients;
+
+namespace OrleansPbft.Silo.Replicated;
+
+/// <summary>
+/// The key with which this silo signs the calls of replicated grains that others make through it. It stays the same
+/// when the silo starts again, so that a call can be repeated.
+/// </summary>
+internal sealed record CallerKey(KeyPair Keys);
+
+/// <summary>Runs the application's replicated grains, if it has any.</summary>
+internal static class GrainsService
+{
+    public static void AddReplicatedGrains(this IServiceCollection services)
+    {
+        services.TryAddSingleton(static provider => new GrainClasses(TypesIn(provider), provider));
+        services.TryAddSingleton<ReminderClock>();
+        services.TryAddSingleton(static provider =>
+        {
+            var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
+            return new CallerKey(
+                options.Durability == Durability.None
+                    ? KeyPair.Create()
+                    : LocalKeys.LoadOrCreateClient(options.JournalDirectory)
+            );
+        });
+        services.TryAddKeyedSingleton(GrainCall.Service, static (provider, _) =>
+            SiloClient.Create(provider, provider.GetRequiredService<CallerKey>().Keys)
+        );
+        services.TryAddSingleton(static provider => new GrainClient(
+            provider.GetRequiredKeyedService<SiloClient>(GrainCall.Service)
+        ));
+        services.TryAddSingleton<IGrainCaller, OrleansCaller>();
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IOutgoingGrainCallFilter, TransactionBoundary>());
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, GrainsBackgroundService>());
+    }
+
+    /// <summary>
+    /// Finds the classes as Orleans does: in the program, and in everything that it refers to. It includes those that
+    /// only have the interface, so that they can be refused.
+    /// </summary>
+    public static IEnumerable<Type> TypesIn(IServiceProvider provider) =>
+        provider
+            .GetRequiredService<IOptions<TypeManifestOptions>>()
+            .Value.InterfaceImplementations.Where(static type =>
+                !type.IsAbstract
+                && (type.IsSubclassOf(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain)))
+            );
+}

@@ -1,0 +1,102 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Silo.Hosts;
+
+namespace OrleansPbft.Silo.Silos;
+
+/// <summary>
+/// In an Orleans cluster of several silos, tells this silo's replica when the primary's process is gone. Orleans itself
+/// needs many seconds to say so.
+/// </summary>
+/// <remarks>
+/// A connection does not say which silo is at its other end. So whenever one ends, the primary is called. If it does
+/// not answer at once, its silo is dialled. A silo that runs logs a warning for that.
+/// </remarks>
+internal sealed class PrimaryMonitor(PbftCluster cluster, IServiceProvider services, ILogger<PrimaryMonitor> log)
+{
+    /// <summary>
+    /// How long the call may take. By then a process that was killed has also closed the port where it listened.
+    /// </summary>
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromMilliseconds(20);
+
+    private static readonly TimeSpan DialTimeout = TimeSpan.FromSeconds(1);
+
+    private int _ends; // of connections, that are yet to be looked into
+
+    /// <summary>Watches the connections between silos, in one direction.</summary>
+    public static void Watch(IConnectionBuilder connections) =>
+        connections.Use(next =>
+            async connection =>
+            {
+                await next(connection);
+                connections.ApplicationServices.GetRequiredService<PrimaryMonitor>().OnEndedAsync().Ignore();
+            }
+        );
+
+    /// <summary>
+    /// Dials a silo and hangs up. Returns <see cref="SocketError.Success"/> if something listens there.
+    /// </summary>
+    public static async Task<SocketError> DialAsync(IPEndPoint address, CancellationToken cancellationToken)
+    {
+        using var late = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        late.CancelAfter(DialTimeout);
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            await socket.ConnectAsync(address, late.Token);
+            return SocketError.Success;
+        }
+        catch (SocketException failure)
+        {
+            return failure.SocketErrorCode;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return SocketError.TimedOut;
+        }
+    }
+
+    /// <summary>Looks once at a time, and again if more connections ended meanwhile.</summary>
+    private async Task OnEndedAsync()
+    {
+        if (cluster.Elsewhere.IsEmpty || Interlocked.Increment(ref _ends) > 1)
+            return;
+        for (var ends = 1; ends > 0; ends = Interlocked.Add(ref _ends, -ends))
+        {
+            try
+            {
+                await LookAsync();
+            }
+            catch (Exception failure) // usual while this silo starts or stops, and then silence tells
+            {
+                log.PrimaryNotChecked(failure);
+            }
+        }
+    }
+
+    private async Task LookAsync()
+    {
+        var replica = services.GetRequiredService<MachineHosts>().Replica(cluster.Hosted[0].Index);
+        var primary = replica.Primary;
+        if (
+            primary == replica.Id
+            || ReplicaPlacement.TryFind(primary, cluster.Id, services.GetRequiredService<IClusterMembershipService>())
+                is not { } silo
+        )
+            return;
+        var call = services
+            .GetRequiredService<IGrainFactory>()
+            .GetGrain<IReplicaGrain>(primary.Index)
+            .DeliverAll(replica.Id.Index, []);
+        call.Ignore(); // only the dial says why it failed
+        await Task.Delay(CallTimeout);
+        if (
+            !call.IsCompletedSuccessfully
+            && await DialAsync(silo.Endpoint, CancellationToken.None) == SocketError.ConnectionRefused
+        )
+            replica.OnGone(primary);
+    }
+}

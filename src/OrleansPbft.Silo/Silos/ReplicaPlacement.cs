@@ -1,0 +1,61 @@
+using System.Globalization;
+using Orleans.Placement;
+using Orleans.Runtime.Placement;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Silo.Silos;
+
+/// <summary>Places the grains of a replica on the silo that has its key and its journal, and nowhere else.</summary>
+[AttributeUsage(AttributeTargets.Class)]
+internal sealed class OnItsSiloAttribute() : PlacementAttribute(new OnItsSilo());
+
+[GenerateSerializer]
+[Immutable]
+[SuppressReferenceTracking]
+internal sealed class OnItsSilo : PlacementStrategy;
+
+/// <summary>
+/// Finds the silo of a replica by its name (<see cref="NameOf"/>). Without it, a call fails at once instead of making a
+/// replica without keys.
+/// </summary>
+internal sealed class ReplicaPlacement(PbftCluster cluster, IClusterMembershipService members) : IPlacementDirector
+{
+    /// <summary>How the names of all silos with a replica begin.</summary>
+    public const string NameStart = "replica-";
+
+    /// <summary>
+    /// The <c>SiloName</c> of the silo that has a replica, in an Orleans cluster of several. Silos with different
+    /// cluster files do not find each other.
+    /// </summary>
+    public static string NameOf(ReplicaId replica, ClusterId cluster) =>
+        string.Create(CultureInfo.InvariantCulture, $"{NameStart}{replica.Index}-{cluster.ToString()[..8]}");
+
+    /// <summary>Finds the silo of a replica.</summary>
+    /// <exception cref="SiloUnavailableException">It is not running.</exception>
+    public static SiloAddress Find(ReplicaId replica, ClusterId cluster, IClusterMembershipService members) =>
+        TryFind(replica, cluster, members)
+        ?? throw new SiloUnavailableException(
+            $"The silo of {replica} is not running. No active silo has the name {NameOf(replica, cluster)}."
+        );
+
+    /// <summary>Finds the silo of a replica; null if it is not running.</summary>
+    public static SiloAddress? TryFind(ReplicaId replica, ClusterId cluster, IClusterMembershipService members)
+    {
+        // A silo that has just started again is listed twice for a while. The newer one is right.
+        var name = NameOf(replica, cluster);
+        var silo = members
+            .CurrentSnapshot.Members.Values.Where(member => member.Status == SiloStatus.Active && member.Name == name)
+            .MaxBy(static member => member.SiloAddress.Generation);
+        return silo?.SiloAddress;
+    }
+
+    public Task<SiloAddress> OnAddActivation(
+        PlacementStrategy strategy,
+        PlacementTarget target,
+        IPlacementContext context
+    )
+    {
+        var replica = new ReplicaId((int)target.GrainIdentity.GetIntegerKey());
+        return Task.FromResult(cluster.Hosts(replica) ? context.LocalSilo : Find(replica, cluster.Id, members));
+    }
+}

@@ -1,0 +1,91 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services;
+using OrleansPbft.Silo.Hosts;
+using OrleansPbft.Silo.Replicated;
+
+namespace OrleansPbft.Silo;
+
+/// <summary>A service that this silo's replicas can run.</summary>
+/// <param name="Name">Its name in the cluster.</param>
+/// <param name="Create">Makes an instance in its initial state. Each replica has its own.</param>
+internal sealed record ServiceRegistration(string Name, Func<IServiceProvider, IStateMachine> Create);
+
+/// <summary>
+/// What this silo's replicas can run: the application's replicated grains, and all services that it added. If it added
+/// none, also the key-value store and the counter.
+/// </summary>
+internal sealed class AddedServices(IServiceProvider services, IEnumerable<ServiceRegistration> added)
+    : IPostConfigureOptions<PbftOptions>
+{
+    private static readonly ServiceRegistration Grains = new(
+        GrainCall.Service,
+        static provider => new ReplicatedGrainService(
+            provider.GetRequiredService<GrainClasses>(),
+            provider.GetRequiredService<ReminderClock>()
+        )
+        {
+            OnReminderFailed = provider.GetRequiredService<FailureLog>().Report,
+        }
+    );
+
+    private static readonly ServiceRegistration[] BuiltIn =
+    [
+        new(nameof(KeyValueStore), static _ => new KeyValueStore()),
+        new(nameof(Counter), static _ => new Counter()),
+    ];
+
+    private readonly ServiceRegistration[] _all =
+    [
+        .. GrainsService.TypesIn(services).Any() ? [Grains] : Array.Empty<ServiceRegistration>(),
+        .. added.Any() ? added : BuiltIn,
+    ];
+
+    /// <summary>The names, in the order in which the services were added.</summary>
+    public IEnumerable<string> Names => _all.Select(static one => one.Name).Distinct(StringComparer.Ordinal);
+
+    /// <summary>Makes the services of one replica.</summary>
+    /// <param name="cluster">Has their names, which were checked before.</param>
+    /// <param name="provider">Gives the services what they ask for.</param>
+    public IStateMachine[] Create(PbftCluster cluster, IServiceProvider provider) =>
+        [
+            .. cluster
+                .Service.Split(',')
+                .Select(name =>
+                    name == IClientList.ServiceName
+                        ? cluster.CreateRegister()
+                        // The last one of a name wins, as in any service collection.
+                        : _all.Last(one => one.Name == name).Create(provider)
+                ),
+        ];
+
+    /// <summary>Says why the replicated grains cannot run; null if they can.</summary>
+    public string? FindProblem(bool runsGrains)
+    {
+        try
+        {
+            // Orleans would run it, whatever the replicas do.
+            foreach (var type in GrainsService.TypesIn(services))
+                GrainRules.RequireReplicated(type);
+            if (runsGrains)
+                services.GetRequiredService<GrainClasses>();
+            return null;
+        }
+        catch (NotSupportedException problem)
+        {
+            return problem.Message;
+        }
+    }
+
+    /// <summary>
+    /// Runs all of them, unless the configuration chooses. An application of grains alone needs no key-value store.
+    /// </summary>
+    public void PostConfigure(string? name, PbftOptions options)
+    {
+        if (options.Service.Length == 0)
+            options.Service = _all.Contains(Grains) && !added.Any() ? GrainCall.Service : string.Join(',', Names);
+    }
+}

@@ -1,0 +1,107 @@
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal;
+using OrleansPbft.Journal.Storage;
+
+namespace OrleansPbft.Silo;
+
+/// <summary>
+/// The keys of a local cluster (shape S1) that keeps its state. The first start makes them, beside the journals, and
+/// later starts read them.
+/// </summary>
+internal static class LocalKeys
+{
+    private const string Folder = "keys";
+
+    /// <summary>Reads the keys of n replicas, or makes them if there are none.</summary>
+    /// <exception cref="JournalMismatchException">
+    /// The keys belong to a cluster of another size, or are missing although there are journals.
+    /// </exception>
+    /// <exception cref="JournalAccessException">
+    /// A key cannot be read or written, its file holds no key, or others than its owner can open it.
+    /// </exception>
+    public static ImmutableArray<KeyPair> LoadOrCreate(string journalDirectory, int replicas)
+    {
+        try
+        {
+            return LoadOrCreateAll(journalDirectory, replicas);
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException)
+        {
+            throw new JournalAccessException(journalDirectory, failure);
+        }
+    }
+
+    /// <summary>
+    /// Reads the key of the silo's own client, or makes it. The keys of the replicas must be there already.
+    /// </summary>
+    public static KeyPair LoadOrCreateClient(string journalDirectory)
+    {
+        var path = Path.Combine(journalDirectory, Folder, "client.pem");
+        if (!File.Exists(path))
+        {
+            var unfinished = path + ".new";
+            File.Delete(unfinished);
+            using var key = KeyPair.Create();
+            KeyFile.Save(unfinished, key);
+            File.Move(unfinished, path);
+        }
+
+        return KeyFile.Load(path);
+    }
+
+    private static ImmutableArray<KeyPair> LoadOrCreateAll(string journalDirectory, int replicas)
+    {
+        var folder = Path.Combine(journalDirectory, Folder);
+        if (!Directory.Exists(folder))
+        {
+            if (Enumerable.Range(0, replicas).Any(replica => HasJournal(journalDirectory, replica)))
+            {
+                throw new JournalMismatchException(
+                    $"{journalDirectory} has journals, but their keys in {folder} are missing. Put that folder back. Nothing was changed."
+                );
+            }
+
+            Create(folder, replicas);
+        }
+
+        var found = Directory.GetFiles(folder, "replica-*.pem").Length;
+        if (found != replicas)
+        {
+            throw new JournalMismatchException(
+                $"{folder} has the keys of {found} replicas, but Replicas is {replicas}. The size of a cluster cannot change. Set Replicas back, or give a new cluster "
+                    + "another JournalDirectory."
+            );
+        }
+
+        return [.. Enumerable.Range(0, replicas).Select(i => KeyFile.Load(PathOf(folder, i)))];
+    }
+
+    private static bool HasJournal(string journalDirectory, int replica) =>
+        ConfigFolder.JournalOf(journalDirectory, replica) is var path
+        && Directory.Exists(path)
+        && Directory.EnumerateFiles(path, "*.segment").Any();
+
+    /// <summary>Makes all keys or none. The folder gets its name only when it is complete.</summary>
+    private static void Create(string folder, int replicas)
+    {
+        var unfinished = folder + ".new";
+        if (Directory.Exists(unfinished))
+            Directory.Delete(unfinished, recursive: true);
+        Directory.CreateDirectory(unfinished);
+        for (var i = 0; i < replicas; i++)
+        {
+            using var key = KeyPair.Create();
+            KeyFile.Save(PathOf(unfinished, i), key);
+        }
+
+        for (var i = 0; i < replicas; i++)
+            new BootstrapMarker(ConfigFolder.JournalOf(Path.GetDirectoryName(folder)!, i)).Create();
+        new DirectoryStorage(unfinished).FlushDirectory(); // the keys must be on disk before any journal is
+        Directory.Move(unfinished, folder);
+        new DirectoryStorage(Path.GetDirectoryName(folder)!).FlushDirectory();
+    }
+
+    private static string PathOf(string folder, int replica) => Path.Combine(folder, $"replica-{replica}.pem");
+}

@@ -1,0 +1,131 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Silo;
+
+/// <summary>
+/// The section <c>Pbft</c> of the configuration. The settings of the protocol must be the same for all replicas.
+/// </summary>
+/// <remarks>Times are written as <c>hours:minutes:seconds</c>, as in <c>00:00:00.250</c>.</remarks>
+public sealed class PbftOptions
+{
+    /// <summary>The section's name.</summary>
+    internal const string Section = "Pbft";
+
+    /// <summary>
+    /// The parts of the section that other classes read: those of the client console, the HTTP API, the client port and
+    /// the links.
+    /// </summary>
+    internal static readonly string[] ForeignSections = ["Client", "Http", "ClientPort", "Links", "Silos"];
+
+    /// <summary>n, the number of replicas.</summary>
+    /// <value>
+    /// 4 by default, the smallest cluster that survives one Byzantine replica. 4 to 64, or 1 for development.
+    /// </value>
+    public int Replicas { get; set; } = 4;
+
+    /// <summary>The name of the service to replicate.</summary>
+    /// <value>By default all that were added with <c>AddService</c>, or else <c>KeyValueStore,Counter</c>.</value>
+    public string Service { get; set; } = "";
+
+    /// <summary>
+    /// How long a session key is used before a new one replaces it. Only mode <c>Macs</c> has session keys.
+    /// </summary>
+    /// <value>1 h by default; 1 s to 7 days. Each replica may have its own.</value>
+    public TimeSpan SessionKeyLifetime { get; set; } = TimeSpan.FromHours(1);
+
+    /// <summary>
+    /// The settings of the protocol itself. The configuration names them without this word, as in
+    /// <c>Pbft:CheckpointInterval</c>.
+    /// </summary>
+    /// <value>
+    /// The defaults of <see cref="ProtocolOptions"/>, with <see cref="AuthenticationMode.Macs"/>.
+    /// <see cref="Replicas"/> decides the size of the cluster.
+    /// </value>
+    public ProtocolOptions Protocol { get; set; } =
+        new() { Cluster = new(4), Authentication = AuthenticationMode.Macs };
+
+    /// <summary>How long client grains, and with them the HTTP API, wait for f + 1 equal replies.</summary>
+    /// <value>10 s by default; above 0, at most 1 h.</value>
+    public TimeSpan ClientTimeout { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>Whether replicas keep journals, so that nothing is lost when any or all of them restart.</summary>
+    /// <value>
+    /// <c>None</c> by default, so each start makes a new cluster. <c>Sync</c> by default for the silo of a federation.
+    /// <c>Sync</c> needs <see cref="JournalDirectory"/>.
+    /// </value>
+    public Durability Durability { get; set; }
+
+    /// <summary>
+    /// The directory of the journals, with a folder for each replica of this process. It is made if it does not exist.
+    /// </summary>
+    /// <value>
+    /// Empty by default, and <c>journal</c> for the silo of a federation. Relative to the working directory, or to the
+    /// folder of that silo.
+    /// </value>
+    public string JournalDirectory { get; set; } = "";
+
+    /// <summary>Traces and metrics.</summary>
+    public TelemetryOptions Telemetry { get; set; } = new();
+
+    /// <summary>Faults on purpose.</summary>
+    public FaultInjectionOptions FaultInjection { get; set; } = new();
+
+    /// <summary>The problems that were found while the configuration was read.</summary>
+    internal List<string> ConfigurationProblems { get; } = [];
+
+    /// <summary>The settings of the protocol, for a cluster of <see cref="Replicas"/>.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">A cluster cannot have that many replicas.</exception>
+    internal ProtocolOptions ToProtocolOptions() => Protocol with { Cluster = new(Replicas) };
+}
+
+/// <summary>The section <c>Pbft:Telemetry</c>.</summary>
+public sealed class TelemetryOptions
+{
+    /// <summary>
+    /// Whether finished spans are written to the console. This works only in the Development environment.
+    /// </summary>
+    /// <value>False by default.</value>
+    public bool Console { get; set; }
+
+    /// <summary>The share of requests to trace, among those that come without a trace of their own.</summary>
+    /// <value>0.01 by default, which is 1 %. From 0 (none) to 1 (all).</value>
+    public double SampleRatio { get; set; } = 0.01;
+
+    /// <summary>
+    /// Whether replicas record what they receive, do and send. The diagrams of <c>/v1/traces</c>, the events and the
+    /// rates of the HTTP API need it.
+    /// </summary>
+    /// <value>True by default. It takes about 1 MB for each replica at n = 4, and 3 MB at n = 64.</value>
+    public bool Recorder { get; set; } = true;
+}
+
+/// <summary>The section <c>Pbft:FaultInjection</c>.</summary>
+public sealed class FaultInjectionOptions
+{
+    /// <summary>The error when someone asks for a fault but fault injection is off.</summary>
+    internal const string Disabled =
+        "Faults on purpose are not enabled here. Set Pbft:FaultInjection:Enabled to true, or run in the Development environment, and start the silo again.";
+
+    /// <summary>Whether replicas can be made faulty on purpose while they run.</summary>
+    /// <value>True by default in the Development environment, false in every other.</value>
+    public bool Enabled { get; set; }
+
+    /// <summary>
+    /// How far this silo's clock is ahead of the machine's clock, on purpose. A negative offset puts it behind.
+    /// </summary>
+    /// <value>0 by default; at most one day, ahead or behind. Needs <see cref="Enabled"/>.</value>
+    public TimeSpan ClockOffset { get; set; }
+
+    /// <summary>The largest <see cref="ClockOffset"/>, ahead or behind.</summary>
+    internal static readonly TimeSpan MaxClockOffset = TimeSpan.FromDays(1);
+}
+
+/// <summary>Whether replicas keep a journal of what they sent.</summary>
+public enum Durability
+{
+    /// <summary>Nothing is kept. Each start makes a new cluster.</summary>
+    None = 0,
+
+    /// <summary>A vote is on disk before it is sent.</summary>
+    Sync,
+}

@@ -1,0 +1,59 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.Silo;
+
+/// <summary>
+/// Finds every problem of the section <c>Pbft</c> at once, so that people need to correct the file only once.
+/// </summary>
+internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOptions<PbftOptions>
+{
+    public ValidateOptionsResult Validate(string? name, PbftOptions options)
+    {
+        var problems = new List<string>(options.ConfigurationProblems);
+        Require(
+            options.Replicas is 1 or (>= 4 and <= ClusterSize.MaxReplicas),
+            $"Replicas ({options.Replicas}) must be 4 to {ClusterSize.MaxReplicas}, or 1 for development."
+        );
+        problems.AddRange(options.Protocol.Problems());
+
+        var chosen = options.Service.Split(',');
+        Require(
+            chosen.All(services.Names.Contains) && chosen.Distinct(StringComparer.Ordinal).Count() == chosen.Length,
+            $"Service ('{options.Service}') must be one of {string.Join(", ", services.Names)}, or several with commas."
+        );
+        Require(
+            options.ClientTimeout > TimeSpan.Zero && options.ClientTimeout <= TimeSpan.FromHours(1),
+            $"ClientTimeout ({options.ClientTimeout}) must be above 0, and at most 1 h."
+        );
+        Require(
+            options.Durability == Durability.None || options.JournalDirectory.Trim().Length > 0,
+            $"JournalDirectory must name a directory, since Durability is {options.Durability}."
+        );
+        problems.AddRange(new SessionKeyOptions { Lifetime = options.SessionKeyLifetime }.Problems());
+        Require(
+            options.Telemetry.SampleRatio is >= 0 and <= 1,
+            $"Telemetry:SampleRatio ({options.Telemetry.SampleRatio}) must be 0 to 1."
+        );
+        var offset = options.FaultInjection.ClockOffset;
+        Require(
+            offset >= -FaultInjectionOptions.MaxClockOffset && offset <= FaultInjectionOptions.MaxClockOffset,
+            $"FaultInjection:ClockOffset ({offset}) must be at most one day, ahead or behind."
+        );
+        Require(
+            offset == TimeSpan.Zero || options.FaultInjection.Enabled,
+            $"FaultInjection:ClockOffset ({offset}) is a fault on purpose, so it needs FaultInjection:Enabled to be true."
+        );
+        if (services.FindProblem(runsGrains: chosen.Contains(GrainCall.Service)) is { } problem)
+            problems.Add(problem);
+        return problems.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(problems);
+
+        void Require(bool holds, string sentence)
+        {
+            if (!holds)
+                problems.Add(sentence);
+        }
+    }
+}

@@ -1,0 +1,376 @@
+using System.Net;
+using System.Security.Authentication;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Connections.Security;
+using Orleans.Runtime.Hosting;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Instrumentation;
+using OrleansPbft.Instrumentation.Metrics;
+using OrleansPbft.Silo;
+using OrleansPbft.Silo.Clients;
+using OrleansPbft.Silo.Hosts;
+using OrleansPbft.Silo.Network;
+using OrleansPbft.Silo.Programs;
+using OrleansPbft.Silo.Replicated;
+using OrleansPbft.Silo.Silos;
+
+namespace Orleans.Hosting;
+
+/// <summary>Hosts PBFT replicas on a silo.</summary>
+public static class PbftSiloBuilderExtensions
+{
+    /// <summary>
+    /// How many calls may wait at one grain. Orleans has no limit of its own. Peers and clients have lower limits, so
+    /// this one is never reached.
+    /// </summary>
+    private const int MaxEnqueuedRequests = 65_536;
+
+    /// <summary>
+    /// Makes an Orleans cluster of this process alone. It listens on loopback, at a port that the system chooses, so
+    /// any number can run side by side.
+    /// </summary>
+    /// <remarks>
+    /// Without the filters, Orleans and Polly log some forty lines at every good start, and false warnings among them.
+    /// Orleans always listens, and trusts whoever connects. So every connection is closed before anything is read.
+    /// </remarks>
+    public static ISiloBuilder UseOneProcess(this ISiloBuilder builder) =>
+        builder
+            .LogLittle()
+            .UseLocalhostClustering()
+            .Configure<EndpointOptions>(static endpoint =>
+            {
+                endpoint.SiloListeningEndpoint = new(IPAddress.Loopback, 0);
+                endpoint.GatewayPort = 0;
+            })
+            .Configure<ClusterMembershipOptions>(static membership =>
+            {
+                // Otherwise a silo declares itself dead and stops if clocks are an hour apart.
+                membership.SiloGenerationRetirementAge = null;
+                membership.LivenessEnabled = false;
+            })
+            .Configure<SiloConnectionOptions>(static connections =>
+                connections.ConfigureSiloInboundConnection(static inbound =>
+                    inbound.Use(static _ =>
+                        static stranger =>
+                        {
+                            stranger.Abort();
+                            return Task.CompletedTask;
+                        }
+                    )
+                )
+            )
+            .Configure<SiloMessagingOptions>(static messaging =>
+                messaging.MaxEnqueuedRequestsHardLimit = MaxEnqueuedRequests
+            );
+
+    /// <summary>
+    /// Joins the Orleans cluster whose members are listed in a file: several silos on this machine, for development.
+    /// Any of them may end and start again.
+    /// </summary>
+    /// <param name="builder">The silo.</param>
+    /// <param name="path">The file. It is made if it does not exist.</param>
+    /// <param name="clusterId">Silos with another id are refused.</param>
+    /// <param name="siloPort">
+    /// Where the other silos reach this one, on loopback. A silo that starts again needs the same port: then the others
+    /// know at once that the former one is gone.
+    /// </param>
+    /// <param name="gatewayPort">Where Orleans clients reach it.</param>
+    public static ISiloBuilder UseMembershipFile(
+        this ISiloBuilder builder,
+        string path,
+        string clusterId,
+        int siloPort,
+        int gatewayPort
+    )
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.AddSingleton<IMembershipTable>(new MembershipFile(path, clusterId));
+        return builder
+            .LogLittle()
+            .Configure<ClusterOptions>(options => options.ClusterId = options.ServiceId = clusterId)
+            .Configure<ClusterMembershipOptions>(static membership =>
+                // Silos that crashed together are noticed sooner.
+                membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(5)
+            )
+            .Configure<EndpointOptions>(endpoint =>
+            {
+                endpoint.AdvertisedIPAddress = IPAddress.Loopback;
+                endpoint.SiloPort = siloPort;
+                endpoint.GatewayPort = gatewayPort;
+            });
+    }
+
+    /// <summary>
+    /// Hosts all replicas of a cluster on this silo (shape S1). With <see cref="Durability.Sync"/> they keep keys and
+    /// state from one start to the next.
+    /// </summary>
+    /// <param name="builder">The silo.</param>
+    /// <param name="configure">Applied after the section <c>Pbft</c> of the configuration.</param>
+    /// <remarks>
+    /// If a <see cref="PbftCluster"/> was added before, this hosts the replicas that it names, and the
+    /// <see cref="IPeers"/> added with it reach the others (shape S3). A configuration with problems stops the start
+    /// with an <see cref="OptionsValidationException"/> that lists all of them.
+    /// </remarks>
+    public static ISiloBuilder AddPbft(this ISiloBuilder builder, Action<PbftOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        var services = builder.Services;
+        var options = services.AddOptionsWithValidateOnStart<PbftOptions, PbftOptionsValidator>();
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IConfigureOptions<PbftOptions>, PbftOptionsBinder>());
+        if (configure is not null)
+            options.Configure(configure);
+
+        services.TryAddSingleton<AddedServices>();
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<IPostConfigureOptions<PbftOptions>, AddedServices>(static provider =>
+                provider.GetRequiredService<AddedServices>()
+            )
+        );
+        services.TryAddSingleton(TimeProvider.System);
+        services.TryAddSingleton(static provider =>
+        {
+            var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
+            return options.Durability == Durability.None
+                ? PbftCluster.CreateLocal(options.ToProtocolOptions(), options.Service)
+                : PbftCluster.CreateLocal(
+                    options.ToProtocolOptions(),
+                    options.Service,
+                    LocalKeys.LoadOrCreate(options.JournalDirectory, options.Replicas)
+                );
+        });
+        services.TryAddSingleton<ReplicaJournals>();
+        services.TryAddSingleton<ReplyMonitor>();
+        services.TryAddSingleton(static provider => new ReplyRouter
+        {
+            Watch = provider.GetRequiredService<PbftCluster>().Elsewhere.IsEmpty
+                ? null
+                : provider.GetRequiredService<ReplyMonitor>().OnRouted,
+        });
+        services.TryAddSingleton(static provider => new ReplicaGrains(
+            provider.GetRequiredService<PbftCluster>(),
+            provider.GetRequiredService<IGrainFactory>(),
+            provider.GetRequiredService<ReplyRouter>(),
+            provider.GetRequiredService<IClusterMembershipService>(),
+            provider.GetRequiredService<TimeProvider>(),
+            provider.GetRequiredService<ILogger<ReplicaGrains>>()
+        ));
+        services.TryAddSingleton(static provider => new GatewayMailboxes(
+            provider.GetRequiredService<ReplyRouter>(),
+            provider.GetRequiredService<TimeProvider>()
+        ));
+        services.AddPlacementDirector<OnItsSilo, ReplicaPlacement>();
+        services.AddGrainDirectory(ReplicaDirectory.Name, static (_, _) => new ReplicaDirectory());
+        services
+            .AddOptions<Orleans.Configuration.SiloOptions>()
+            .PostConfigure<PbftCluster>(
+                static (silo, cluster) =>
+                {
+                    // By which the others find it.
+                    if (!cluster.Elsewhere.IsEmpty)
+                        silo.SiloName = ReplicaPlacement.NameOf(cluster.Hosted[0], cluster.Id);
+                }
+            );
+        services.TryAddSingleton<IPeers, GrainPeers>();
+        services.TryAddTransient(static provider => SiloClient.Create(provider));
+        services.AddReplicatedGrains();
+        services.TryAddSingleton<ReplicaMetrics>();
+        services.TryAddSingleton(static provider =>
+        {
+            var cluster = provider.GetRequiredService<PbftCluster>();
+            var isKept = provider.GetRequiredService<IOptions<PbftOptions>>().Value.Telemetry.Recorder;
+            return new ProtocolHistory(
+                cluster.Options,
+                cluster.Hosted,
+                isKept,
+                provider.GetRequiredService<TimeProvider>()
+            );
+        });
+        services.TryAddSingleton(static provider => new ClusterJournals(
+            provider.GetRequiredService<ReplicaJournals>(),
+            provider.GetRequiredService<ProtocolHistory>(),
+            provider.GetRequiredService<IOptions<PbftOptions>>()
+        ));
+        services.TryAddSingleton(new ServiceDescriptors(services));
+        services.TryAddSingleton<FailureLog>();
+        services.TryAddSingleton<MachineHosts>();
+        services.TryAddSingleton<FinalCheckpoint>();
+        services.TryAddSingleton(static provider => new ReplicaInbox(
+            provider.GetRequiredService<MachineHosts>(),
+            provider.GetRequiredService<ReplicaGrains>()
+        ));
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, MemberCheck>());
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, PbftStarter>());
+        return builder;
+    }
+
+    /// <summary>
+    /// Hosts one replica on this silo, beside the application's own grains. The other replicas are on other silos of
+    /// the same Orleans cluster (shape S2).
+    /// </summary>
+    /// <param name="builder">
+    /// The silo. Its name becomes that of the replica, such as <c>replica-2-1f0c88ab</c>, by which the others find it.
+    /// </param>
+    /// <param name="folder">The folder of the replica. <c>pbft keys init --access Open</c> makes one for each.</param>
+    /// <param name="usesTls">
+    /// True if every silo of the Orleans cluster has a replica. Then they talk over TLS 1.3 with the keys of their
+    /// replicas, and let nobody else in. By default, whoever reaches the silo's port can end the process.
+    /// </param>
+    /// <exception cref="OptionsValidationException">
+    /// Something is wrong with the folder. The message lists all problems.
+    /// </exception>
+    public static ISiloBuilder AddPbft(this ISiloBuilder builder, string folder, bool usesTls = false)
+    {
+        var loaded = builder.LoadFolder(folder);
+        return (usesTls ? builder.UseReplicaTls(loaded) : builder).AddPbft(loaded);
+    }
+
+    /// <summary>Reads a replica's folder for an application's own silo, and applies its settings.</summary>
+    internal static ReplicaFolder LoadFolder(this ISiloBuilder builder, string folder)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        var problems = new List<string>();
+        var loaded = ReplicaFolder.Load(folder, expected: null, DateTimeOffset.UtcNow, problems);
+        if (builder.Configuration is not ConfigurationManager configuration)
+            problems.Add("A replica's folder needs a host that is made with Host.CreateApplicationBuilder.");
+        else
+            loaded?.Configure(configuration, problems, withUrls: false);
+        return problems.Count == 0
+            ? loaded!
+            : throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), problems);
+    }
+
+    /// <summary>The same with a folder that is loaded, and whose settings are applied.</summary>
+    /// <param name="builder">The silo.</param>
+    /// <param name="folder">The folder of the replica.</param>
+    /// <param name="isFederation">
+    /// True if each silo is an Orleans cluster by itself (shape S3). The <see cref="IPeers"/> added before then reach
+    /// the other replicas.
+    /// </param>
+    internal static ISiloBuilder AddPbft(this ISiloBuilder builder, ReplicaFolder folder, bool isFederation = false)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentNullException.ThrowIfNull(folder);
+        if (!isFederation && folder.File.Access == AccessMode.Listed)
+        {
+            throw new OptionsValidationException(
+                PbftOptions.Section,
+                typeof(PbftOptions),
+                [
+                    $"The cluster of {folder.Path} serves listed clients only, which needs a federation. "
+                        + $"Make new folders with: {Commands.Console} keys init --access Open",
+                ]
+            );
+        }
+
+        builder.Services.AddSingleton(folder).AddSingleton(new CallerKey(folder.ClientKeys));
+        builder.Services.AddSingleton(provider =>
+        {
+            var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
+            return PbftCluster.CreateMember(
+                folder.File.Membership,
+                folder.Keys,
+                options.ToProtocolOptions(),
+                options.Service,
+                folder.File.Clients,
+                isOneOrleansCluster: !isFederation
+            );
+        });
+        builder.Services.PostConfigure<PbftOptions>(options =>
+        {
+            if (options.JournalDirectory.Trim().Length > 0)
+                options.JournalDirectory = folder.PathOf(options.JournalDirectory);
+        });
+        builder.Services.AddSingleton<PrimaryMonitor>();
+        builder.Configure<SiloConnectionOptions>(static connections =>
+        {
+            connections.ConfigureSiloInboundConnection(PrimaryMonitor.Watch);
+            connections.ConfigureSiloOutboundConnection(PrimaryMonitor.Watch);
+        });
+        return builder.AddPbft();
+    }
+
+    /// <summary>Lets in only silos that prove to have a replica of the cluster, over TLS 1.3.</summary>
+    internal static ISiloBuilder UseReplicaTls(this ISiloBuilder builder, ReplicaFolder folder)
+    {
+        ArgumentNullException.ThrowIfNull(folder);
+        var tls = new TlsOptions
+        {
+            LocalCertificate = folder.Certificate,
+            SslProtocols = SslProtocols.Tls13,
+            RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
+            ClientCertificateMode = RemoteCertificateMode.RequireCertificate,
+            RemoteCertificateValidation = (certificate, _, _) =>
+                ReplicaCertificate.TryReadKey(certificate, out var key)
+                && folder.File.Membership.TryFind(key, out _)
+                && ReplicaCertificate.FindProblem(certificate, key, DateTimeOffset.UtcNow) == CertificateProblem.None,
+            // The key decides, not the name.
+            OnAuthenticateAsClient = static (_, authentication) => authentication.TargetHost = "silo",
+        };
+        return builder.Configure<SiloConnectionOptions>(connections =>
+        {
+            connections.ConfigureSiloInboundConnection(inbound => inbound.UseServerTls(tls));
+            connections.ConfigureSiloOutboundConnection(outbound => outbound.UseClientTls(tls));
+        });
+    }
+
+    private static ISiloBuilder LogLittle(this ISiloBuilder builder) =>
+        builder.ConfigureLogging(static logging =>
+            logging
+                .AddFilter("Orleans.", LogLevel.Warning) // not "OrleansPbft"
+                // A failed start is reported by whoever started it.
+                .AddFilter("Orleans.Runtime.Silo", LogLevel.Critical)
+                .AddFilter("Orleans.Runtime.SiloLifecycleSubject", LogLevel.Critical)
+                .AddFilter("Orleans.Runtime.Watchdog", LogLevel.Error)
+                // ReplicaGrains says once that a silo cannot be reached.
+                .AddFilter("Orleans.Messaging", LogLevel.Critical)
+                .AddFilter("Orleans.Runtime.Messaging.ConnectionManager", LogLevel.Critical)
+                .AddFilter("Orleans.Runtime.MembershipService", LogLevel.Error)
+                .AddFilter("Polly", LogLevel.Critical)
+        );
+
+    /// <summary>
+    /// Replicates a service of your own. Several can run side by side, each with its own part of the state.
+    /// </summary>
+    /// <typeparam name="TService">
+    /// The service. The constructor gets what it asks for, which must be the same at every replica.
+    /// </typeparam>
+    /// <param name="builder">The silo, to which <c>AddPbft</c> adds the replicas.</param>
+    /// <param name="name">Its name in the cluster; that of its class by default.</param>
+    public static ISiloBuilder AddService<TService>(this ISiloBuilder builder, string? name = null)
+        where TService : IStateMachine =>
+        builder.AddService(name ?? typeof(TService).Name, static provider =>
+            ActivatorUtilities.CreateInstance<TService>(provider)
+        );
+
+    /// <summary>Replicates a service of your own.</summary>
+    /// <param name="builder">The silo.</param>
+    /// <param name="name">Its name in the cluster, without commas and not "Clients".</param>
+    /// <param name="create">Makes an instance in its initial state. Each replica has its own.</param>
+    public static ISiloBuilder AddService(
+        this ISiloBuilder builder,
+        string name,
+        Func<IServiceProvider, IStateMachine> create
+    )
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentException.ThrowIfNullOrWhiteSpace(name);
+        ArgumentNullException.ThrowIfNull(create);
+        if (name.Contains(',', StringComparison.Ordinal))
+            throw new ArgumentException($"The name '{name}' of a service must have no commas.", nameof(name));
+        if (name == IClientList.ServiceName)
+            throw new ArgumentException(
+                $"A service cannot have the name {name}, because the cluster's list of clients has it.",
+                nameof(name)
+            );
+        builder.Services.AddSingleton(new ServiceRegistration(name, create));
+        return builder;
+    }
+}

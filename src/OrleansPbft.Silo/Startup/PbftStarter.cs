@@ -1,0 +1,94 @@
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using OrleansPbft.EventLoop;
+using OrleansPbft.Silo.Hosts;
+
+namespace OrleansPbft.Silo;
+
+/// <summary>
+/// Activates this process's replicas and leaders as soon as the silo runs. The cluster is then ready when the host is,
+/// and need not wait for a first request.
+/// </summary>
+/// <remarks>
+/// It depends on the machines, which open their journals. So a problem with a journal stops the start, and does not
+/// appear later in a grain.
+/// </remarks>
+internal sealed class PbftStarter(
+    PbftCluster cluster,
+    MachineHosts machines,
+    FinalCheckpoint final,
+    IGrainFactory grains,
+    IOptions<PbftOptions> options,
+    IHostEnvironment environment,
+    ILogger<PbftStarter> log
+) : IHostedLifecycleService
+{
+    /// <summary>
+    /// How long a primary goes on after it has resigned. It helps to begin the next view, and passes on the requests of
+    /// clients that have yet to hear of it.
+    /// </summary>
+    private static readonly TimeSpan HandOver = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>
+    /// How long a silo stays in its Orleans cluster after it has sent its clients away. Once it leaves, the silos that
+    /// they move to are busy with that.
+    /// </summary>
+    private static readonly TimeSpan MoveOver = TimeSpan.FromMilliseconds(250);
+
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        if (!cluster.IsLocal)
+            WarmUp.Run();
+        return Task.CompletedTask;
+    }
+
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>Has a primary resign, so that its peers need not find out that it is gone.</summary>
+    public async Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        if (cluster.IsLocal || cluster.Hosted is not [var own] || machines.Replica(own.Index).Primary != own)
+            return;
+        machines.Replica(own.Index).Resign();
+        await Task.Delay(HandOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    public async Task StartAsync(CancellationToken cancellationToken)
+    {
+        var started = new List<Task>(2 * cluster.Hosted.Length);
+        foreach (var replica in cluster.Hosted)
+        {
+            started.Add(grains.GetGrain<ILeaderGrain>(replica.Index).GetStatus());
+            started.Add(grains.GetGrain<IReplicaGrain>(replica.Index).GetStatus());
+        }
+
+        await Task.WhenAll(started).WaitAsync(cancellationToken);
+        log.ClusterStarted(cluster.Id, cluster.Options.Cluster, cluster.Service, options.Value.Durability);
+        if (options.Value.FaultInjection.Enabled && !environment.IsDevelopment())
+            log.FaultsEnabled();
+        if (options.Value.FaultInjection.ClockOffset is var offset && offset != TimeSpan.Zero)
+            log.ClockIsOff(offset);
+    }
+
+    /// <summary>
+    /// Stops the replicas before Orleans stops. Otherwise they would call grains that are gone, and Orleans would log
+    /// an error for each call.
+    /// </summary>
+    /// <remarks>
+    /// A replica whose disk is full does not stop until there is space. The host then gives up after its shutdown
+    /// time-out, which is not an error.
+    /// </remarks>
+    public async Task StopAsync(CancellationToken cancellationToken)
+    {
+        if (!cluster.Elsewhere.IsEmpty)
+            await Task.Delay(MoveOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await final.SaveAsync(cancellationToken);
+        var ended = cluster.Hosted.SelectMany(replica =>
+            new[] { machines.Leader(replica.Index).StopAsync(), machines.Replica(replica.Index).StopAsync() }
+        );
+        await Task.WhenAll(ended).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+}

@@ -1,0 +1,98 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
+using OrleansPbft.Instrumentation;
+using OrleansPbft.Links;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Silo.Api;
+using OrleansPbft.Silo.Silos;
+
+namespace OrleansPbft.Silo;
+
+/// <summary>
+/// The web server for our endpoints, beside whatever an application serves itself (ADR 0035). It starts and stops with
+/// the application.
+/// </summary>
+internal sealed class SideServer : IHostedService, IAsyncDisposable
+{
+    /// <summary>What the endpoints use of the application's services.</summary>
+    private static readonly Type[] Shared =
+    [
+        typeof(PbftCluster),
+        typeof(IOptions<PbftOptions>),
+        typeof(IGrainFactory),
+        typeof(ProtocolHistory),
+        typeof(ClusterJournals),
+        typeof(GrainClasses),
+        typeof(TimeProvider),
+        typeof(ILoggerFactory),
+    ];
+
+    private readonly WebApplication _server;
+
+    /// <exception cref="OptionsValidationException">A setting is wrong.</exception>
+    public SideServer(IServiceProvider application, string? urls)
+    {
+        var folder = application.GetService<ReplicaFolder>();
+        var links = application.GetService<ReplicaLinks>();
+        var federation = links is null ? null : folder;
+        var builder = WebApplication.CreateEmptyBuilder(
+            new() { ContentRootPath = AppContext.BaseDirectory, EnvironmentName = Environments.Production }
+        );
+        builder.Configuration.AddConfiguration(
+            Configuration(
+                application.GetRequiredService<IConfiguration>(),
+                urls ?? folder?.Urls ?? PbftEndpoints.DefaultUrls
+            )
+        );
+        var settings = new Settings(builder.Configuration, [], []);
+        if (settings.Problems.Count > 0)
+            throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), settings.Problems);
+
+        builder.WebHost.UseKestrel();
+        var services = builder.Services.AddRouting().AddSingleton<IHostLifetime, NoSignals>();
+        // As instances, so that only the application disposes them.
+        foreach (var type in Shared)
+            services.AddSingleton(type, application.GetRequiredService(type));
+        services.AddSingleton<IClientGateway>(ActivatorUtilities.CreateInstance<ClientGateway>(application));
+        // Not yet, because it needs a cluster with grains.
+        services.AddSingleton(_ => application.GetRequiredService<GrainClient>());
+        services.AddSingleton(_ => new OrderingClients(application, settings.Http.Sessions));
+        if (links is not null)
+            services
+                .AddSingleton(links)
+                .AddSingleton(application.GetRequiredService<LinkIdentity>())
+                .AddSingleton<IStartupFilter, HandshakeLog.Filter>();
+        builder.AddEndpoints(settings, federation);
+        _server = builder.Build();
+        _server.MapEndpoints(federation);
+    }
+
+    /// <summary>Where it listens, once it has started.</summary>
+    public ICollection<string> Urls => _server.Urls;
+
+    /// <summary>
+    /// Takes only the section <c>Pbft</c> of the application's configuration. Its addresses and its settings for
+    /// Kestrel are for its own server.
+    /// </summary>
+    public static IConfiguration Configuration(IConfiguration application, string urls) =>
+        new ConfigurationBuilder()
+            .AddInMemoryCollection([
+                .. application.GetSection(PbftOptions.Section).AsEnumerable(),
+                new(WebHostDefaults.ServerUrlsKey, urls),
+            ])
+            .Build();
+
+    public Task StartAsync(CancellationToken cancellationToken) => _server.StartAsync(cancellationToken);
+
+    public Task StopAsync(CancellationToken cancellationToken) => _server.StopAsync(cancellationToken);
+
+    public ValueTask DisposeAsync() => _server.DisposeAsync();
+
+    /// <summary>Leaves Ctrl-C to the application.</summary>
+    private sealed class NoSignals : IHostLifetime
+    {
+        public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    }
+}
