@@ -50,8 +50,8 @@ public sealed record ProtocolOptions
     /// the share of one client in the cluster file. A client's session lasts two minutes, and counts for five more.
     /// </summary>
     /// <remarks>Beyond that, requests that need a new session wait until an old one no longer counts.</remarks>
-    /// <value>32,768 by default; 1 to 1,000,000.</value>
-    public int MaxSessions { get; init; } = 32_768;
+    /// <value>262,144 by default; 1 to 1,000,000.</value>
+    public int MaxSessions { get; init; } = 262_144;
 
     /// <summary>W: how many requests of one session may be in flight, and how many results are kept.</summary>
     /// <value>64 by default; 1 .. 1024.</value>

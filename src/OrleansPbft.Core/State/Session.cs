@@ -43,7 +43,8 @@ internal sealed class CachedReply(long number, SequenceNumber sequence, Digest r
 /// <summary>One session: its window of executed requests, and their results. Part of the replicated state.</summary>
 internal sealed class Session(SessionId id, ClientId client, int window, ClientId allowedBy = default)
 {
-    private readonly CachedReply?[] _replies = new CachedReply[window];
+    // By number modulo W. It grows with the numbers, because many sessions have only one request.
+    private CachedReply?[] _replies = [];
 
     public SessionId Id => id;
 
@@ -64,13 +65,13 @@ internal sealed class Session(SessionId id, ClientId client, int window, ClientI
 
     public RequestState StateOf(long number)
     {
-        if (number <= Highest - _replies.Length)
+        if (number <= Highest - window)
             return RequestState.BelowWindow;
-        return _replies[number % _replies.Length]?.Number == number ? RequestState.Executed : RequestState.New;
+        return Find(number)?.Number == number ? RequestState.Executed : RequestState.New;
     }
 
     /// <summary>The reply kept for an executed number.</summary>
-    public CachedReply ReplyOf(long number) => _replies[number % _replies.Length]!;
+    public CachedReply ReplyOf(long number) => Find(number)!;
 
     /// <summary>
     /// Notes that a request was executed, and keeps its results. Drops the oldest results beyond
@@ -82,13 +83,13 @@ internal sealed class Session(SessionId id, ClientId client, int window, ClientI
         if (number > Highest)
         {
             // Forget the numbers that leave the window at once: what is kept must depend only on what was executed.
-            var from = Math.Max(Highest + 1, number - _replies.Length + 1);
+            var from = Math.Max(Highest + 1, number - window + 1);
             for (var skipped = from; skipped <= number; skipped++)
-                Forget(skipped % _replies.Length);
+                Forget(skipped);
             Highest = number;
         }
 
-        _replies[number % _replies.Length] = reply;
+        SlotOf(number) = reply;
         ResultBytes += reply.Results!.Length;
         DropResults(maxBytes);
     }
@@ -106,7 +107,7 @@ internal sealed class Session(SessionId id, ClientId client, int window, ClientI
         for (var number = Highest; count > 0; number--)
         {
             // Every kept reply is in the window, see Record.
-            if (_replies[number % _replies.Length] is { } reply)
+            if (Find(number) is { } reply)
                 kept[--count] = reply;
         }
 
@@ -119,7 +120,7 @@ internal sealed class Session(SessionId id, ClientId client, int window, ClientI
         var session = new Session(image.Id, image.Client, window, image.AllowedBy) { Highest = image.Highest };
         foreach (var reply in image.Kept)
         {
-            session._replies[reply.Number % window] = reply;
+            session.SlotOf(reply.Number) = reply;
             session.ResultBytes += reply.Results?.Length ?? 0;
         }
 
@@ -135,10 +136,21 @@ internal sealed class Session(SessionId id, ClientId client, int window, ClientI
             reply = reply?.WithoutDigest();
     }
 
-    private void Forget(long index)
+    private CachedReply? Find(long number) => number % window < _replies.Length ? _replies[number % window] : null;
+
+    private ref CachedReply? SlotOf(long number)
     {
-        ResultBytes -= _replies[index]?.Results?.Length ?? 0;
-        _replies[index] = null;
+        var index = (int)(number % window);
+        if (index >= _replies.Length)
+            Array.Resize(ref _replies, Math.Min(window, 2 * (index + 1)));
+        return ref _replies[index];
+    }
+
+    private void Forget(long number)
+    {
+        ref var slot = ref SlotOf(number);
+        ResultBytes -= slot?.Results?.Length ?? 0;
+        slot = null;
     }
 
     /// <summary>
@@ -147,13 +159,9 @@ internal sealed class Session(SessionId id, ClientId client, int window, ClientI
     /// </summary>
     public void DropResults(int maxBytes)
     {
-        for (
-            var number = Math.Max(1, Highest - _replies.Length + 1);
-            ResultBytes > maxBytes && number <= Highest;
-            number++
-        )
+        for (var number = Math.Max(1, Highest - window + 1); ResultBytes > maxBytes && number <= Highest; number++)
         {
-            ref var kept = ref _replies[number % _replies.Length];
+            ref var kept = ref SlotOf(number);
             if (kept?.Number != number || kept.Results is not { } results)
                 continue;
             ResultBytes -= results.Length;
