@@ -113,7 +113,7 @@ internal static class Wording
             var what =
                 i == 0
                     ? $"{asked.What}: request {asked.Exchange.Request.Number} sent to replica {Of(sent[i].To)}"
-                    : $"  sent again to replicas {Of(sent[i].To)} after {Of(sent[i].At)}";
+                    : $"  sent again to replica{(sent[i].To.Count == 1 ? "" : "s")} {Of(sent[i].To)} after {Of(sent[i].At)}";
             yield return i < sent.Length - 1 ? what + "," : what;
         }
 

@@ -20,7 +20,7 @@ internal sealed class ClientSigner
     /// <summary>Makes a signer for one client of one cluster.</summary>
     /// <param name="cluster">The cluster the requests are for.</param>
     /// <param name="keyPair">The client's keys. The signer does not dispose them.</param>
-    /// <param name="limits">The cluster's limits. What would exceed them is not authenticated.</param>
+    /// <param name="limits">The cluster's limits. The signer refuses what exceeds them.</param>
     /// <param name="signatures">The process's cache of signatures, if replicas run in it, too.</param>
     /// <param name="sessions">The client's session keys in mode Macs; null in mode Signatures.</param>
     public ClientSigner(

@@ -15,7 +15,7 @@ namespace OrleansPbft.Cryptography;
 /// <param name="signatures">Shared by all verifiers of a process.</param>
 /// <param name="access">The clients that are allowed; by default all.</param>
 /// <param name="sessions">
-/// The session keys of the replica or client that opens, in mode Macs. Without them no MAC can be checked.
+/// The session keys of the replica or client that verifies, in mode Macs. Without them no MAC can be checked.
 /// </param>
 internal sealed class EnvelopeVerifier(
     Membership membership,
@@ -102,7 +102,7 @@ internal sealed class EnvelopeVerifier(
     /// <param name="envelope">The envelope. It must not change afterwards, because the message refers to it.</param>
     /// <param name="client">Gets who authenticated it.</param>
     /// <param name="message">
-    /// Gets the REQUEST or READ, so that the replica need not open it again; null for a SESSION-KEY.
+    /// Gets the REQUEST or READ, so that the replica need not verify it again; null for a SESSION-KEY.
     /// </param>
     public RejectReason TryVerifyOfClient(
         ReadOnlyMemory<byte> envelope,
@@ -192,8 +192,8 @@ internal sealed class EnvelopeVerifier(
             return RejectReason.Malformed;
         if (count > EnvelopeEncoding.MaxPackMessages)
             return RejectReason.TooLarge;
-        var opened = new Input[count];
-        for (var i = 0; i < opened.Length; i++)
+        var verified = new Input[count];
+        for (var i = 0; i < verified.Length; i++)
         {
             if (
                 !reader.TryReadByte(out var kind)
@@ -205,14 +205,14 @@ internal sealed class EnvelopeVerifier(
                 return RejectReason.TooLarge;
             if (!reader.TryReadBytes(length, out var body))
                 return RejectReason.Malformed;
-            reason = MessageEncoding.TryRead(frame.InPack((MessageKind)kind, body), Limits, out opened[i]);
+            reason = MessageEncoding.TryRead(frame.InPack((MessageKind)kind, body), Limits, out verified[i]);
             if (reason != RejectReason.None)
                 return reason;
         }
 
         if (reader.Remaining > 0)
             return RejectReason.Malformed;
-        foreach (ref readonly var input in opened.AsSpan())
+        foreach (ref readonly var input in verified.AsSpan())
             inputs.Add(input);
         return RejectReason.None;
     }

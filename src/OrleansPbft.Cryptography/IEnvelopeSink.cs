@@ -14,7 +14,7 @@ internal interface IEnvelopeSink
     void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent);
 
     /// <summary>
-    /// Gives the sender its own proposal, which its replica needs not open: this process has made it.
+    /// Gives the sender its own proposal, which its replica need not verify: this process has made it.
     /// </summary>
     /// <param name="proposal">The proposal, with its envelope.</param>
     /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>

@@ -11,7 +11,7 @@ internal interface IEnvelopeVerifier
     /// <summary>How large anything on the wire may be.</summary>
     WireLimits Limits { get; }
 
-    /// <summary>Opens one envelope. Never throws.</summary>
+    /// <summary>Verifies and decodes one envelope. Never throws.</summary>
     /// <param name="envelope">The envelope. It must not change afterwards, because the inputs refer to it.</param>
     /// <param name="inputs">Gets what the envelope says, or nothing if it is refused.</param>
     /// <returns>Why it is refused, or <see cref="RejectReason.None"/>.</returns>

@@ -9,15 +9,15 @@ namespace OrleansPbft.EventLoop;
 /// <remarks>Methods are called on the machine's turns, unless they say otherwise.</remarks>
 internal interface ILoopObserver
 {
-    /// <summary>An envelope was opened. Called by the thread that opens.</summary>
+    /// <summary>An envelope was verified. Called by the thread that verifies.</summary>
     /// <param name="origin">Who handed it on.</param>
     /// <param name="inputs">What it says.</param>
-    void OnOpened(int origin, IReadOnlyList<Input> inputs) { }
+    void OnVerified(int origin, IReadOnlyList<Input> inputs) { }
 
-    /// <summary>An envelope was refused when it was opened. Called by the thread that opens.</summary>
+    /// <summary>An envelope was refused when it was verified. Called by the thread that verifies.</summary>
     void OnRejected(int origin, RejectReason reason) { }
 
-    /// <summary>An envelope was dropped before it was opened. Called by any thread.</summary>
+    /// <summary>An envelope was dropped before it was verified. Called by any thread.</summary>
     void OnDropped(DropReason reason) { }
 
     /// <summary>The machine is about to be stepped with this.</summary>
@@ -64,7 +64,7 @@ internal interface ILoopObserver
     void OnHalted(Exception reason);
 }
 
-/// <summary>Why an envelope was dropped before it was opened.</summary>
+/// <summary>Why an envelope was dropped before it was verified.</summary>
 internal enum DropReason : byte
 {
     /// <summary>Too much from the same origin is waiting already.</summary>

@@ -9,20 +9,20 @@ namespace OrleansPbft.EventLoop;
 /// </summary>
 /// <remarks>
 /// Every origin has its own lane, bounded in messages and bytes, and the lanes take turns. So a sender that floods
-/// pushes out nobody but itself. A peer's lane is opened no faster than a correct peer can have something to say, and
-/// clients share theirs evenly. The primary is the exception: its proposals are signed, and cost more to open than
-/// everything that the others say of them. The opened inputs that wait for the machine are bounded too. When there is
-/// no more room for them, nothing more is opened, the lanes fill, and what does not fit is dropped and counted. Lost
+/// pushes out nobody but itself. A peer's lane is verified no faster than a correct peer can have something to say, and
+/// clients share theirs evenly. The primary is the exception: its proposals are signed, and cost more to verify than
+/// everything that the others say of them. The verified inputs that wait for the machine are bounded too. When there is
+/// no more room for them, nothing more is verified, the lanes fill, and what does not fit is dropped and counted. Lost
 /// messages are sent again, so nothing here makes a sender wait.
 /// </remarks>
 internal sealed class InboundPipeline : IThreadPoolWorkItem
 {
-    // How many envelopes are opened before others get the thread.
+    // How many envelopes are verified before others get the thread.
     private const int Quantum = 32;
 
-    // How many opened inputs may wait for the machine, and how many bytes of them.
-    private const int MaxOpened = 4096;
-    private const int MaxOpenedBytes = 32 << 20;
+    // How many verified inputs may wait for the machine, and how many bytes of them.
+    private const int MaxVerified = 4096;
+    private const int MaxVerifiedBytes = 32 << 20;
 
     // How long to wait if everything that waits is from peers that have had their share.
     private static readonly TimeSpan HoldUp = TimeSpan.FromMilliseconds(5);
@@ -31,16 +31,16 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     private readonly Action<Exception> _onBroken;
     private readonly Lock _gate = new(); // guards what is marked "gate"
     private readonly Lane[] _lanes; // gate
-    private readonly Channel<Arrival> _opened = Channel.CreateUnbounded<Arrival>(new() { SingleReader = true });
+    private readonly Channel<Arrival> _verified = Channel.CreateUnbounded<Arrival>(new() { SingleReader = true });
     private readonly ITimer _later;
-    private long _total; // gate; units opened so far, from all lanes
+    private long _total; // gate; units verified so far, from all lanes
     private int _waiting; // gate; envelopes in all lanes
     private int _turn; // gate
     private bool _scheduled; // gate
-    private int _backlog; // how many opened inputs the machine has not taken yet
+    private int _backlog; // how many verified inputs the machine has not taken yet
     private long _backlogBytes;
-    private readonly List<Input> _inputs = []; // of the envelope that is being opened
-    private PeerLane? _openedOf; // only for the thread that runs Execute: the lane of the last envelope,
+    private readonly List<Input> _inputs = []; // of the envelope that is being verified
+    private PeerLane? _verifiedOf; // only for the thread that runs Execute: the lane of the last envelope,
     private bool _isOfPrimary; // whether that is the primary's,
     private int _surcharge; // and its cost beyond one unit
     private volatile int _primary = -1;
@@ -49,7 +49,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     /// <param name="lanes">One for each origin, with its bounds.</param>
     /// <param name="context">What the loop gets from its host.</param>
     /// <param name="onBroken">
-    /// Called when this pipeline's own code failed. The pipeline then opens nothing more.
+    /// Called when this pipeline's own code failed. The pipeline then verifies nothing more.
     /// </param>
     public InboundPipeline(ReadOnlySpan<LaneBounds> lanes, LoopContext context, Action<Exception> onBroken)
     {
@@ -69,13 +69,13 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
         set => _primary = value;
     }
 
-    /// <summary>How many envelopes wait to be opened.</summary>
+    /// <summary>How many envelopes wait to be verified.</summary>
     public int Waiting => Volatile.Read(ref _waiting);
 
-    /// <summary>How many opened inputs wait for the machine.</summary>
+    /// <summary>How many verified inputs wait for the machine.</summary>
     public int Backlog => Volatile.Read(ref _backlog);
 
-    private bool MayOpen => Backlog < MaxOpened && Volatile.Read(ref _backlogBytes) < MaxOpenedBytes;
+    private bool MayVerify => Backlog < MaxVerified && Volatile.Read(ref _backlogBytes) < MaxVerifiedBytes;
 
     /// <summary>Puts an envelope into the lane of its origin. If there is no room, it is dropped and counted.</summary>
     public bool TryEnqueue(int lane, in IncomingEnvelope envelope)
@@ -99,7 +99,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
             // A timer will continue with this lane.
             if (_lanes[lane] is PeerLane { IsHeld: true, Count: > 1 })
                 return true;
-            if (!_scheduled && MayOpen)
+            if (!_scheduled && MayVerify)
                 wake = _scheduled = true;
         }
 
@@ -109,12 +109,12 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     }
 
     /// <summary>
-    /// Hands the machine an envelope that is opened already. Returns false if it is not, or if the machine is so far
+    /// Hands the machine an envelope that is verified already. Returns false if it is not, or if the machine is so far
     /// behind that it must wait in a lane.
     /// </summary>
     public bool TryPost(in IncomingEnvelope envelope)
     {
-        if (envelope.Opened is not { } message || Waiting > 0 || !MayOpen)
+        if (envelope.Verified is not { } message || Waiting > 0 || !MayVerify)
             return false;
         Post(
             new(
@@ -148,35 +148,35 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
         }
     }
 
-    /// <summary>Adds something that the host itself says, after everything that was opened before.</summary>
+    /// <summary>Adds something that the host itself says, after everything that was verified before.</summary>
     public void Post(in Arrival arrival)
     {
         Interlocked.Increment(ref _backlog);
         Interlocked.Add(ref _backlogBytes, arrival.Bytes);
-        _opened.Writer.TryWrite(arrival); // unbounded and never completed: always true
+        _verified.Writer.TryWrite(arrival); // unbounded and never completed: always true
         _context.OnPosted();
     }
 
-    /// <summary>Waits until something was opened.</summary>
-    public ValueTask<bool> WhenOpenedAsync() => _opened.Reader.WaitToReadAsync();
+    /// <summary>Waits until something was verified.</summary>
+    public ValueTask<bool> WhenVerifiedAsync() => _verified.Reader.WaitToReadAsync();
 
     /// <summary>
-    /// Takes the next opened input. Only one caller at a time may do this, and must report with <see cref="Taken"/> how
-    /// many it took.
+    /// Takes the next verified input. Only one caller at a time may do this, and must report with <see cref="Taken"/>
+    /// how many it took.
     /// </summary>
     public bool TryTake(out Arrival arrival)
     {
-        if (!_opened.Reader.TryRead(out arrival))
+        if (!_verified.Reader.TryRead(out arrival))
             return false;
         Interlocked.Add(ref _backlogBytes, -arrival.Bytes);
         return true;
     }
 
-    /// <summary>Notes that the machine took opened inputs, so that there is room for more.</summary>
+    /// <summary>Notes that the machine took verified inputs, so that there is room for more.</summary>
     public void Taken(int count)
     {
         Interlocked.Add(ref _backlog, -count);
-        if (!MayOpen)
+        if (!MayVerify)
             return;
         lock (_gate)
         {
@@ -209,8 +209,8 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
                 if (!TryDequeue(out var envelope))
                     return;
                 var verified = SignatureVerifier.DoneByThisThread;
-                Open(envelope);
-                if (_openedOf is not null)
+                Verify(envelope);
+                if (_verifiedOf is not null)
                     _surcharge = PeerLane.SurchargeOf(
                         envelope.Bytes.Length,
                         (int)(SignatureVerifier.DoneByThisThread - verified),
@@ -223,7 +223,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
         }
         catch (Exception failure)
         {
-            _onBroken(failure); // opening never throws; if it does, this replica stops, not the process
+            _onBroken(failure); // verifying never throws; if it does, this replica stops, not the process
         }
     }
 
@@ -231,14 +231,14 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     {
         lock (_gate)
         {
-            if (_openedOf is not null)
+            if (_verifiedOf is not null)
             {
-                _openedOf.OnOpened(_surcharge, isFree: _isOfPrimary);
+                _verifiedOf.OnVerified(_surcharge, isFree: _isOfPrimary);
                 _total += _surcharge; // the primary's too: it may be the only other peer that speaks
-                (_openedOf, _surcharge) = (null, 0);
+                (_verifiedOf, _surcharge) = (null, 0);
             }
 
-            if (_waiting > 0 && MayOpen)
+            if (_waiting > 0 && MayVerify)
             {
                 if (TryTakeTurn(out envelope))
                 {
@@ -258,7 +258,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
     }
 
     /// <summary>
-    /// Takes the next envelope of the next lane that has one and may be opened. The caller holds the gate.
+    /// Takes the next envelope of the next lane that has one and may be verified. The caller holds the gate.
     /// </summary>
     private bool TryTakeTurn(out IncomingEnvelope envelope)
     {
@@ -268,10 +268,10 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
             var index = _turn;
             var lane = _lanes[index];
             _turn = index + 1 == _lanes.Length ? 0 : index + 1;
-            if (lane.Count == 0 || (lane is PeerLane held && !held.MayOpen(now, _total)))
+            if (lane.Count == 0 || (lane is PeerLane held && !held.MayVerify(now, _total)))
                 continue;
-            (lane as PeerLane)?.OnOpened(1);
-            (_openedOf, _isOfPrimary) = (lane as PeerLane, index == _primary);
+            (lane as PeerLane)?.OnVerified(1);
+            (_verifiedOf, _isOfPrimary) = (lane as PeerLane, index == _primary);
             return lane.TryTake(out envelope);
         }
 
@@ -279,11 +279,11 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
         return false;
     }
 
-    private void Open(in IncomingEnvelope envelope)
+    private void Verify(in IncomingEnvelope envelope)
     {
         _inputs.Clear();
         var reason = RejectReason.None;
-        if (envelope.Opened is { } message)
+        if (envelope.Verified is { } message)
             _inputs.Add(message.AsInput());
         else if (EnvelopeEncoding.IsRepeated(envelope.Bytes.Span, envelope.Origin, _context.Replica))
             reason = RejectReason.Repeated;
@@ -292,7 +292,7 @@ internal sealed class InboundPipeline : IThreadPoolWorkItem
         if (reason == RejectReason.None)
         {
             var now = _context.Clock.Now;
-            _context.Observer.OnOpened(envelope.Origin, _inputs);
+            _context.Observer.OnVerified(envelope.Origin, _inputs);
             foreach (var input in _inputs)
                 Post(
                     new(input, null, envelope.TraceParent, now, envelope.Origin, envelope.Bytes.Length / _inputs.Count)

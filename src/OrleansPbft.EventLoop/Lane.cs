@@ -43,7 +43,7 @@ internal class Lane(LaneBounds bounds)
     protected virtual bool TryDequeue(out IncomingEnvelope envelope) => _envelopes.TryDequeue(out envelope);
 }
 
-/// <summary>How much from one origin may wait to be opened.</summary>
+/// <summary>How much from one origin may wait to be verified.</summary>
 /// <param name="Count">The most envelopes.</param>
 /// <param name="Bytes">The most bytes of all these envelopes.</param>
 /// <param name="Origin">Who fills the lane.</param>
@@ -57,7 +57,8 @@ internal enum LaneOrigin : byte
     Own,
 
     /// <summary>
-    /// One peer, which may be faulty. Its envelopes are opened no faster than a correct peer can have something to say.
+    /// One peer, which may be faulty. Its envelopes are verified no faster than a correct peer can have something to
+    /// say.
     /// </summary>
     Peer,
 

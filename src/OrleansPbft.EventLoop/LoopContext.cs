@@ -17,7 +17,7 @@ internal sealed record LoopContext
     /// <summary>Keeps the machine's records.</summary>
     public required IReplicaJournal Journal { get; init; }
 
-    /// <summary>Opens the envelopes that reach the machine.</summary>
+    /// <summary>Verifies the envelopes that reach the machine.</summary>
     public required IEnvelopeVerifier Verifier { get; init; }
 
     /// <summary>Authenticates and sends the machine's messages.</summary>

@@ -151,7 +151,7 @@ internal abstract class MachineLoop
         Inbound.Post(new(Input.Tick, null, null, _context.Clock.Now)); // ends the wait of whoever drives this loop
     }
 
-    /// <summary>Adds something that the host itself says, after everything that was opened before.</summary>
+    /// <summary>Adds something that the host itself says, after everything that was verified before.</summary>
     protected void Post(in Input input, LeaderUpdate? update = null)
     {
         if (_halted is null)
@@ -159,7 +159,7 @@ internal abstract class MachineLoop
     }
 
     /// <summary>
-    /// True if what the host has opened itself skips the lanes. There, what the host says later could overtake it.
+    /// True if what the host has verified itself skips the lanes. There, what the host says later could overtake it.
     /// </summary>
     protected virtual bool KeepsOrderWithHost => false;
 

@@ -125,7 +125,7 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
         }
         catch (Exception failure)
         {
-            _onBroken(failure); // a tag that fails is this replica's trouble, not that of the process
+            _onBroken(failure); // a failure to sign affects this replica, not the process
         }
     }
 

@@ -3,24 +3,24 @@ using OrleansPbft.Core;
 namespace OrleansPbft.EventLoop;
 
 /// <summary>
-/// The waiting envelopes of one peer, and how many may be opened now: some each second, and as many as from a correct
+/// The waiting envelopes of one peer, and how many may be verified now: some each second, and as many as from a correct
 /// peer (ADR 0019).
 /// </summary>
 /// <remarks>
 /// Correct peers have about equally much to say to one replica. A peer that says far more costs no more than that: its
-/// lane fills up, and it is slowed down or loses messages. The cost of opening is counted in units. An envelope with a
-/// MAC costs one. Requests that the peer passes on wait in a lane of their own, which has <paramref name="main"/>.
+/// lane fills up, and it is slowed down or loses messages. The cost of verifying is counted in units. An envelope with
+/// a MAC costs one. Requests that the peer passes on wait in a lane of their own, which has <paramref name="main"/>.
 /// Clients decide how many these are, so the peer's votes must not wait behind them.
 /// </remarks>
 internal sealed class PeerLane(LaneBounds bounds, ClusterSize cluster, PeerLane? main = null) : Lane(bounds)
 {
     /// <summary>
-    /// How many units of one peer are opened in a second, whatever the others do: about 2 % of one processor's time.
+    /// How many units of one peer are verified in a second, whatever the others do: about 2 % of one processor's time.
     /// </summary>
     public const int PerSecond = 5000;
 
     /// <summary>
-    /// How many units are opened at a time after the peer was quiet: enough for a state transfer and a view change
+    /// How many units are verified at a time after the peer was quiet: enough for a state transfer and a view change
     /// together.
     /// </summary>
     public const int Burst = 16384;
@@ -42,12 +42,12 @@ internal sealed class PeerLane(LaneBounds bounds, ClusterSize cluster, PeerLane?
     private double _allowance = Burst;
     private Instant _countedAt;
     private long _countedOthers;
-    private long _opened;
+    private long _verified;
 
     /// <summary>True if the peer had to wait when this lane last had its turn.</summary>
     public bool IsHeld { get; private set; }
 
-    /// <summary>What an envelope cost to open, beyond one unit.</summary>
+    /// <summary>What an envelope cost to verify, beyond one unit.</summary>
     /// <remarks>
     /// What the primary's envelopes cost is allowed to the other peers too. Only a quarter of its signatures count:
     /// most are those of requests, and a correct backup has them verified only when it passes on a proposal that was
@@ -77,34 +77,34 @@ internal sealed class PeerLane(LaneBounds bounds, ClusterSize cluster, PeerLane?
         return units;
     }
 
-    /// <summary>Returns true when one more envelope may be opened now.</summary>
+    /// <summary>Returns true when one more envelope may be verified now.</summary>
     /// <param name="now">The time.</param>
-    /// <param name="opened">How many units were opened so far, from all origins.</param>
-    public bool MayOpen(Instant now, long opened)
+    /// <param name="verified">How many units were verified so far, from all origins.</param>
+    public bool MayVerify(Instant now, long verified)
     {
-        IsHeld = main is null ? Renew(now, opened) < 1 : main.Renew(now, opened) < Reserve;
+        IsHeld = main is null ? Renew(now, verified) < 1 : main.Renew(now, verified) < Reserve;
         return !IsHeld;
     }
 
     /// <summary>
-    /// Counts units that were opened. Free ones take nothing from what this peer may have, and add nothing to it.
+    /// Counts units that were verified. Free ones take nothing from what this peer may have, and add nothing to it.
     /// </summary>
-    public void OnOpened(int units, bool isFree = false)
+    public void OnVerified(int units, bool isFree = false)
     {
         if (main is not null)
         {
-            main.OnOpened(units, isFree);
+            main.OnVerified(units, isFree);
             return;
         }
 
-        _opened += units;
+        _verified += units;
         if (!isFree)
             _allowance -= units;
     }
 
-    private double Renew(Instant now, long opened)
+    private double Renew(Instant now, long verified)
     {
-        var others = opened - _opened;
+        var others = verified - _verified;
         var seconds = Math.Max(0, now.Since(_countedAt).TotalSeconds);
         _allowance = Math.Min(
             Burst,

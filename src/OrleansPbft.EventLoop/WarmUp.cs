@@ -122,7 +122,7 @@ internal sealed class WarmUp : ILoopObserver
         public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) { }
 
         public void Order(Request request, string? traceParent) =>
-            _leader.Deliver(new(request.Envelope, Loop.Id.Index, Opened: request));
+            _leader.Deliver(new(request.Envelope, Loop.Id.Index, Verified: request));
 
         public void Inform(LeaderUpdate update) => _leader.Update(update);
 

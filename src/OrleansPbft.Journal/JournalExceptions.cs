@@ -61,14 +61,14 @@ internal sealed class JournalFailedException(string directory, Exception innerEx
 /// The journal was opened again, so this earlier opening can append nothing more. Nobody may hear what its holder still
 /// wants to say.
 /// </summary>
-/// <param name="fencingToken">The fencingToken of the opening that is over.</param>
-/// <param name="newest">The newest fencingToken.</param>
+/// <param name="fencingToken">The superseded fencing token.</param>
+/// <param name="newest">The newest fencing token.</param>
 internal sealed class JournalFencedException(long fencingToken, long newest)
     : JournalException(
-        $"The journal was opened again: fencing token {fencingToken} is over, and {newest} has begun. Whoever still holds the earlier one must not send anything more."
+        $"The journal was opened again: fencing token {fencingToken} was superseded by {newest}. Whoever still holds the earlier one must not send anything more."
     )
 {
-    /// <summary>The fencing token of the opening that is over.</summary>
+    /// <summary>The superseded fencing token.</summary>
     public long FencingToken { get; } = fencingToken;
 }
 

@@ -110,7 +110,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
                 throw Refusal();
             var body = _collecting.Add((byte)record.Kind, bodyBytes, record.Sequence.Value);
             _codec.Write(body, record, message);
-            _collecting.Sign();
+            _collecting.ComputeChecksum();
             _collecting.SetsJournalAside |= record.Kind == JournalRecordKind.StateDiverged;
             _recordsAppended++;
             _bytesAppended += RecordHead.FrameBytesOf(bodyBytes);
@@ -189,7 +189,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             if (IsOver)
                 return;
             snapshot.Write(_collecting.Add(RecordKinds.Snapshot, SnapshotReference.Bytes, snapshot.Sequence.Value));
-            _collecting.Sign();
+            _collecting.ComputeChecksum();
         }
     }
 

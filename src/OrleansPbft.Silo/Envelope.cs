@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Silo;
 
 /// <summary>
-/// Authenticated bytes on their way between grains, with their origin and trace. Nothing here is authenticated yet, so
+/// An encoded message on its way between grains, with its origin and trace. Nothing here is verified yet, so
 /// nothing here is trusted.
 /// </summary>
 /// <remarks>
@@ -17,19 +17,19 @@ internal readonly struct Envelope
     /// <summary>The <see cref="Origin"/> of envelopes that come from clients.</summary>
     public const int FromClients = -1;
 
-    /// <summary>Wraps authenticated bytes.</summary>
+    /// <summary>Wraps the bytes of an envelope.</summary>
     /// <param name="bytes">A whole envelope, as docs/reference/wire-format.md describes it.</param>
     /// <param name="origin">The id of the replica that delivered it, or <see cref="FromClients"/>.</param>
     /// <param name="traceParent">The W3C trace context that it belongs to; null for none.</param>
-    /// <param name="opened">
-    /// What the bytes say, if this process has opened them for the receiving replica; else null.
+    /// <param name="verified">
+    /// What the bytes say, if this process has verified them for the receiving replica; else null.
     /// </param>
-    public Envelope(ReadOnlyMemory<byte> bytes, int origin, string? traceParent = null, IMessage? opened = null)
+    public Envelope(ReadOnlyMemory<byte> bytes, int origin, string? traceParent = null, IMessage? verified = null)
     {
         Bytes = bytes;
         Origin = origin;
         TraceParent = traceParent;
-        Opened = opened;
+        Verified = verified;
     }
 
     /// <summary>A whole envelope, as docs/reference/wire-format.md describes it.</summary>
@@ -50,9 +50,9 @@ internal readonly struct Envelope
     public string? TraceParent { get; init; }
 
     /// <summary>
-    /// What the bytes say, if this process has opened them for the receiving replica; else null. It is never
+    /// What the bytes say, if this process has verified them for the receiving replica; else null. It is never
     /// serialized, so no other process decides what a replica believes.
     /// </summary>
     [field: NonSerialized]
-    public IMessage? Opened { get; }
+    public IMessage? Verified { get; }
 }

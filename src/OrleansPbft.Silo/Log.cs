@@ -43,7 +43,7 @@ internal static partial class Log
     [LoggerMessage(
         1005,
         LogLevel.Warning,
-        "{Replica} found neither its journal nor a founding mark in {Directory}, so it waits for the state of the others. "
+        "{Replica} found neither its journal nor a bootstrap marker in {Directory}, so it waits for the state of the others. "
             + "That is right after a lost disk. If its journal is elsewhere, stop the silo, and mount the volume or correct JournalDirectory. "
             + "If the cluster is new, stop the silo, and move the file 'founding', which 'keys init' made below the folder 'journal', into this directory. Leave the other files here"
     )]

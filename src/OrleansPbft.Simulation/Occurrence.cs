@@ -418,7 +418,7 @@ internal enum Occurrence
     SessionKeysUnknown,
 
     /// <summary>A replica received several messages under one MAC.</summary>
-    PacksOpened,
+    PacksVerified,
 
     /// <summary>A faulty client's MACs were good for some replicas and bad for others.</summary>
     ClientSpoiledMacs,

@@ -73,7 +73,7 @@ public sealed class LostDiskTests
             StartElsewhereAsync(3)
         );
 
-        await federation[3].SaidAsync("found neither its journal nor a founding mark");
+        await federation[3].SaidAsync("found neither its journal nor a bootstrap marker");
         Assert.NotEqual(
             0,
             (

@@ -5,7 +5,7 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Receives the replies to one key over one connection. It opens each reply once for all clients that share the key.
+/// Receives the replies to one key over one connection. It verifies each reply once for all clients that share the key.
 /// Thread-safe.
 /// </summary>
 internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
@@ -100,8 +100,8 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
 
         // This makes a copy, because the transport reuses the bytes, but a session keeps the reply until f + 1 are
         // equal.
-        var opened = new List<Input>(1);
-        var reason = _verifier.TryVerify(envelope.ToArray(), opened);
+        var verified = new List<Input>(1);
+        var reason = _verifier.TryVerify(envelope.ToArray(), verified);
         if (reason != RejectReason.None)
         {
             ClientMetrics.OnRejected(reason);
@@ -112,7 +112,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
             return;
         }
 
-        foreach (var input in opened)
+        foreach (var input in verified)
         {
             if (input.Kind == InputKind.Reply && OwnerOf(input.Reply.Request) is { } owner)
             {

@@ -142,11 +142,13 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         Resume();
     }
 
-    /// <summary>Remembers how far the wrong state had come. The state that replaces it may be older.</summary>
+    /// <summary>
+    /// Remembers the highest sequence number of the diverged state. The state that replaces it may be older.
+    /// </summary>
     public void OnStateDiverged() => _highestPrepared = HighestPrepared;
 
     /// <summary>
-    /// Exposes a primary that has sent us another proposal than the one that prepared, by relaying ours.
+    /// Exposes a primary that has sent us a different proposal from the one that prepared, by relaying ours.
     /// </summary>
     /// <remarks>
     /// The others may have committed with the help of Byzantine replicas. Only a new view lets us follow them.

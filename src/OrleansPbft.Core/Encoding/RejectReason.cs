@@ -38,7 +38,7 @@ internal enum RejectReason : byte
     /// <summary>It names a replica that the cluster does not have.</summary>
     SenderNotInCluster,
 
-    /// <summary>It is not authenticated at all.</summary>
+    /// <summary>It has neither a signature nor a MAC.</summary>
     NoSignature,
 
     /// <summary>

@@ -16,7 +16,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     private readonly ViewTimers _timers = new(context.Options);
     private readonly (View View, Instant Until)[] _suspicions = new (View, Instant)[context.Options.Cluster.Replicas];
 
-    // Each has given up all views before this.
+    // For each replica, the lowest view that it has not given up.
     private readonly View[] _wanted = new View[context.Options.Cluster.Replicas];
     private View _timedView; // the view that the timers run for
     private SuspicionCause _cause; // why this replica suspects the current view

@@ -16,8 +16,8 @@ namespace OrleansPbft.Instrumentation.Metrics;
 /// <param name="Pending">Requests that wait to be executed.</param>
 /// <param name="InFlight">Sequence numbers that were proposed or voted on, and are not executed yet.</param>
 /// <param name="Sessions">Open sessions.</param>
-/// <param name="Received">Envelopes that wait to be opened.</param>
-/// <param name="Opened">Opened inputs that wait for the machine.</param>
+/// <param name="Received">Envelopes that wait to be verified.</param>
+/// <param name="Verified">Verified inputs that wait for the machine.</param>
 /// <param name="Outgoing">Effects that wait to be authenticated.</param>
 /// <param name="Peers">How far its peers are.</param>
 internal sealed record ReplicaGauges(
@@ -30,7 +30,7 @@ internal sealed record ReplicaGauges(
     long InFlight,
     long Sessions,
     long Received,
-    long Opened,
+    long Verified,
     long Outgoing,
     PeerProgress Peers
 );
@@ -163,7 +163,7 @@ internal sealed class ReplicaMetrics : IDisposable
                     .SelectMany(QueuesOf)
                     .Concat(leaders().Select(static leader => QueueOf(leader.Replica, "order", leader.Queued))),
             "{item}",
-            "What waits: received to be opened, opened to be stepped, outgoing to be authenticated, requests to be ordered."
+            "Queue lengths: received (to verify), verified (to process), outgoing (to sign), requests (to order)."
         );
 
         void Gauge(string name, string unit, string description, Func<ReplicaGauges, long> read) =>
@@ -232,7 +232,7 @@ internal sealed class ReplicaMetrics : IDisposable
     private static IEnumerable<Measurement<long>> QueuesOf(ReplicaGauges replica) =>
         [
             QueueOf(replica.Replica, "received", replica.Received),
-            QueueOf(replica.Replica, "opened", replica.Opened),
+            QueueOf(replica.Replica, "verified", replica.Verified),
             QueueOf(replica.Replica, "outgoing", replica.Outgoing),
         ];
 

@@ -136,13 +136,14 @@ internal sealed class JournalInspector
         {
             PrePrepare executed when record.Kind == JournalRecordKind.Committed =>
                 $"with its batch: {DetailOf(executed.Batch)}",
-            PrePrepare proposal => $"{DetailOf(proposal.Batch)}, from {proposal.Sender}{SignedNote(proposal.Envelope)}",
+            PrePrepare proposal =>
+                $"{DetailOf(proposal.Batch)}, from {proposal.Sender}{OwnMessageNote(proposal.Envelope)}",
             ViewChange viewChange =>
                 $"h {viewChange.StableCheckpoint}, {viewChange.Prepared.Length} prepared, {viewChange.PrePrepared.Length} pre-prepared, "
-                    + $"from {viewChange.Sender}{SignedNote(viewChange.Envelope)}",
+                    + $"from {viewChange.Sender}{OwnMessageNote(viewChange.Envelope)}",
             NewView newView =>
                 $"of {newView.ViewChanges.Length} VIEW-CHANGEs, start {newView.Decision.Start.Sequence}, {newView.Decision.Reproposals.Length} re-proposals, "
-                    + $"from {newView.Sender}{SignedNote(newView.Envelope)}",
+                    + $"from {newView.Sender}{OwnMessageNote(newView.Envelope)}",
             StableCheckpoint stable =>
                 $"signed by replicas {string.Join(", ", stable.Certificate.Checkpoints.Select(static one => one.Sender.Index))}",
             KnownIncarnations incarnations => incarnations.ToString(),
@@ -155,7 +156,7 @@ internal sealed class JournalInspector
     private static string TimeOf(Instant time) =>
         time.ToDateTimeOffset().ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
 
-    private static string SignedNote(ReadOnlyMemory<byte> envelope) => envelope.IsEmpty ? ", its own" : "";
+    private static string OwnMessageNote(ReadOnlyMemory<byte> envelope) => envelope.IsEmpty ? ", its own" : "";
 
     private JournalReport InspectOnce()
     {

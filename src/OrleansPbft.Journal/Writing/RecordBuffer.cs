@@ -29,7 +29,9 @@ internal sealed class RecordBuffer
 
     public Pending this[int index] => _records[index];
 
-    /// <summary>Adds a record. Write its body to the span that is returned, then call <see cref="Sign()"/>.</summary>
+    /// <summary>
+    /// Adds a record. Write its body to the span that is returned, then call <see cref="ComputeChecksum()"/>.
+    /// </summary>
     /// <exception cref="ArgumentException">It is larger than a record can be.</exception>
     public Span<byte> Add(byte kind, int bodyBytes, long sequence)
     {
@@ -49,10 +51,10 @@ internal sealed class RecordBuffer
     }
 
     /// <summary>Computes the checksum of the body of the record that was added last.</summary>
-    public void Sign() => Sign(_records.Count - 1);
+    public void ComputeChecksum() => ComputeChecksum(_records.Count - 1);
 
     /// <summary>Computes the checksum of a body that was changed.</summary>
-    public void Sign(int index)
+    public void ComputeChecksum(int index)
     {
         var record = _records[index];
         _records[index] = record with

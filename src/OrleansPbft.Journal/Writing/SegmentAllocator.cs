@@ -70,7 +70,7 @@ internal sealed class SegmentAllocator(
     }
 
     /// <summary>
-    /// Replaces the last segment by a durable copy of its valid records, so that the next fencing token can append to
+    /// Replaces the last segment by a durable copy of its valid records, so that the journal's next owner can append to
     /// it.
     /// </summary>
     /// <remarks>

@@ -28,7 +28,7 @@ internal static class DashboardPage
                 headers.XContentTypeOptions = "nosniff";
                 headers["Referrer-Policy"] = "no-referrer";
                 headers["Cross-Origin-Resource-Policy"] = "same-origin";
-                headers["Cross-Origin-Verifier-Policy"] = "same-origin";
+                headers["Cross-Origin-Opener-Policy"] = "same-origin";
                 return next(context);
             }
         );

@@ -67,7 +67,7 @@ internal abstract class MachineHost : ILoopObserver
 
     /// <summary>Takes an envelope. Never waits, never fails.</summary>
     public void Deliver(in Envelope envelope) =>
-        Loop.Deliver(new(envelope.Bytes, envelope.Origin, envelope.TraceParent, envelope.Opened));
+        Loop.Deliver(new(envelope.Bytes, envelope.Origin, envelope.TraceParent, envelope.Verified));
 
     /// <summary>Tells the machine that time has passed.</summary>
     public void Tick() => Loop.Tick();
@@ -234,10 +234,10 @@ internal abstract class MachineHost : ILoopObserver
                     await Task.Yield(); // gives others the thread
                     break;
                 case LoopWait.Input:
-                    var opened = Loop.Inbound.WhenOpenedAsync();
-                    if (opened.IsCompleted)
+                    var verified = Loop.Inbound.WhenVerifiedAsync();
+                    if (verified.IsCompleted)
                         await Task.Yield(); // gives others the thread
-                    await opened;
+                    await verified;
                     break;
             }
         }

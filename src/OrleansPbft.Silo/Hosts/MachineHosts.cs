@@ -103,7 +103,7 @@ internal sealed class MachineHosts : IDisposable
                     replicaLog
                 )
                 {
-                    OnVoting = () => journals.EndFounding(id),
+                    OnVoting = () => journals.DeleteBootstrapMarker(id),
                 }
             );
         }

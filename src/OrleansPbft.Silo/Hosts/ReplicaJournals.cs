@@ -84,7 +84,7 @@ internal sealed class ReplicaJournals(
             if (recovered.IsNew)
                 machine.Join(DrawIncarnation());
             if (!machine.IsRecovering)
-                EndFounding(replica); // a crash may have come between its first vote and that
+                DeleteBootstrapMarker(replica); // a crash may have come between its first vote and that
             machine.IsFounder = IsFounder(replica);
             if (machine is { IsRecovering: true, IsFounder: false })
                 log.JournalMissing(replica, PathOf(replica));
@@ -98,8 +98,9 @@ internal sealed class ReplicaJournals(
         }
     }
 
-    /// <summary>Deletes the founding mark of a replica that votes now.</summary>
-    public void EndFounding(ReplicaId replica) => Access(replica, new BootstrapMarker(PathOf(replica)).Delete);
+    /// <summary>Deletes the bootstrap marker of a replica that votes now.</summary>
+    public void DeleteBootstrapMarker(ReplicaId replica) =>
+        Access(replica, new BootstrapMarker(PathOf(replica)).Delete);
 
     /// <summary>
     /// True if the journals name application code, so that a clean stop should save the state for its next version.

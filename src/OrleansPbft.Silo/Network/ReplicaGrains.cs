@@ -76,7 +76,7 @@ internal sealed class ReplicaGrains
 
     /// <summary>Hands over an envelope. Never waits and never throws.</summary>
     /// <param name="to">The replica.</param>
-    /// <param name="envelope">What a peer or a client authenticated for it.</param>
+    /// <param name="envelope">An envelope for it from a peer or a client.</param>
     public void Deliver(ReplicaId to, in Envelope envelope)
     {
         var others = envelope.Origin == Envelope.FromClients ? _requests : _messages;

@@ -128,10 +128,10 @@ internal sealed class SimulatedClient
         }
 
         foreach (var input in _inputs)
-            OnOpened(from, input);
+            OnVerified(from, input);
     }
 
-    private void OnOpened(int from, in Input input)
+    private void OnVerified(int from, in Input input)
     {
         if (input.Kind is not (InputKind.Reply or InputKind.ReadReply))
         {

@@ -180,10 +180,10 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
             Send(address, envelope);
     }
 
-    void ILoopObserver.OnOpened(int origin, IReadOnlyList<Input> inputs)
+    void ILoopObserver.OnVerified(int origin, IReadOnlyList<Input> inputs)
     {
         if (inputs.Count > 1)
-            _cluster.Report.Count(Occurrence.PacksOpened);
+            _cluster.Report.Count(Occurrence.PacksVerified);
         foreach (var input in inputs)
         {
             if (input is { Kind: InputKind.PrePrepare, PrePrepare.IsUnauthenticated: true })
@@ -303,7 +303,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
             InputsPerDrain = _options.InputsPerDrain,
         };
 
-    private void Order(Request request) => _leaderLoop.Deliver(new(request.Envelope, Id.Index, Opened: request));
+    private void Order(Request request) => _leaderLoop.Deliver(new(request.Envelope, Id.Index, Verified: request));
 
     private void Send(int to, ReadOnlyMemory<byte> envelope)
     {

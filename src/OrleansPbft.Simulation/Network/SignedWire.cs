@@ -6,7 +6,7 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.Simulation.Network;
 
 /// <summary>
-/// Uses real signatures. Every node authenticates with its own key, and opens envelopes as a silo does.
+/// Uses real signatures. Every node authenticates with its own key, and verifies envelopes as a silo does.
 /// </summary>
 internal class SignedWire : SimulatedWire
 {

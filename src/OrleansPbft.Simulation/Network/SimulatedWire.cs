@@ -43,7 +43,7 @@ internal abstract class SimulatedWire : IEnvelopeVerifier, IDisposable
 
     public abstract RejectReason TryVerify(ReadOnlyMemory<byte> envelope, out Input input);
 
-    /// <summary>Opens an envelope that reached a client.</summary>
+    /// <summary>Verifies an envelope that reached a client.</summary>
     public virtual RejectReason TryVerifyAtClient(
         int client,
         ReadOnlyMemory<byte> envelope,
@@ -63,7 +63,7 @@ internal abstract class SimulatedWire : IEnvelopeVerifier, IDisposable
 
     public abstract void Dispose();
 
-    /// <summary>Opens an envelope with a single message.</summary>
+    /// <summary>Verifies an envelope with a single message.</summary>
     public RejectReason TryVerify(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
     {
         var reason = TryVerify(envelope, out var input);

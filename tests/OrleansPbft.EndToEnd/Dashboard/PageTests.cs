@@ -188,6 +188,9 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
         Assert.Equal("text/javascript", first.Content.Headers.ContentType!.MediaType);
         Assert.True(first.Headers.CacheControl!.NoCache);
         Assert.Equal("nosniff", Assert.Single(first.Headers.GetValues("X-Content-Type-Options")));
+        Assert.Equal("no-referrer", Assert.Single(first.Headers.GetValues("Referrer-Policy")));
+        Assert.Equal("same-origin", Assert.Single(first.Headers.GetValues("Cross-Origin-Resource-Policy")));
+        Assert.Equal("same-origin", Assert.Single(first.Headers.GetValues("Cross-Origin-Opener-Policy")));
         var policy = Assert.Single(first.Headers.GetValues("Content-Security-Policy"));
         Assert.StartsWith("default-src 'none'; script-src 'self'; style-src 'self';", policy, StringComparison.Ordinal);
         Assert.DoesNotContain("unsafe", policy, StringComparison.Ordinal);

@@ -47,7 +47,7 @@ public sealed class SessionVectorTests : IDisposable
         Assert.Equal(vector.GetValueOrDefault("rejected as", nameof(RejectReason.None)), reason.ToString());
         if (reason != RejectReason.None)
             return;
-        Assert.Equal(vector["opens as"], inputs.Count == 0 ? "nothing" : string.Join("; ", inputs));
+        Assert.Equal(vector["decodes as"], inputs.Count == 0 ? "nothing" : string.Join("; ", inputs));
         var frame = Forge.Frame(envelope);
         if (vector.TryGetValue("signing hash", out var hash))
             Assert.Equal(hash, SigningHash.OfEnvelope(frame.Signed.Span).ToHex());

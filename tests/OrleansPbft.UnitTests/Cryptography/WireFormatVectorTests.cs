@@ -26,7 +26,7 @@ public sealed class WireFormatVectorTests : IDisposable
         }
 
         Assert.Equal(RejectReason.None, reason);
-        Assert.Equal(vector["opens as"], input.ToString());
+        Assert.Equal(vector["decodes as"], input.ToString());
         AssertHashes(vector, Forge.Frame(envelope));
     }
 
@@ -35,7 +35,7 @@ public sealed class WireFormatVectorTests : IDisposable
     {
         var frames = Blocks("vector")
             .Concat(Blocks("mac-vector"))
-            .Where(vector => vector.ContainsKey("opens as"))
+            .Where(vector => vector.ContainsKey("decodes as"))
             .Select(vector => Forge.Frame(Convert.FromHexString(vector["envelope"])))
             .ToArray();
 

@@ -11,7 +11,7 @@ namespace OrleansPbft.EventLoop.Tests;
 public sealed class InboundPipelineTests : IDisposable
 {
     private const int MaxLane = 10;
-    private const int MaxOpened = 4096;
+    private const int MaxVerified = 4096;
 
     private readonly KeyPair[] _keys = [.. Enumerable.Range(0, 4).Select(static _ => KeyPair.Create())];
     private readonly Watch _watch = new();
@@ -30,13 +30,13 @@ public sealed class InboundPipelineTests : IDisposable
         var pipeline = Make(new(MaxLane, 100_000));
         var flood = VoteOf(replica: 1, sequence: 1);
 
-        // Nobody takes the opened messages. So in the end no more are opened, and lane 1 is full.
-        var accepted = Enumerable.Range(0, 2 * MaxOpened).Count(_ => pipeline.TryEnqueue(1, flood));
-        Assert.Equal(MaxOpened + MaxLane, accepted);
-        Assert.Equal(MaxOpened - MaxLane, _watch.Dropped[DropReason.NoRoom]);
+        // Nobody takes the verified messages. So in the end no more are verified, and lane 1 is full.
+        var accepted = Enumerable.Range(0, 2 * MaxVerified).Count(_ => pipeline.TryEnqueue(1, flood));
+        Assert.Equal(MaxVerified + MaxLane, accepted);
+        Assert.Equal(MaxVerified - MaxLane, _watch.Dropped[DropReason.NoRoom]);
         Assert.True(pipeline.TryEnqueue(2, VoteOf(replica: 2, sequence: 7)));
 
-        for (var i = 0; i < MaxOpened; i++)
+        for (var i = 0; i < MaxVerified; i++)
             Assert.Equal(1, Take(pipeline).Sender.Index);
         Assert.Contains(new[] { Take(pipeline), Take(pipeline) }, static vote => vote.Sender.Index == 2);
     }
@@ -61,14 +61,14 @@ public sealed class InboundPipelineTests : IDisposable
     }
 
     /// <summary>
-    /// Verifying a signature costs more than a MAC. If a peer signs without need, fewer of its messages are opened. The
-    /// primary has to sign.
+    /// Verifying a signature costs more than a MAC. If a peer signs without need, fewer of its messages are verified.
+    /// The primary has to sign.
     /// </summary>
     [Theory]
     // Its key is imported once.
     [InlineData(-1, 1 + ((PeerLane.Burst - PeerLane.Verification) / (1 + PeerLane.Verification)))]
     [InlineData(1, PeerLane.Burst)]
-    public void A_peer_that_signs_without_need_has_fewer_messages_opened(int primary, int expected)
+    public void A_peer_that_signs_without_need_has_fewer_messages_verified(int primary, int expected)
     {
         var pipeline = Make(new(2 * PeerLane.Burst, 1 << 30, LaneOrigin.Peer));
         pipeline.Primary = primary;
@@ -89,20 +89,20 @@ public sealed class InboundPipelineTests : IDisposable
         var vote = VoteOf(replica: 1, sequence: 1);
         for (var i = 0; i < 2 * PeerLane.Burst; i++)
             Assert.True(pipeline.TryEnqueue(1, vote));
-        Assert.Equal(MaxOpened, pipeline.Backlog); // nobody takes the opened messages
+        Assert.Equal(MaxVerified, pipeline.Backlog); // nobody takes the verified messages
 
         pipeline.Forget(1);
 
         Assert.Equal(0, pipeline.Waiting);
-        Assert.Equal((2 * PeerLane.Burst) - MaxOpened, _watch.Dropped[DropReason.Forgotten]);
+        Assert.Equal((2 * PeerLane.Burst) - MaxVerified, _watch.Dropped[DropReason.Forgotten]);
         Assert.True(pipeline.TryEnqueue(0, VoteOf(replica: 0, sequence: 1)));
-        pipeline.Taken(MaxOpened);
+        pipeline.Taken(MaxVerified);
         Assert.Equal(0, pipeline.Waiting);
     }
 
     /// <summary>
     /// A peer was held back when its link broke, and its waiting messages were dropped. When it is back, new ones are
-    /// opened, even if all others are silent.
+    /// verified, even if all others are silent.
     /// </summary>
     [Fact]
     public void A_peer_is_heard_again_after_its_waiting_messages_were_dropped()
@@ -126,10 +126,10 @@ public sealed class InboundPipelineTests : IDisposable
 
     /// <summary>Thousands of the largest requests would otherwise wait for a machine that is held up.</summary>
     [Fact]
-    public void Opened_inputs_are_bounded_in_bytes()
+    public void Verified_inputs_are_bounded_in_bytes()
     {
         var pipeline = Make(new(1000, 1L << 30));
-        var large = new IncomingEnvelope(new byte[1 << 20], 1, Opened: new Request(default, [], default));
+        var large = new IncomingEnvelope(new byte[1 << 20], 1, Verified: new Request(default, [], default));
 
         for (var i = 0; i < 100; i++)
             Assert.True(pipeline.TryEnqueue(1, large));
@@ -150,7 +150,7 @@ public sealed class InboundPipelineTests : IDisposable
         var batch = BatchEncoding.Encode(default, [.. Enumerable.Repeat(new Request(default, [], new byte[1]), 511)]);
 
         for (var i = 0; i < 100; i++)
-            Assert.True(pipeline.TryEnqueue(1, new(new byte[1], 1, Opened: new FetchedBatch(new(1), batch, new(1)))));
+            Assert.True(pipeline.TryEnqueue(1, new(new byte[1], 1, Verified: new FetchedBatch(new(1), batch, new(1)))));
 
         Assert.Equal(PeerLane.Burst / 512, pipeline.Backlog);
     }
@@ -195,7 +195,7 @@ public sealed class InboundPipelineTests : IDisposable
 
     /// <summary>The primary must never fall behind with verifying what a correct backup forwards.</summary>
     [Fact]
-    public void The_requests_that_a_correct_backup_forwards_are_opened_as_fast_as_they_come()
+    public void The_requests_that_a_correct_backup_forwards_are_verified_as_fast_as_they_come()
     {
         var units = RequestPool.ForwardBurst * (1 + PeerLane.Verification); // small requests cost most
 

@@ -67,7 +67,7 @@ public sealed class LaneTests : IDisposable
     }
 
     /// <summary>
-    /// The messages of a flooding peer are opened at a limited rate, which is higher if the others send more.
+    /// The messages of a flooding peer are verified at a limited rate, which is higher if the others send more.
     /// </summary>
     [Theory]
     [InlineData(4, 500)]
@@ -75,22 +75,22 @@ public sealed class LaneTests : IDisposable
     public void A_flooding_peer_is_heard_at_a_limited_rate(int replicas, int forOthers)
     {
         var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(replicas));
-        long opened = 0;
+        long verified = 0;
 
         Assert.Equal(PeerLane.Burst, Drain(Noon));
         Assert.True(lane.IsHeld);
         Assert.Equal(PeerLane.PerSecond, Drain(Noon.Plus(TimeSpan.FromSeconds(1))));
-        opened += 500; // messages of others
+        verified += 500; // messages of others
         Assert.Equal(forOthers, Drain(Noon.Plus(TimeSpan.FromSeconds(1))));
         Assert.Equal(PeerLane.Burst, Drain(Noon.Plus(TimeSpan.FromHours(1))));
 
         int Drain(Instant now)
         {
             var count = 0;
-            while (lane.MayOpen(now, opened))
+            while (lane.MayVerify(now, verified))
             {
-                lane.OnOpened(1);
-                opened++;
+                lane.OnVerified(1);
+                verified++;
                 count++;
             }
 
@@ -112,40 +112,40 @@ public sealed class LaneTests : IDisposable
         );
 
     /// <summary>
-    /// A peer pays for the work that it causes. If this replica must verify more for a peer, it opens fewer of its
+    /// A peer pays for the work that it causes. If this replica must verify more for a peer, it verifies fewer of its
     /// envelopes.
     /// </summary>
     [Fact]
-    public void A_peer_that_causes_more_work_has_fewer_messages_opened()
+    public void A_peer_that_causes_more_work_has_fewer_messages_verified()
     {
         var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
-        var opened = 0;
-        for (; lane.MayOpen(Noon, PeerLane.Verification * opened); opened++)
-            lane.OnOpened(PeerLane.Verification);
+        var verified = 0;
+        for (; lane.MayVerify(Noon, PeerLane.Verification * verified); verified++)
+            lane.OnVerified(PeerLane.Verification);
 
-        Assert.Equal(1 + (PeerLane.Burst / PeerLane.Verification), opened); // the last one on credit
-        Assert.False(lane.MayOpen(Noon.Plus(TimeSpan.FromMilliseconds(1)), PeerLane.Verification * opened));
-        Assert.True(lane.MayOpen(Noon.Plus(TimeSpan.FromMilliseconds(2)), PeerLane.Verification * opened));
+        Assert.Equal(1 + (PeerLane.Burst / PeerLane.Verification), verified); // the last one on credit
+        Assert.False(lane.MayVerify(Noon.Plus(TimeSpan.FromMilliseconds(1)), PeerLane.Verification * verified));
+        Assert.True(lane.MayVerify(Noon.Plus(TimeSpan.FromMilliseconds(2)), PeerLane.Verification * verified));
     }
 
     /// <summary>
-    /// Clients can have a peer forward as much as they like. What it says itself is opened all the same.
+    /// Clients can have a peer forward as much as they like. What it says itself is verified all the same.
     /// </summary>
     [Fact]
     public void Requests_that_a_peer_forwards_leave_room_for_its_votes()
     {
         var votes = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
         var requests = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4), votes);
-        var opened = 0;
-        for (; requests.MayOpen(Noon, opened); opened++)
-            requests.OnOpened(1);
+        var verified = 0;
+        for (; requests.MayVerify(Noon, verified); verified++)
+            requests.OnVerified(1);
 
         Assert.Equal((true, false), (requests.IsHeld, votes.IsHeld));
-        var before = opened;
-        for (; votes.MayOpen(Noon, opened); opened++)
-            votes.OnOpened(1);
-        Assert.Equal(PeerLane.Reserve - 1, opened - before);
-        Assert.Equal(PeerLane.Burst, opened); // together as much as any peer
+        var before = verified;
+        for (; votes.MayVerify(Noon, verified); verified++)
+            votes.OnVerified(1);
+        Assert.Equal(PeerLane.Reserve - 1, verified - before);
+        Assert.Equal(PeerLane.Burst, verified); // together as much as any peer
     }
 
     /// <summary>No peer loses anything when the clock goes back.</summary>
@@ -153,8 +153,8 @@ public sealed class LaneTests : IDisposable
     public void A_peer_is_not_held_back_when_the_clock_goes_back()
     {
         var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
-        Assert.True(lane.MayOpen(Noon, 0));
-        Assert.True(lane.MayOpen(Noon.Plus(TimeSpan.FromHours(-1)), 0));
+        Assert.True(lane.MayVerify(Noon, 0));
+        Assert.True(lane.MayVerify(Noon.Plus(TimeSpan.FromHours(-1)), 0));
         Assert.False(lane.IsHeld);
     }
 

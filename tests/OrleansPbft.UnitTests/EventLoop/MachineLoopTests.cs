@@ -46,7 +46,7 @@ public sealed class MachineLoopTests
         Assert.Equal(ReplicaSet.FirstN(4), to); // its own replica votes on it too
     }
 
-    /// <summary>The pool is busy, so nothing is opened for a while.</summary>
+    /// <summary>The pool is busy, so nothing is verified for a while.</summary>
     [Fact]
     public void An_update_does_not_overtake_the_request_that_it_drops()
     {
@@ -64,7 +64,7 @@ public sealed class MachineLoopTests
 
         loop.Advance(); // starts it
         loop.Update(leads with { NextSequence = new(100_000) }); // beyond the window, so requests wait
-        loop.Deliver(new(request.Envelope, 0, Opened: request));
+        loop.Deliver(new(request.Envelope, 0, Verified: request));
         loop.Update(leads with { Evicted = [request.Id] });
         while (pool.TryDequeue(out var work))
             work.Execute();
@@ -193,12 +193,12 @@ public sealed class MachineLoopTests
     }
 
     [Fact]
-    public void An_already_opened_request_is_not_opened_again()
+    public void An_already_verified_request_is_not_verified_again()
     {
         var request = new Request(new(new(1), new(1), 7), [], default);
         _watch.Steps.Clear();
 
-        _loop.Deliver(new("no envelope"u8.ToArray(), 0, Opened: request));
+        _loop.Deliver(new("no envelope"u8.ToArray(), 0, Verified: request));
         _loop.Advance();
 
         Assert.Same(request, Assert.Single(_watch.Steps).Input.Request);

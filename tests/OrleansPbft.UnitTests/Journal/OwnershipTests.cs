@@ -46,7 +46,7 @@ public sealed class OwnershipTests
         Assert.Equal((1, 2), (first.FencingToken, second.Journal.FencingToken));
         Assert.Equal([Make.Describe(Make.Prepared(1))], second.Records.Described());
         Assert.Contains(
-            "fencing token 1 is over, and 2 has begun",
+            "fencing token 1 was superseded by 2",
             Assert.Throws<JournalFencedException>(() => first.Append(Make.Prepared(3))).Message,
             StringComparison.Ordinal
         );

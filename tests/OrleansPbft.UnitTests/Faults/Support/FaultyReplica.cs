@@ -80,28 +80,28 @@ internal sealed class FaultyReplica : IDisposable
     /// <summary>The votes of one phase that a peer receives.</summary>
     public Vote[] VotesTo(int peer, VotePhase phase) =>
         [
-            .. Opened(peer)
+            .. Verified(peer)
                 .Where(input => input.Kind == InputKind.Vote && input.Vote.Phase == phase)
                 .Select(static input => input.Vote),
         ];
 
     public Checkpoint[] CheckpointsTo(int peer) =>
         [
-            .. Opened(peer)
+            .. Verified(peer)
                 .Where(static input => input.Kind == InputKind.Checkpoint)
                 .Select(static input => input.Checkpoint),
         ];
 
     public ViewChange[] ViewChangesTo(int peer) =>
         [
-            .. Opened(peer)
+            .. Verified(peer)
                 .Where(static input => input.Kind == InputKind.ViewChange)
                 .Select(static input => input.ViewChange),
         ];
 
     public PrePrepare[] ProposalsTo(int peer) =>
         [
-            .. Opened(peer)
+            .. Verified(peer)
                 .Where(static input => input.Kind == InputKind.PrePrepare)
                 .Select(static input => input.PrePrepare),
         ];
@@ -189,7 +189,7 @@ internal sealed class FaultyReplica : IDisposable
         return KeyPair.FromSecret(bytes);
     }
 
-    private IEnumerable<Input> Opened(int peer) =>
+    private IEnumerable<Input> Verified(int peer) =>
         Sent.Where(envelope => envelope.To.Index == peer)
             .Select(envelope => Open(envelope.Bytes))
             .Where(static input => input is not null)
