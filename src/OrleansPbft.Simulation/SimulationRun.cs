@@ -157,7 +157,7 @@ internal sealed class SimulationRun : IDisposable
     private bool IsSettled =>
         Correct.All(replica =>
             replica.Machine.LastExecuted.Value == _observer.History.Count
-            && replica.Machine.Pending == 0
+            && !IsOwedProgress(replica)
             && replica.Machine.IsActive
         );
 
@@ -165,6 +165,21 @@ internal sealed class SimulationRun : IDisposable
 
     /// <summary>True if no more than f replicas are faulty. Then everything must complete.</summary>
     private bool OwesLiveness => _plan.Faults.Count <= _plan.Options.Cluster.MaxFaulty;
+
+    /// <summary>True if requests wait at a replica, and the protocol promises that they go away.</summary>
+    /// <remarks>
+    /// A faulty primary can ignore a request that only f correct replicas have, once its client has an answer and stops
+    /// sending it. That needs a refusal that no state records, such as <see cref="ReplyStatus.ExpiryTooFar"/>.
+    /// </remarks>
+    private bool IsOwedProgress(SimulatedReplica replica)
+    {
+        var cluster = _plan.Options.Cluster;
+        return replica.Machine.Pending > 0
+            && (
+                Correct.Any(one => one.Id == cluster.PrimaryOf(replica.Machine.View))
+                || Correct.Count(static one => one.Machine.Pending > 0) > cluster.MaxFaulty
+            );
+    }
 
     private SimulationReport Execute()
     {
@@ -347,7 +362,7 @@ internal sealed class SimulationRun : IDisposable
                 );
             }
 
-            if (replica.Machine.Pending > 0)
+            if (IsOwedProgress(replica))
             {
                 throw new SimulationFailedException(
                     $"Liveness: at {replica.Id} {replica.Machine.Pending} requests wait, yet all are answered."

@@ -7,11 +7,23 @@ namespace OrleansPbft.Core;
 internal sealed class SessionIdSource(TimeSpan maxLifetime)
 {
     private TimeSpan _correction; // how far the agreed time is ahead of the client's wall clock
+    private TimeSpan _wallClockOffset; // how far the wall clock was last ahead of the steady one
 
     /// <summary>
     /// Two minutes in a real cluster. A short life frees a client's quota soon, and tolerates a clock that is ahead.
     /// </summary>
     private TimeSpan Lifetime => maxLifetime / 5;
+
+    /// <summary>Forgets what it has learned if the wall clock was set since the last call.</summary>
+    /// <param name="now">The time of a clock that nobody sets.</param>
+    /// <param name="wallTime">The time of the wall clock.</param>
+    public void CheckClock(Instant now, Instant wallTime)
+    {
+        var offset = wallTime.Since(now);
+        if ((offset - _wallClockOffset).Duration() > Lifetime / 2)
+            _correction = TimeSpan.Zero;
+        _wallClockOffset = offset;
+    }
 
     public SessionId Next(Instant wallTime, int random) =>
         SessionId.Create(wallTime.Plus(_correction + Lifetime), random);

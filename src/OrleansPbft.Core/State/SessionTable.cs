@@ -74,7 +74,7 @@ internal sealed class SessionTable(ProtocolOptions options)
 
     /// <summary>Moves on to the agreed time of the next batch. Call it before <see cref="TryOpen"/>.</summary>
     /// <remarks>
-    /// Some expired sessions stay however old they are, so that no outage takes the outcomes with it.
+    /// A nearly empty table keeps its sessions however old they are, so that their outcomes outlast an outage.
     /// </remarks>
     public void Expire(Instant time)
     {
@@ -157,7 +157,8 @@ internal sealed class SessionTable(ProtocolOptions options)
     }
 
     /// <summary>
-    /// Frees a quarter of the room for results, from the oldest sessions on. Small results always stay.
+    /// Frees a quarter of the room for results. It begins with the client that has the most, counting the keys that it
+    /// has allowed, and there with the oldest sessions. Small results always stay.
     /// </summary>
     private void DropLargeResults()
     {
@@ -167,6 +168,9 @@ internal sealed class SessionTable(ProtocolOptions options)
             var session in _removable
                 .Concat(_held)
                 .Where(one => one.ResultBytes > small)
+                .GroupBy(static one => one.AllowedBy == default ? one.Client : one.AllowedBy)
+                .OrderByDescending(static owner => owner.Sum(static one => (long)one.ResultBytes))
+                .SelectMany(static owner => owner)
                 .TakeWhile(_ => _resultBytes > limit / 4 * 3)
         )
         {

@@ -20,6 +20,11 @@ public sealed class CheckerTests
 
     private readonly SimulationReport _report = new();
 
+    /// <summary>A lagging replica forwards a refused request to a backup, and the faulty primary ignores it.</summary>
+    [Fact]
+    public void A_request_that_its_client_no_longer_sends_is_not_owed_progress() =>
+        SimulationRun.Execute(SimulationPlan.Parse("seed=999846833584,requests=7,keep=2+3"));
+
     [Fact]
     public void Agreement_fails_when_two_replicas_execute_different_batches_at_one_sequence()
     {

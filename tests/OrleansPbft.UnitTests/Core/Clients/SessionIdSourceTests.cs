@@ -40,6 +40,21 @@ public sealed class SessionIdSourceTests
         Assert.Equal((false, true), (_ids.IsAboutToExpire(id, At(99)), _ids.IsAboutToExpire(id, At(100))));
     }
 
+    [Theory]
+    [InlineData(ReplyStatus.SessionUnknown, -540)]
+    [InlineData(ReplyStatus.ExpiryTooFar, 540)]
+    internal void A_correction_ends_when_the_wall_clock_is_set(ReplyStatus status, int error)
+    {
+        _ids.CheckClock(At(0), At(error));
+        _ids.Learn(Refusal(status, AgreedTimeEncoding.Encode(At(0), Options)), At(error));
+        _ids.CheckClock(At(10), At(10 + error));
+        Assert.Equal(At(130), _ids.Next(At(10 + error), random: 1).Expiry);
+
+        _ids.CheckClock(At(20), At(20));
+
+        Assert.Equal(At(140), _ids.Next(At(20), random: 1).Expiry);
+    }
+
     /// <summary>The agreed time stands still while a cluster is idle.</summary>
     [Fact]
     public void An_old_time_in_a_refusal_that_was_not_ordered_does_not_set_the_client_back()

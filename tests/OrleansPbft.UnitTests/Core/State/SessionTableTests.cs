@@ -152,6 +152,26 @@ public sealed class SessionTableTests
         Assert.Equal(1101, _service.Applied.Count);
     }
 
+    [Fact]
+    public void The_client_with_the_most_results_loses_them_first()
+    {
+        _state = new(Options with { MaxSessions = 8192 }, new(42), _service);
+        var honest = Ask(expiry: 99, client: 1, operation: "say 1000");
+        Run(0, honest);
+
+        Request[] greedy =
+        [
+            .. Enumerable
+                .Range(0, 1100)
+                .Select(static i => Ask(expiry: 100 + (i / 3), client: 2 + (i % 3), operation: "say 1000")),
+        ];
+        Run(0, greedy[..1000]);
+        Run(1, greedy[1000..]);
+
+        Assert.Equal(Executed, Answer(honest));
+        Assert.Contains(greedy, request => Answer(request) == ResultDropped);
+    }
+
     /// <summary>
     /// One replica restores itself from a snapshot again and again. It must rebuild all that is not in the tree, such
     /// as the quotas.
