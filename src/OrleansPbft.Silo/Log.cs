@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging;
 using OrleansPbft.Core;
 using OrleansPbft.Faults;
 

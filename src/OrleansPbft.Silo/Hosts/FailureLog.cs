@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 

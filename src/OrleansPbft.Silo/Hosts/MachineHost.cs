@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using Microsoft.Extensions.Logging;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.EventLoop;

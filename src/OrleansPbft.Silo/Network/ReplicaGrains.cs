@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Microsoft.Extensions.Logging;
 using OrleansPbft.Core;
 using OrleansPbft.Silo.Silos;
 

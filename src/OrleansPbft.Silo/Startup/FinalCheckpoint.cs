@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging;
 using OrleansPbft.Journal;
 using OrleansPbft.Silo.Hosts;
 

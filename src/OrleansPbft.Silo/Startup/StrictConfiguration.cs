@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using System.Globalization;
 using System.Reflection;
-using Microsoft.Extensions.Configuration;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Silo;
