@@ -58,15 +58,16 @@ internal sealed class ClientSigner
     {
         if (session.Value < 1)
             throw new ArgumentException($"{session} is not a session.", nameof(session));
-        if (operations.IsEmpty || operations.Length > _limits.MaxOperationsPerRequest)
-        {
-            throw new ArgumentException(
-                $"A request has 1 to {_limits.MaxOperationsPerRequest} operations, not {operations.Length}.",
-                nameof(operations)
-            );
-        }
-
-        return Sign(session, number, operations);
+        if (number is < 1 or > WireLimits.MaxNumber)
+            throw new ArgumentException($"{number} is not the number of a request.", nameof(number));
+        var envelope = Begin(MessageKind.Request, operations, out var writer);
+        MessageEncoding.WriteRequest(ref writer, session, number, operations);
+        Finish(envelope, ref writer);
+        return new(
+            new(Client, session, number),
+            Slices(envelope, operations, MessageEncoding.MinRequestBodyBytes),
+            envelope
+        );
     }
 
     /// <summary>
@@ -103,74 +104,45 @@ internal sealed class ClientSigner
     {
         if (number < 1)
             throw new ArgumentException($"{number} is not the number of a read.", nameof(number));
-        if (operations.IsEmpty || operations.Length > _limits.MaxOperationsPerRequest)
-        {
-            throw new ArgumentException(
-                $"A read has 1 to {_limits.MaxOperationsPerRequest} operations, not {operations.Length}.",
-                nameof(operations)
-            );
-        }
-
-        var operationBytes = 0L;
-        foreach (var operation in operations)
-            operationBytes += operation.Length;
-        var length = MessageEncoding.ReadEnvelopeBytes(operations.Length, operationBytes) + AuthenticatorBytes;
-        if (length > _limits.MaxRequestBytes)
-        {
-            throw new ArgumentException(
-                $"The read takes {length} bytes; at most {_limits.MaxRequestBytes} are allowed.",
-                nameof(operations)
-            );
-        }
-
-        var envelope = new byte[length];
-        var writer = new WireWriter(envelope);
-        EnvelopeEncoding.WriteHeader(
-            ref writer,
-            _cluster,
-            _publicKey,
-            envelope.Length - AuthenticatorBytes - EnvelopeEncoding.SignedBytes(MessageKind.Read),
-            MessageKind.Read
-        );
+        var envelope = Begin(MessageKind.Read, operations, out var writer);
         MessageEncoding.WriteRead(ref writer, number, operations);
         Finish(envelope, ref writer);
         return new(Client, number, Slices(envelope, operations, MessageEncoding.MinReadBodyBytes), envelope);
     }
 
-    private Request Sign(SessionId session, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
+    /// <summary>Checks the limits of a REQUEST or READ, and returns its envelope with the header written.</summary>
+    private byte[] Begin(MessageKind kind, scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations, out WireWriter writer)
     {
-        if (number is < 1 or > WireLimits.MaxNumber)
+        var name = kind == MessageKind.Read ? "read" : "request";
+        if (operations.IsEmpty || operations.Length > _limits.MaxOperationsPerRequest)
         {
-            throw new ArgumentException($"{number} is not the number of a request.", nameof(number));
+            throw new ArgumentException(
+                $"A {name} has 1 to {_limits.MaxOperationsPerRequest} operations, not {operations.Length}.",
+                nameof(operations)
+            );
         }
 
         var operationBytes = 0L;
         foreach (var operation in operations)
             operationBytes += operation.Length;
-        var length = MessageEncoding.RequestEnvelopeBytes(operations.Length, operationBytes) + AuthenticatorBytes;
+        var length =
+            kind == MessageKind.Read
+                ? MessageEncoding.ReadEnvelopeBytes(operations.Length, operationBytes)
+                : MessageEncoding.RequestEnvelopeBytes(operations.Length, operationBytes);
+        length += AuthenticatorBytes;
         if (length > _limits.MaxRequestBytes)
         {
             throw new ArgumentException(
-                $"The request takes {length} bytes; at most {_limits.MaxRequestBytes} are allowed.",
+                $"The {name} takes {length} bytes; at most {_limits.MaxRequestBytes} are allowed.",
                 nameof(operations)
             );
         }
 
         var envelope = new byte[length];
-        var writer = new WireWriter(envelope);
-        EnvelopeEncoding.WriteHeader(
-            ref writer,
-            _cluster,
-            _publicKey,
-            envelope.Length - AuthenticatorBytes - EnvelopeEncoding.SignedBytes(MessageKind.Request)
-        );
-        MessageEncoding.WriteRequest(ref writer, session, number, operations);
-        Finish(envelope, ref writer);
-        return new(
-            new(Client, session, number),
-            Slices(envelope, operations, MessageEncoding.MinRequestBodyBytes),
-            envelope
-        );
+        writer = new(envelope);
+        var bodyBytes = envelope.Length - AuthenticatorBytes - EnvelopeEncoding.SignedBytes(kind);
+        EnvelopeEncoding.WriteHeader(ref writer, _cluster, _publicKey, bodyBytes, kind);
+        return envelope;
     }
 
     private void Finish(Span<byte> envelope, ref WireWriter writer)
