@@ -189,7 +189,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         {
             // A request that waited for the connection until its session expired would be refused, perhaps with an
             // unknown outcome.
-            var wallTime = ReadWallClock();
+            var wallTime = ReadWallClock(_context.Now);
             foreach (
                 var stale in Requests
                     .Where(one => !one.WasSent && _sessionIds.IsAboutToExpire(one.Session.Machine.Id, wallTime))
@@ -248,7 +248,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// </summary>
     private SessionInUse CurrentSession(Instant now)
     {
-        var (last, wallTime) = (_sessions.LastOrDefault(), ReadWallClock());
+        var (last, wallTime) = (_sessions.LastOrDefault(), ReadWallClock(now));
         if (
             last is { Machine: { IsLost: false, IsUsedUp: false } }
             && !_sessionIds.IsAboutToExpire(last.Machine.Id, wallTime)
@@ -407,7 +407,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             return;
         }
 
-        _sessionIds.Learn(reply, ReadWallClock());
+        _sessionIds.Learn(reply, ReadWallClock(now));
         if (reply.Status == ReplyStatus.SessionExpired)
             _queue.Requeue(calls);
         else
@@ -536,10 +536,10 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         return null;
     }
 
-    private Instant ReadWallClock()
+    private Instant ReadWallClock(Instant now)
     {
         var wallTime = _context.WallTime;
-        _sessionIds.CheckClock(_context.Now, wallTime);
+        _sessionIds.CheckClock(now, wallTime);
         return wallTime;
     }
 }
