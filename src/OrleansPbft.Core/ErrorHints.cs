@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>ErrorHints that several error messages share.</summary>
+/// <summary>Advice that several error messages share.</summary>
 internal static class ErrorHints
 {
     /// <summary>

@@ -79,36 +79,36 @@ internal abstract class MachineLoop
     /// Returns true when somebody else is to drive the machine. No further input is taken then.
     /// </param>
     /// <returns>What to wait for before the next call.</returns>
-    public LoopWait Advance(Func<bool>? isFenced = null)
+    public WaitReason Advance(Func<bool>? isFenced = null)
     {
         if (_halted is not null)
-            return LoopWait.Never;
+            return WaitReason.Never;
         try
         {
             if (!_isStepped)
             {
                 // It stands still like a stopped process, and continues where it stopped.
                 if (_context.Faults?.Current is { IsPaused: true })
-                    return LoopWait.Healing;
+                    return WaitReason.Healing;
                 if (!Outbound.HasRoom)
-                    return LoopWait.Room;
+                    return WaitReason.Room;
                 if (!Drain(isFenced))
-                    return LoopWait.Input;
+                    return WaitReason.Input;
                 _isStepped = true;
                 _mustFlush = _leaving.Append();
                 _flushBegan = _context.Clock.Now;
             }
 
             if (_mustFlush)
-                return _silent is null ? LoopWait.Flush : LoopWait.Space;
+                return _silent is null ? WaitReason.Flush : WaitReason.Space;
             PerformAll();
             _isStepped = false;
-            return Inbound.Backlog > 0 ? LoopWait.Turn : LoopWait.Input;
+            return Inbound.Backlog > 0 ? WaitReason.Turn : WaitReason.Input;
         }
         catch (Exception failure)
         {
             Halt(failure); // a step or the disk failed: this replica is no longer correct
-            return LoopWait.Never;
+            return WaitReason.Never;
         }
     }
 

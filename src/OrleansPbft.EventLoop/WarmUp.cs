@@ -135,9 +135,9 @@ internal sealed class WarmUp : ILoopObserver
 
         private static void Drive(MachineLoop loop)
         {
-            for (var wait = loop.Advance(); wait is LoopWait.Flush or LoopWait.Turn; wait = loop.Advance())
+            for (var wait = loop.Advance(); wait is WaitReason.Flush or WaitReason.Turn; wait = loop.Advance())
             {
-                if (wait != LoopWait.Flush)
+                if (wait != WaitReason.Flush)
                     continue;
                 var flush = loop.FlushAsync(CancellationToken.None);
                 if (!flush.IsCompletedSuccessfully)

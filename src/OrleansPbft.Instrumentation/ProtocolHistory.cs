@@ -168,7 +168,7 @@ internal sealed class ProtocolHistory
     internal ReplicaEvents? EventsOf(ReplicaId replica) => IsKept ? new(replica, _events) : null;
 
     private static EventDocument[] Describe(RecordedEvent[] events) =>
-        [.. events.Select(static one => EventWording.Describe(one))];
+        [.. events.Select(static one => EventFormatter.Describe(one))];
 
     /// <summary>Reads an id such as n17, v3 or c128.</summary>
     private static bool TryParse(string id, out string kind, out long key)

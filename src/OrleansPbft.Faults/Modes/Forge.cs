@@ -21,7 +21,7 @@ internal sealed class Forge(BehaviourContext context) : Behaviour(context)
                     effect.Vote with
                     {
                         Sender = Victim(),
-                        Digest = FalseValue.Of(effect.Vote.Digest),
+                        Digest = ValueCorruptor.Of(effect.Vote.Digest),
                     }
                 ),
                 envelopes
@@ -41,7 +41,7 @@ internal sealed class Forge(BehaviourContext context) : Behaviour(context)
                 reply.Request,
                 reply.Sequence,
                 reply.Status,
-                FalseValue.Of(reply.Results),
+                ValueCorruptor.Of(reply.Results),
                 Victim()
             )
             {

@@ -38,14 +38,16 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
     {
         Act();
         var variant = (int)((ulong)reply.Request.Client.Value % ResultVariants);
-        return reply.With(FalseValue.Of(reply.Results, variant));
+        return reply.With(ValueCorruptor.Of(reply.Results, variant));
     }
 
     protected override ReadReply? Distort(ReadReply reply)
     {
         Act();
         var variant = (int)((ulong)reply.Client.Value % ResultVariants);
-        return reply.At(reply.Executed.Plus(variant), SequenceNumber.Zero).With(FalseValue.Of(reply.Results, variant));
+        return reply
+            .At(reply.Executed.Plus(variant), SequenceNumber.Zero)
+            .With(ValueCorruptor.Of(reply.Results, variant));
     }
 
     /// <summary>The sequence number or view of a message. Null for a message in which this mode does not lie.</summary>
@@ -64,9 +66,9 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
     private byte[] SignLie(in Effect effect, ReplicaId peer)
     {
         if (effect.IsVote)
-            return Context.Signer.Sign(effect.Vote with { Digest = FalseValue.Of(effect.Vote.Digest, peer.Index) });
+            return Context.Signer.Sign(effect.Vote with { Digest = ValueCorruptor.Of(effect.Vote.Digest, peer.Index) });
         return effect.Message is Checkpoint checkpoint
-            ? Context.Signer.Sign(checkpoint with { Digest = FalseValue.Of(checkpoint.Digest, peer.Index) })
+            ? Context.Signer.Sign(checkpoint with { Digest = ValueCorruptor.Of(checkpoint.Digest, peer.Index) })
             : Context.Signer.Sign(Twist((ViewChange)effect.Message, peer));
     }
 
@@ -89,7 +91,7 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
     private static ImmutableArray<LogEntry> Twist(ImmutableArray<LogEntry> truth, ReplicaId peer) =>
         [
             .. truth
-                .Select(entry => entry with { Digest = FalseValue.Of(entry.Digest, peer.Index) })
+                .Select(entry => entry with { Digest = ValueCorruptor.Of(entry.Digest, peer.Index) })
                 // The wire format requires this order.
                 .OrderBy(static entry => entry.Sequence)
                 .ThenBy(static entry => entry.Digest),

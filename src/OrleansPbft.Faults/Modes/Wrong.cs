@@ -17,7 +17,7 @@ internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
         }
 
         Act();
-        var wrong = Context.Signer.Sign(checkpoint with { Digest = FalseValue.Of(checkpoint.Digest) });
+        var wrong = Context.Signer.Sign(checkpoint with { Digest = ValueCorruptor.Of(checkpoint.Digest) });
         foreach (var peer in to)
             Post(peer, wrong, envelopes);
     }
@@ -31,7 +31,7 @@ internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
             1 => reply with { Status = ReplyStatus.SessionExpired, Results = default },
             2 => reply with { View = reply.View.Next, Status = ReplyStatus.NotPrimary, Results = default },
             3 => reply.With(Nonsense),
-            _ => reply.With(FalseValue.Of(reply.Results)),
+            _ => reply.With(ValueCorruptor.Of(reply.Results)),
         };
     }
 
@@ -44,7 +44,7 @@ internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
             1 => reply.At(new(WireLimits.MaxNumber), new(WireLimits.MaxNumber)),
             2 => reply.At(reply.Executed, SequenceNumber.Zero),
             3 => reply.With(Nonsense),
-            _ => reply.With(FalseValue.Of(reply.Results)),
+            _ => reply.With(ValueCorruptor.Of(reply.Results)),
         };
     }
 }

@@ -15,7 +15,7 @@ internal sealed class Diagram(DiagramScope scope)
     private readonly List<(int Replica, string Phase, long Began, long Ended)> _phases = [];
 
     /// <summary>The arrows.</summary>
-    public Arrows Arrows { get; } = new(scope);
+    public ArrowBuilder Arrows { get; } = new(scope);
 
     /// <summary>See <see cref="TraceDocument.Id"/>.</summary>
     public required string Id { get; init; }
@@ -156,7 +156,7 @@ internal sealed class Diagram(DiagramScope scope)
                     {
                         Replica = what.Replica,
                         AtUs = what.At - start,
-                        Text = EventWording.Say(what),
+                        Text = EventFormatter.Say(what),
                     }
                 );
         }

@@ -194,7 +194,7 @@ internal sealed class SlotDiagram
     /// <summary>True if a replica finished the slot in an earlier view. It recorded nothing after that.</summary>
     private bool IsDoneBefore(int replica) => _slots[replica]?.IsOverBefore(_view.Number) == true;
 
-    private void AddRequests(Arrows arrows)
+    private void AddRequests(ArrowBuilder arrows)
     {
         for (var i = 0; i < _requests.Length; i++)
         {
@@ -230,7 +230,7 @@ internal sealed class SlotDiagram
         }
     }
 
-    private void AddProposal(Arrows arrows, int to)
+    private void AddProposal(ArrowBuilder arrows, int to)
     {
         var proposal = _slots[to] is { } slot ? ProposalTo(slot) : default;
         if (proposal.At == 0 && IsDoneBefore(to))
@@ -276,7 +276,7 @@ internal sealed class SlotDiagram
     }
 
     private void AddVotes(
-        Arrows arrows,
+        ArrowBuilder arrows,
         string kind,
         Func<SlotTimeline, MessageExchange> votesOf,
         long dueAt,
@@ -307,7 +307,7 @@ internal sealed class SlotDiagram
     /// Adds the replies. If one replica replied, all replicas here should. All correct replies are equal, so a
     /// different one is false.
     /// </summary>
-    private void AddReplies(Arrows arrows)
+    private void AddReplies(ArrowBuilder arrows)
     {
         if (_known.All(static slot => slot.RepliedAt == 0))
             return;

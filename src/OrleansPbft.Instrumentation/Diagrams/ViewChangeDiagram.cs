@@ -78,7 +78,7 @@ internal static class ViewChangeDiagram
     /// <param name="to">Its receiver.</param>
     /// <param name="timelines">One for each replica.</param>
     /// <param name="note">A remark if the message arrived normally; null for none.</param>
-    public static void AddNewView(Arrows arrows, int primary, int to, ViewTimeline?[] timelines, string? note)
+    public static void AddNewView(ArrowBuilder arrows, int primary, int to, ViewTimeline?[] timelines, string? note)
     {
         var (own, other) = (timelines[primary]?.NewViews, timelines[to]?.NewViews);
         if (
@@ -103,7 +103,7 @@ internal static class ViewChangeDiagram
         var cause = DiagramScope.MostCommon(
             known.Where(static one => one.Suspicion.At != 0).Select(static one => one.Suspicion.Cause)
         );
-        var why = cause == SuspicionCause.None ? "" : $": {EventWording.Say(cause)}";
+        var why = cause == SuspicionCause.None ? "" : $": {EventFormatter.Say(cause)}";
         return $"change to view {view.Number}, led by replica {primary}{why}";
     }
 }

@@ -36,7 +36,7 @@ internal enum EventKind : byte
 }
 
 /// <summary>
-/// Something that happened at a replica. <see cref="EventWording"/> makes a sentence of it when somebody reads it.
+/// Something that happened at a replica. <see cref="EventFormatter"/> makes a sentence of it when somebody reads it.
 /// </summary>
 /// <param name="Id">Its number, from 1. The log sets it.</param>
 /// <param name="At">When it happened, in microseconds since 1970.</param>

@@ -211,28 +211,28 @@ internal abstract class MachineHost : ILoopObserver
         {
             switch (Loop.Advance(isFenced))
             {
-                case LoopWait.Never:
+                case WaitReason.Never:
                     return;
-                case LoopWait.Flush:
+                case WaitReason.Flush:
                     await Loop.FlushAsync(_halting.Token);
                     break;
-                case LoopWait.Space:
+                case WaitReason.Space:
                     await Task.Delay(MachineLoop.RetryFullDiskAfter, _halting.Token);
                     await Loop.FlushAsync(_halting.Token);
                     break;
                 case var _ when claim.IsFenced:
                     return;
-                case LoopWait.Room:
+                case WaitReason.Room:
                     await Loop.Outbound.WhenRoomAsync().WaitAsync(_halting.Token);
                     break;
-                case LoopWait.Healing:
+                case WaitReason.Healing:
                     if (Faults?.Current is { IsPaused: true } fault)
                         await Task.WhenAny(fault.Over, claim.Fenced).WaitAsync(_halting.Token);
                     break;
-                case LoopWait.Turn:
+                case WaitReason.Turn:
                     await Task.Yield(); // gives others the thread
                     break;
-                case LoopWait.Input:
+                case WaitReason.Input:
                     var verified = Loop.Inbound.WhenVerifiedAsync();
                     if (verified.IsCompleted)
                         await Task.Yield(); // gives others the thread

@@ -163,7 +163,14 @@ internal sealed class Deceiver : Behaviour
     private void TakeBack(ReplicaSet to, Checkpoint own, ICollection<PeerEnvelope> envelopes)
     {
         Count(Occurrence.CheckpointsTakenBack);
-        Tell(Favoured(to, OtherTopics, own.Sequence.Value), own with { Digest = FalseValue.Of(own.Digest) }, envelopes);
+        Tell(
+            Favoured(to, OtherTopics, own.Sequence.Value),
+            own with
+            {
+                Digest = ValueCorruptor.Of(own.Digest),
+            },
+            envelopes
+        );
     }
 
     private void SuspectWithoutCause(ReplicaSet to, View view, ICollection<PeerEnvelope> envelopes)
@@ -275,7 +282,7 @@ internal sealed class Deceiver : Behaviour
         Count(Occurrence.ChunksDamaged);
         return truth with
         {
-            Items = [.. truth.Items.Select(static chunk => chunk with { Bytes = FalseValue.Of(chunk.Bytes) })],
+            Items = [.. truth.Items.Select(static chunk => chunk with { Bytes = ValueCorruptor.Of(chunk.Bytes) })],
         };
     }
 

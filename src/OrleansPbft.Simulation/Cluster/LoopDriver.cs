@@ -86,21 +86,21 @@ internal sealed class LoopDriver
             return; // the power was lost meanwhile
         switch (wait)
         {
-            case LoopWait.Input or LoopWait.Healing:
+            case WaitReason.Input or WaitReason.Healing:
                 _isIdle = true;
                 break;
-            case LoopWait.Turn:
+            case WaitReason.Turn:
                 AdvanceAfter(_options.DrainAfter);
                 break;
-            case LoopWait.Flush:
+            case WaitReason.Flush:
                 IsFlushing = true;
                 _time.After(_options.FlushTime, _flush);
                 break;
-            case LoopWait.Space:
+            case WaitReason.Space:
                 IsFlushing = true;
                 _time.After(MachineLoop.RetryFullDiskAfter, _flush);
                 break;
-            case LoopWait.Room:
+            case WaitReason.Room:
                 throw new InvalidOperationException(
                     "Everything is authenticated at once here, so a loop never waits for room."
                 );

@@ -83,7 +83,7 @@ internal static class Misbehaviour
             }
 
             Act();
-            var wrong = Context.Signer.Sign(effect.Vote with { Digest = FalseValue.Of(effect.Vote.Digest) });
+            var wrong = Context.Signer.Sign(effect.Vote with { Digest = ValueCorruptor.Of(effect.Vote.Digest) });
             foreach (var peer in to)
                 Post(peer, wrong, envelopes);
         }
@@ -105,7 +105,7 @@ internal static class Misbehaviour
                 Act();
                 Post(
                     peer,
-                    Context.Signer.Sign(checkpoint with { Digest = FalseValue.Of(checkpoint.Digest) }),
+                    Context.Signer.Sign(checkpoint with { Digest = ValueCorruptor.Of(checkpoint.Digest) }),
                     envelopes
                 );
                 if (Context.Random.Chance(SomePerMille))
@@ -128,7 +128,7 @@ internal static class Misbehaviour
             Act();
             var choices =
                 decision.Reproposals.IsEmpty || Context.Random.Chance(500)
-                    ? decision.Reproposals.Add(FalseValue.Of(BatchEncoding.Null.Digest))
+                    ? decision.Reproposals.Add(ValueCorruptor.Of(BatchEncoding.Null.Digest))
                     : decision.Reproposals.RemoveAt(decision.Reproposals.Length - 1);
             var wrong = Context.Signer.Sign(
                 new NewView(newView.View, newView.ViewChanges, new(decision.Start, choices), Context.Self)

@@ -46,7 +46,7 @@ public sealed class EnvelopeProperties : IDisposable
     }
 
     [Fact]
-    public void Any_message_opens_as_it_was_authenticated_and_encodes_to_the_same_bytes_again()
+    public void Any_message_decodes_as_it_was_sent_and_encodes_to_the_same_bytes_again()
     {
         var verifier = _cluster.Verifier();
         var signer = _cluster.Signer(R1);

@@ -3,7 +3,7 @@ using static OrleansPbft.Cryptography.Tests.TestCluster;
 
 namespace OrleansPbft.Cryptography.Tests;
 
-/// <summary>An authenticated message opens as the same message, with the sender that the tag proves.</summary>
+/// <summary>An authenticated message decodes as the same message, with the sender that the tag proves.</summary>
 public sealed class RoundTripTests : IDisposable
 {
     private readonly TestCluster _cluster = new();
@@ -11,7 +11,7 @@ public sealed class RoundTripTests : IDisposable
     [Theory]
     [InlineData(VotePhase.Prepare)]
     [InlineData(VotePhase.Commit)]
-    internal void A_vote_opens_as_it_was_authenticated(VotePhase phase)
+    internal void A_vote_decodes_as_it_was_sent(VotePhase phase)
     {
         var vote = new Vote(phase, new(3), new(41), Digest.Of("batch"u8), R1);
 
@@ -163,7 +163,7 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_request_opens_as_it_was_authenticated_and_keeps_its_bytes()
+    public void A_request_decodes_as_it_was_sent_and_keeps_its_bytes()
     {
         var signedRequest = _cluster.Request(number: 9, "get a", "", "put b 2");
 
@@ -273,7 +273,7 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_read_opens_as_it_was_authenticated()
+    public void A_read_decodes_as_it_was_sent()
     {
         var signedRead = _cluster.Client.SignRead(long.MaxValue, [Bytes("get a"), Bytes("")]);
 

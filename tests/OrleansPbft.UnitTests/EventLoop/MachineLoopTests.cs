@@ -27,7 +27,7 @@ public sealed class MachineLoopTests
             new(new(0), new() { Cluster = new(4) }),
             Loops.MakeContext(_watch, new RequestVerifier(), _time, _journal, _sent, _faults, _wakeUps.Add)
         );
-        Assert.Equal(LoopWait.Input, _loop.Advance());
+        Assert.Equal(WaitReason.Input, _loop.Advance());
     }
 
     [Fact]
@@ -35,12 +35,12 @@ public sealed class MachineLoopTests
     {
         Propose();
 
-        Assert.Equal(LoopWait.Flush, _loop.Advance());
-        Assert.Equal(LoopWait.Flush, _loop.Advance()); // advancing too early has no effect
+        Assert.Equal(WaitReason.Flush, _loop.Advance());
+        Assert.Equal(WaitReason.Flush, _loop.Advance()); // advancing too early has no effect
         Assert.Equal((1, 0), (_journal.Appended, _sent.Messages.Count));
 
         await _loop.FlushAsync(CancellationToken.None);
-        Assert.Equal(LoopWait.Input, _loop.Advance());
+        Assert.Equal(WaitReason.Input, _loop.Advance());
         var (to, proposal) = Assert.Single(_sent.Messages);
         Assert.IsType<PrePrepare>(proposal);
         Assert.Equal(ReplicaSet.FirstN(4), to); // its own replica votes on it too
@@ -85,7 +85,7 @@ public sealed class MachineLoopTests
         for (var i = 0; i < 10; i++)
             _loop.Tick();
 
-        Assert.Equal(LoopWait.Turn, _loop.Advance());
+        Assert.Equal(WaitReason.Turn, _loop.Advance());
 
         Assert.Equal(2, _watch.Steps.Count);
     }
@@ -95,19 +95,19 @@ public sealed class MachineLoopTests
     {
         _journal.Failure = new JournalOutOfSpaceException("disk", new IOException());
         Propose();
-        Assert.Equal(LoopWait.Flush, _loop.Advance());
+        Assert.Equal(WaitReason.Flush, _loop.Advance());
 
         for (var i = 0; i < 3; i++)
         {
             await _loop.FlushAsync(CancellationToken.None);
-            Assert.Equal(LoopWait.Space, _loop.Advance());
+            Assert.Equal(WaitReason.Space, _loop.Advance());
             Assert.NotNull(_loop.Silent);
             Assert.Empty(_sent.Messages);
         }
 
         _journal.Failure = null;
         await _loop.FlushAsync(CancellationToken.None);
-        Assert.Equal(LoopWait.Input, _loop.Advance());
+        Assert.Equal(WaitReason.Input, _loop.Advance());
         Assert.Null(_loop.Silent);
         Assert.Single(_sent.Messages);
     }
@@ -117,12 +117,12 @@ public sealed class MachineLoopTests
     {
         _journal.Failure = new IOException("The disk is gone.");
         Propose();
-        Assert.Equal(LoopWait.Flush, _loop.Advance());
+        Assert.Equal(WaitReason.Flush, _loop.Advance());
         await _loop.FlushAsync(CancellationToken.None);
 
         _journal.Failure = null;
         await _loop.FlushAsync(CancellationToken.None);
-        Assert.Equal(LoopWait.Never, _loop.Advance());
+        Assert.Equal(WaitReason.Never, _loop.Advance());
         Assert.Empty(_sent.Messages);
         Assert.Same(_watch.Halted, Assert.IsType<IOException>(_watch.Halted));
         Assert.Equal("IOException: The disk is gone.", _loop.Halted);
@@ -156,9 +156,9 @@ public sealed class MachineLoopTests
             _loop.Tick();
         _watch.Steps.Clear();
 
-        Assert.Equal(LoopWait.Turn, _loop.Advance());
+        Assert.Equal(WaitReason.Turn, _loop.Advance());
         Assert.Equal(64, _watch.Steps.Count);
-        Assert.Equal(LoopWait.Input, _loop.Advance());
+        Assert.Equal(WaitReason.Input, _loop.Advance());
         Assert.Equal(100, _watch.Steps.Count);
     }
 

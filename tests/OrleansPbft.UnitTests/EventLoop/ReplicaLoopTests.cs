@@ -32,9 +32,9 @@ public sealed class ReplicaLoopTests : ILeaderLink
     public async Task A_replica_is_told_of_every_state_that_its_journal_keeps()
     {
         _journal.OnStateSaved(new(8));
-        while (_loop.Advance() is var wait && wait != LoopWait.Input)
+        while (_loop.Advance() is var wait && wait != WaitReason.Input)
         {
-            if (wait != LoopWait.Flush)
+            if (wait != WaitReason.Flush)
                 continue;
             _journal.OnStateSaved(new(16));
             await _loop.FlushAsync(CancellationToken.None);

@@ -200,19 +200,21 @@ public sealed class TimelineTests
     {
         Assert.Equal(
             "replica 2 entered view 3, led by replica 3",
-            EventWording.Describe(new(9, 0, 2, EventKind.ViewEntered, 3, 0, 3, 0)).Text
+            EventFormatter.Describe(new(9, 0, 2, EventKind.ViewEntered, 3, 0, 3, 0)).Text
         );
         Assert.Equal(
             "suspects view 0: nothing was executed although requests wait",
-            EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.Suspected, 0, 0, 0, (long)SuspicionCause.NoProgress))
+            EventFormatter.Say(
+                new RecordedEvent(9, 0, 2, EventKind.Suspected, 0, 0, 0, (long)SuspicionCause.NoProgress)
+            )
         );
         Assert.Equal(
             "deferred 5 of the requests at n 7 to a later batch, because client c1 had caused enough work in this one",
-            EventWording.Say(new RecordedEvent(9, 0, 2, EventKind.Deferred, 0, 7, 0, 5, Detail: "c1"))
+            EventFormatter.Say(new RecordedEvent(9, 0, 2, EventKind.Deferred, 0, 7, 0, 5, Detail: "c1"))
         );
         Assert.Equal(
             "accuses replica 1 of two votes in one phase, at n 7 in view 0 (and 3 more like this since the last report)",
-            EventWording.Say(
+            EventFormatter.Say(
                 new RecordedEvent(9, 0, 2, EventKind.Accused, 0, 7, 1, (long)EvidenceKind.EquivocatingVote, Held: 3)
             )
         );
@@ -227,16 +229,16 @@ public sealed class TimelineTests
                 continue;
             Assert.NotEqual(
                 "did something",
-                EventWording.Say(new RecordedEvent(1, 0, 0, kind, 1, 1, 1, 1, Detail: "why"))
+                EventFormatter.Say(new RecordedEvent(1, 0, 0, kind, 1, 1, 1, 1, Detail: "why"))
             );
             if (kind < EventKind.Accused)
                 Assert.Equal(kind.ToString(), ((ProtocolEventKind)kind).ToString());
         }
 
         foreach (var cause in Enum.GetValues<SuspicionCause>().Where(static cause => cause != SuspicionCause.None))
-            Assert.NotEqual("for no known reason", EventWording.Say(cause));
+            Assert.NotEqual("for no known reason", EventFormatter.Say(cause));
         foreach (var kind in Enum.GetValues<EvidenceKind>())
-            Assert.NotEqual("what no correct replica does", EventWording.Say(kind));
+            Assert.NotEqual("what no correct replica does", EventFormatter.Say(kind));
     }
 
     private static RequestId Id(long number) => new(new(5), new(1), number);

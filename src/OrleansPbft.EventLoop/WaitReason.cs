@@ -1,7 +1,7 @@
 namespace OrleansPbft.EventLoop;
 
 /// <summary>What a machine's loop must wait for before it can continue.</summary>
-internal enum LoopWait
+internal enum WaitReason
 {
     /// <summary>Something to do.</summary>
     Input = 0,

@@ -15,7 +15,7 @@ internal readonly record struct Arrow(
 );
 
 /// <summary>Makes arrows from what senders and receivers recorded about their messages.</summary>
-internal sealed class Arrows(DiagramScope scope)
+internal sealed class ArrowBuilder(DiagramScope scope)
 {
     private readonly List<Arrow> _arrows = [];
 

@@ -4,7 +4,7 @@ namespace OrleansPbft.Faults;
 
 /// <summary>Makes false values from true ones. The same true value always gives the same
 /// false one, so that Byzantine replicas can agree with each other.</summary>
-internal static class FalseValue
+internal static class ValueCorruptor
 {
     /// <summary>Makes a digest that differs from <paramref name="truth"/>.</summary>
     /// <param name="truth">The right digest.</param>

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Instrumentation.Events;
 
 /// <summary>Turns events into sentences.</summary>
-internal static class EventWording
+internal static class EventFormatter
 {
     /// <summary>Makes the document of an event for the HTTP API.</summary>
     public static EventDocument Describe(in RecordedEvent what) =>
