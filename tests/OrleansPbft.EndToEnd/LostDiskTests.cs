@@ -74,20 +74,17 @@ public sealed class LostDiskTests
         );
 
         await federation[3].SaidAsync("found neither its journal nor a bootstrap marker");
-        Assert.NotEqual(
-            0,
-            (
-                await Federation.RunAsync(
-                    "put",
-                    "deed",
-                    "theirs",
-                    "--config",
-                    federation.PathOf("client"),
-                    "--timeout",
-                    "3"
-                )
-            ).ExitCode
+        // Another key: the outcome of a request that timed out is unknown, and it may execute once the disks are back.
+        var (exitCode, _) = await Federation.RunAsync(
+            "put",
+            "claim",
+            "theirs",
+            "--config",
+            federation.PathOf("client"),
+            "--timeout",
+            "3"
         );
+        Assert.NotEqual(0, exitCode);
         Assert.Equal(
             ["Recovering", "Recovering", "Recovering"],
             (await federation.StatusAsync()).Replicas.Skip(1).Select(static replica => replica.State)
