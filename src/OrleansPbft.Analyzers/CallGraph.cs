@@ -47,11 +47,7 @@ internal sealed class CallGraph(IAssemblySymbol assembly)
     }
 
     /// <summary>Adds what runs without being named: overrides and implementations.</summary>
-    /// <param name="type">The type.</param>
-    /// <param name="isCalledFromOutside">
-    /// True if its interfaces are called by somebody else, even if they are declared here.
-    /// </param>
-    public void AddType(INamedTypeSymbol type, bool isCalledFromOutside)
+    public void AddType(INamedTypeSymbol type)
     {
         if (type.BaseType is { } ancestor && Contains(ancestor))
         {
@@ -81,46 +77,9 @@ internal sealed class CallGraph(IAssemblySymbol assembly)
         {
             if (Contains(contract))
                 Connect(contract, member);
-            if (!Contains(contract) || isCalledFromOutside)
+            else
                 Connect(type, member);
         }
-    }
-
-    /// <summary>
-    /// Adds what JSON runs when <paramref name="user"/> reads or writes <paramref name="data"/>: initialisers, a
-    /// constructor and properties.
-    /// </summary>
-    public void AddData(ISymbol user, ITypeSymbol? data, HashSet<ISymbol> seen)
-    {
-        if (data is IArrayTypeSymbol array)
-            AddData(user, array.ElementType, seen);
-        if (data is not INamedTypeSymbol { OriginalDefinition: var type } named)
-            return;
-        foreach (var argument in named.TypeArguments)
-            AddData(user, argument, seen);
-        if (!Contains(type) || !seen.Add(type))
-            return;
-        var constructors = type.InstanceConstructors.OrderByDescending(static one =>
-            (Marks(one, "JsonConstructor").Any(), IsPublic(one), one.Parameters.IsEmpty)
-        );
-        var properties = type.GetMembers()
-            .OfType<IPropertySymbol>()
-            .Where(static one =>
-                !one.IsStatic
-                && (IsPublic(one) || Marks(one, "JsonInclude").Any())
-                && !Marks(one, "JsonIgnore").Any(static mark => mark.NamedArguments.IsEmpty)
-            );
-        var heirs = Marks(type, "JsonDerivedType")
-            .Select(static mark => mark.ConstructorArguments.FirstOrDefault().Value as ITypeSymbol);
-        foreach (var member in constructors.Take(1).Concat<ISymbol>(properties))
-            Add(user, member);
-        foreach (var next in properties.Select(static one => one.Type).Concat(heirs).Append(type.BaseType))
-            AddData(user, next, seen);
-
-        static bool IsPublic(ISymbol member) => member.DeclaredAccessibility == Accessibility.Public;
-
-        static IEnumerable<AttributeData> Marks(ISymbol symbol, string name) =>
-            symbol.GetAttributes().Where(mark => mark.AttributeClass?.Name == name + "Attribute");
     }
 
     /// <summary>Everything that <paramref name="services"/> can run, each with the first service that does.</summary>

@@ -12,22 +12,22 @@ namespace OrleansPbft.Analyzers;
 internal sealed class Findings(IAssemblySymbol assembly, ReplicatedCode replicated)
 {
     private readonly CallGraph _calls = new(assembly);
-    private readonly ForbiddenSymbols _forbidden = new();
+    private readonly ListedSymbols _listed = new(assembly);
     private readonly Variables _variables = new();
     private readonly ConcurrentBag<INamedTypeSymbol> _services = [];
     private readonly ConcurrentBag<(ISymbol Member, Location Place, ISymbol Symbol, string Rule)> _uses = [];
 
     public void AddType(INamedTypeSymbol type)
     {
-        _calls.AddType(type, isCalledFromOutside: replicated.IsGrain(type));
+        _calls.AddType(type);
         if (replicated.BeginsAt(type))
             _services.Add(type);
-        foreach (var data in replicated.DataOf(type))
-            _calls.AddData(type, data, new(SymbolEqualityComparer.Default));
     }
 
     public void AddMember(ISymbol owner, IEnumerable<IOperation> code)
     {
+        if (replicated.IsTrusted(owner))
+            return;
         var member = _calls.AddMember(owner);
         var isInitialiser =
             owner is not IMethodSymbol { MethodKind: not (MethodKind.Constructor or MethodKind.StaticConstructor) };
@@ -49,7 +49,7 @@ internal sealed class Findings(IAssemblySymbol assembly, ReplicatedCode replicat
             if (SymbolOf(operation) is not { } symbol)
                 continue;
             _calls.Add(member, symbol);
-            if (RuleOf(symbol) is { } rule and not "-" && !(rule == Rules.HashOrder && IsHarmless(member, operation)))
+            if (_listed.RuleOf(member, operation, symbol) is { } rule)
                 AddUse(member, operation, symbol, rule);
         }
     }
@@ -66,9 +66,9 @@ internal sealed class Findings(IAssemblySymbol assembly, ReplicatedCode replicat
                 .GroupBy(static use => use.Place)
         )
         {
-            // To await a file is input first.
             var (member, _, symbol, rule) = place
-                .OrderByDescending(static use => use.Rule, StringComparer.Ordinal)
+                .OrderBy(static use => use.Rule == Rules.Unknown) // any other rule says more
+                .ThenByDescending(static use => use.Rule, StringComparer.Ordinal)
                 .First();
             report(Diagnostic.Create(Rules.ById[rule], place.Key, NameOf(symbol), reached[member].Name));
         }
@@ -86,7 +86,6 @@ internal sealed class Findings(IAssemblySymbol assembly, ReplicatedCode replicat
         {
             IForEachLoopOperation loop => loop.Collection.Syntax,
             ISpreadOperation spread => spread.Operand.Syntax,
-            IAwaitOperation wait => wait.Operation.Syntax,
             _ => operation.Syntax,
         };
         if (place is InvocationExpressionSyntax { Expression: MemberAccessExpressionSyntax access })
@@ -108,7 +107,6 @@ internal sealed class Findings(IAssemblySymbol assembly, ReplicatedCode replicat
             IConversionOperation conversion => conversion.OperatorMethod,
             IForEachLoopOperation { Collection.Type: { } type } => EnumeratorOf(type),
             ISpreadOperation { Operand.Type: { } type } => EnumeratorOf(type),
-            IAwaitOperation { Operation.Type: { } type } => type,
             IInterpolationOperation interpolation => TextOf(interpolation.Expression.Type),
             _ => null,
         };
@@ -126,58 +124,6 @@ internal sealed class Findings(IAssemblySymbol assembly, ReplicatedCode replicat
 
     private static ISymbol? EnumeratorOf(ITypeSymbol type) =>
         type.GetMembers(nameof(IEnumerable<int>.GetEnumerator)).FirstOrDefault();
-
-    private string? RuleOf(ISymbol symbol)
-    {
-        if (symbol is IMethodSymbol method && SortsText(method))
-            return Rules.TextOrder;
-        for (var declared = symbol; declared is not null; declared = CallGraph.OverriddenFrom(declared))
-        {
-            if (!_calls.Contains(declared) && _forbidden.RuleOf(declared) is { } rule)
-                return rule;
-        }
-
-        return null;
-    }
-
-    /// <summary>
-    /// True if <paramref name="method"/> sorts strings, and another overload would take a comparer for them.
-    /// </summary>
-    private static bool SortsText(IMethodSymbol method)
-    {
-        return (method.IsGenericMethod || method.ContainingType.IsGenericType)
-            && !method.Parameters.Any(IsComparer)
-            && method
-                .ContainingType.GetMembers(method.Name)
-                .OfType<IMethodSymbol>()
-                .Any(other =>
-                    other.TypeParameters.Length == method.TypeParameters.Length
-                    && other.Parameters.Any(parameter => IsComparer(parameter) && ComparesText(parameter))
-                );
-
-        static bool IsComparer(IParameterSymbol parameter) => parameter.Type.MetadataName == "IComparer`1";
-
-        bool ComparesText(IParameterSymbol parameter)
-        {
-            var compared = ((INamedTypeSymbol)parameter.Type).TypeArguments[0];
-            if (compared is ITypeParameterSymbol { DeclaringMethod: not null } key)
-                compared = method.TypeArguments[key.Ordinal];
-            return compared.SpecialType == SpecialType.System_String;
-        }
-    }
-
-    /// <summary>
-    /// True for hash codes in GetHashCode, which serve look-ups, and for collections whose order does not matter to the
-    /// method that gets them.
-    /// </summary>
-    private bool IsHarmless(ISymbol member, IOperation operation)
-    {
-        var user = operation.Parent;
-        while (user is IConversionOperation or IArgumentOperation)
-            user = user.Parent;
-        return member.Name == nameof(GetHashCode)
-            || (user is IInvocationOperation call && _forbidden.RuleOf(call.TargetMethod) == "-");
-    }
 
     private static string NameOf(ISymbol symbol) =>
         symbol switch

@@ -4,8 +4,8 @@ using Microsoft.CodeAnalysis;
 namespace OrleansPbft.Analyzers;
 
 /// <summary>
-/// The rules of docs/guides/determinism.md. In a message, {0} is the symbol, and {1} the service whose replicas would
-/// disagree.
+/// The rules of docs/guides/determinism.md for services. In a message, {0} is the symbol, and {1} the service whose
+/// replicas would disagree.
 /// </summary>
 internal static class Rules
 {
@@ -13,18 +13,19 @@ internal static class Rules
     public const string TextOrder = "PBFT008";
     public const string StaticState = "PBFT009";
     public const string InstanceState = "PBFT010";
+    public const string Unknown = "PBFT011";
 
     public static readonly ImmutableDictionary<string, DiagnosticDescriptor> ById = new[]
     {
         Rule(
             "PBFT001",
             "A replicated service reads a clock",
-            "'{0}' differs between the replicas of '{1}'. Use the agreed time: Now in a grain, or context.Timestamp in a service."
+            "'{0}' differs between the replicas of '{1}'. Use the agreed time, context.Timestamp."
         ),
         Rule(
             "PBFT002",
             "A replicated service draws random values",
-            "'{0}' differs between the replicas of '{1}'. Use Random in a grain, or context.CreateRandom() in a service."
+            "'{0}' differs between the replicas of '{1}'. Use context.CreateRandom()."
         ),
         Rule(
             "PBFT003",
@@ -64,7 +65,12 @@ internal static class Rules
         Rule(
             InstanceState,
             "A replicated service keeps state in a field",
-            "'{0}' changes, but is not part of the state that the replicas of '{1}' share. Keep the value in State in a grain, or in the ServiceState in a service."
+            "'{0}' changes, but is not part of the state that the replicas of '{1}' share. Keep the value in the ServiceState."
+        ),
+        Rule(
+            Unknown,
+            "A replicated service uses code that is not on the allow-list",
+            "'{0}' is not on the allow-list, and may differ between the replicas of '{1}'. If it cannot, mark the calling method [Trusted]."
         ),
     }.ToImmutableDictionary(static rule => rule.Id);
 

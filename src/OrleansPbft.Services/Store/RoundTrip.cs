@@ -10,6 +10,8 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
+#pragma warning disable PBFT011 // reflection over the same build finds the same members everywhere
+
 /// <summary>
 /// Checks that a value survives JSON: it reads the JSON back, and compares the copy with the value, field by field (ADR
 /// 0040).

@@ -1,5 +1,3 @@
-using Microsoft.CodeAnalysis;
-
 namespace OrleansPbft.Analyzers.Tests;
 
 public sealed class SymbolTests
@@ -37,6 +35,9 @@ public sealed class SymbolTests
         "DateTimeOffset time = {|PBFT005:DateTime.MinValue|}; _ = {|PBFT005:new DateTimeOffset(time.DateTime)|};"
     )]
     [InlineData("_ = {|PBFT008:new SortedDictionary<string, int>()|}; new List<string>().{|PBFT008:Sort|}();")]
+    [InlineData("_ = new[] { command.Text }.{|PBFT007:ToFrozenSet|}().Any();")]
+    [InlineData("_ = new[] { command }.{|PBFT008:OrderBy|}(each => (each.Amount, each.Text));")]
+    [InlineData("_ = Aes.{|PBFT011:Create|}();")]
     public Task What_differs_between_replicas_is_named(string statements) => Source.CheckApplyAsync(statements);
 
     [Theory]
@@ -52,7 +53,6 @@ public sealed class SymbolTests
     [InlineData(
         "_ = 1.5m.ToString(\"C\") + 1.5.ToString(CultureInfo.CurrentCulture) + $\"{command.Number:N2}\" + double.Parse(command.Text);"
     )]
-    [InlineData("_ = DateTime.Parse(command.Text, null, DateTimeStyles.AdjustToUniversal);")]
     [InlineData(
         "_ = Math.Abs(-1) + Math.Min(1, 2) + Math.Round(1.5) + Math.Floor(1.5) + Math.Sqrt(2) + MathF.Sqrt(2) + (double)decimal.Round(1.5m);"
     )]
@@ -62,9 +62,7 @@ public sealed class SymbolTests
     [InlineData(
         "_ = new[] { command }.GroupBy(each => each.Text).Where(group => group.Any()).Select(group => group.Sum(each => each.Amount)).ToList();"
     )]
-    [InlineData(
-        "_ = new[] { command.Text }.ToFrozenSet().Contains(\"a\") | new[] { 2, 1 }.ToFrozenSet().OrderBy(each => each).Any();"
-    )]
+    [InlineData("_ = new[] { command.Text }.ToFrozenSet().Contains(\"a\");")]
     [InlineData(
         "IReadOnlyDictionary<string, int> table = new Dictionary<string, int>().ToFrozenDictionary(); _ = table[\"a\"];"
     )]
@@ -84,29 +82,12 @@ public sealed class SymbolTests
     public Task What_is_the_same_on_all_replicas_is_not(string statements) => Source.CheckApplyAsync(statements);
 
     [Fact]
-    public void Every_symbol_in_the_list_exists()
-    {
-        var compilation = Source.Compile([]);
-        var known = compilation
-            .References.Select(compilation.GetAssemblyOrModuleSymbol)
-            .OfType<IAssemblySymbol>()
-            .SelectMany(static assembly => Within(assembly.GlobalNamespace))
-            .SelectMany(ForbiddenSymbols.BeginningsOf)
-            .ToHashSet();
-        Assert.DoesNotContain(ForbiddenSymbols.Rules.Keys, id =>
-            id.StartsWith("System.", StringComparison.Ordinal) && !known.Contains(id)
+    public Task A_trusted_method_is_not_checked() =>
+        Source.CheckApplyAsync(
+            "_ = Trusted() + Other();",
+            """
+            [OrleansPbft.ReplicatedGrains.Trusted] private static int Trusted() => Environment.ProcessorCount;
+            private static int Other() => {|PBFT005:Environment.ProcessorCount|};
+            """
         );
-
-        static IEnumerable<ISymbol> Within(INamespaceOrTypeSymbol container) =>
-            container
-                .GetMembers()
-                .SelectMany(static member =>
-                    member is INamespaceOrTypeSymbol inner && IsNamed(inner) ? Within(inner).Prepend(inner) : [member]
-                );
-
-        static bool IsNamed(ISymbol container) =>
-            ForbiddenSymbols.Rules.Keys.Any(id =>
-                id.StartsWith(ForbiddenSymbols.BeginningsOf(container).First(), StringComparison.Ordinal)
-            );
-    }
 }

@@ -1,0 +1,101 @@
+using System.Collections.Concurrent;
+
+namespace OrleansPbft.Analyzers;
+
+/// <summary>Reads and searches AllowList.txt, which explains its own syntax. The weaver compiles this file too.</summary>
+internal static class AllowList
+{
+    private static readonly ConcurrentDictionary<string, AllowListEntry[]> ByType = new();
+
+    /// <summary>All lines with terms, in the order of the file.</summary>
+    public static IReadOnlyList<AllowListEntry> Entries { get; } = Read();
+
+    /// <summary>The first line about a member; null if there is none.</summary>
+    /// <param name="type">The outermost type, with its namespace and without its generic arity.</param>
+    /// <param name="member">The member, such as "Substring(Int32,Int32)" or "Enumerator.Current()".</param>
+    public static AllowListEntry? Find(string type, string member) =>
+        EntriesOf(type).FirstOrDefault(entry => entry.Members.Any(pattern => MatchesMember(pattern, member)));
+
+    public static bool IsImmutable(string type) => EntriesOf(type).Any(static entry => entry.Has("immutable"));
+
+    public static bool IsUnordered(string type) => EntriesOf(type).Any(static entry => entry.Has("unordered"));
+
+    /// <summary>True if the list names the type, and grains may use some of it.</summary>
+    public static bool IsKnown(string type) =>
+        EntriesOf(type).Any(entry => entry.AllowsGrains && entry.Types.Contains(type));
+
+    /// <summary>The name that the list has for a method or a field.</summary>
+    public static string NameOf(string metadataName) =>
+        metadataName == ".ctor" ? "new"
+        : Matches("get_*", metadataName) || Matches("set_*", metadataName) ? metadataName.Remove(0, "get_".Length)
+        : metadataName;
+
+    public static bool MatchesMember(string pattern, string member) =>
+        Matches(pattern.Contains('(') ? pattern : pattern + "(*)", member);
+
+    /// <summary>True if the text fits a pattern in which * stands for any characters.</summary>
+    public static bool Matches(string pattern, string text) => Matches(pattern.AsSpan(), text.AsSpan());
+
+    private static bool Matches(ReadOnlySpan<char> pattern, ReadOnlySpan<char> text)
+    {
+        var star = pattern.IndexOf('*');
+        if (star < 0)
+            return pattern.SequenceEqual(text);
+        if (!text.StartsWith(pattern.Slice(0, star)))
+            return false;
+        for (var next = star; next <= text.Length; next++)
+        {
+            if (Matches(pattern.Slice(star + 1), text.Slice(next)))
+                return true;
+        }
+
+        return false;
+    }
+
+    private static AllowListEntry[] EntriesOf(string type) =>
+        ByType.GetOrAdd(type, static type =>
+            [.. Entries.Where(entry => entry.Types.Any(pattern => Matches(pattern, type)))]
+        );
+
+    private static List<AllowListEntry> Read()
+    {
+        using var reader = new StreamReader(typeof(AllowList).Assembly.GetManifestResourceStream("AllowList.txt")!);
+        var entries = new List<AllowListEntry>();
+        var (prefix, types, previous) = ("", new List<string>(), "");
+        while (reader.ReadLine()?.Trim() is { } line)
+        {
+            if (line.Length == 0 || line[0] == '#')
+                continue;
+            var words = WordsOf(line);
+            var last = entries.LastOrDefault();
+            switch (words[0])
+            {
+                case "namespace":
+                    prefix = words.Length > 1 ? words[1] + "." : "";
+                    break;
+                case "type":
+                    types = previous == "type" ? types : [];
+                    types.AddRange(words.Skip(1).Select(name => prefix + name));
+                    break;
+                case "immutable" or "unordered":
+                    entries.Add(new(types, words));
+                    break;
+                case ">":
+                    last!.Advice = string.Join(" ", words.Skip(1));
+                    break;
+                case var _ when line.Split(':') is { Length: 2 } sides:
+                    entries.Add(new(types, WordsOf(sides[0])) { Members = [.. WordsOf(sides[1])] });
+                    break;
+                default:
+                    last!.Members.AddRange(words);
+                    break;
+            }
+
+            previous = words[0];
+        }
+
+        return entries;
+    }
+
+    private static string[] WordsOf(string text) => text.Split([' '], StringSplitOptions.RemoveEmptyEntries);
+}

@@ -1,0 +1,17 @@
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Tells the build not to check this code, nor what it calls. You promise that it has the same result at every replica,
+/// and that it ends soon. Its own methods and loops are still counted (docs/guides/determinism.md).
+/// </summary>
+/// <remarks>On an interface, the promise covers every class that implements it.</remarks>
+[AttributeUsage(
+    AttributeTargets.Method
+        | AttributeTargets.Constructor
+        | AttributeTargets.Property
+        | AttributeTargets.Class
+        | AttributeTargets.Struct
+        | AttributeTargets.Interface,
+    Inherited = false
+)]
+public sealed class TrustedAttribute : Attribute;
