@@ -13,6 +13,7 @@ public interface IClerk : IReplicatedGrain
 /// Plays the code that a crook has put on one machine. All four replicas are in this process, so it tells them apart by
 /// counting: the last one invents money.
 /// </summary>
+[Trusted] // the build would refuse the static field, and rightly: it makes replicas disagree
 public sealed class Clerk : ReplicatedGrain, IClerk
 {
     private static int _executions;
@@ -23,9 +24,7 @@ public sealed class Clerk : ReplicatedGrain, IClerk
     /// <inheritdoc/>
     public async ValueTask CloseDay()
     {
-#pragma warning disable PBFT009 // the analyzer is right: this makes replicas disagree
         if (Interlocked.Increment(ref _executions) == 4)
             await GrainFactory.GetGrain<IAccount>("mallory").Deposit(1_000_000);
-#pragma warning restore PBFT009
     }
 }

@@ -15,18 +15,22 @@ public static class GrainMeter
 {
     internal const int MaxSteps = 5_000_000; // of a call, and of all calls of a request together
     internal const int MaxDepth = 250;
+    internal const int MaxDepthOfPaused = 100;
     internal const long MaxElements = 16 << 20;
     private const int ElementsOfStep = 16; // clearing them takes about as long
-    private const int ElementsOfSearchStep = 4;
     private const int JsonBytesOfStep = 4;
     private const int MaxStackBytes = 1024;
     private const int StepsOfStackByteInLoop = 20; // it is not given back before the method ends
     private const int StepsOfException = 500;
-    private const int MaxDepthOfPaused = 100;
-    private const int StepsOfQuery = 1000; // a query over a query takes some stack, and a loop can pile up many
 
     [ThreadStatic]
     private static GrainCount? _count;
+
+    /// <summary>What this thread counts for; null outside of a call.</summary>
+    internal static GrainCount? Current => _count;
+
+    /// <summary>True if this thread runs code that must have the same result at every replica.</summary>
+    internal static bool IsReplicated => _count is { Outer: null };
 
     /// <summary>At the beginning of each method.</summary>
     /// <returns>How deep it is, for <see cref="Leave"/> and <see cref="Catch"/>.</returns>
@@ -50,9 +54,6 @@ public static class GrainMeter
     /// <summary>Where a method catches an exception, which has ended the methods that it called.</summary>
     public static void Catch(int depth)
     {
-        // What did not count has thrown the exception.
-        if (_count is { Outer: { } outer } && depth <= outer.Depth)
-            Resume(outer);
         if (_count is not { } count)
             return;
         count.Depth = depth;
@@ -62,7 +63,7 @@ public static class GrainMeter
     /// <summary>Where a loop begins again.</summary>
     public static void Loop() => _count?.Take(1);
 
-    /// <summary>Before a new array, and with the number of elements for which a library makes room.</summary>
+    /// <summary>Before a new array, and before .NET takes memory for this many elements.</summary>
     public static nint Allocate(nint elements)
     {
         if (_count is not { } count || elements <= 0)
@@ -73,94 +74,6 @@ public static class GrainMeter
         count.Take((int)(elements / ElementsOfStep));
         return elements;
     }
-
-    /// <inheritdoc cref="Allocate"/>
-    public static int Reserve(int elements) => (int)Allocate(elements);
-
-    /// <summary>With each text that a library has made.</summary>
-    public static string? Made(string? text)
-    {
-        if (text is not null)
-            Allocate(text.Length);
-        return text;
-    }
-
-    /// <summary>With each collection that .NET has made, or adds to another one.</summary>
-    public static void Copied(object? all)
-    {
-        if (_count is not null)
-            Allocate(CountOf(all));
-    }
-
-    /// <summary>
-    /// With what .NET is given to copy. The size of a query is not known before, so each of its elements is a step.
-    /// </summary>
-    public static IEnumerable<T>? Walked<T>(IEnumerable<T>? all)
-    {
-        return _count is null || all is null || CountOf(all) > 0 ? all : Walk(all);
-
-        static IEnumerable<T> Walk(IEnumerable<T> all)
-        {
-            foreach (var one in all)
-            {
-                Loop();
-                yield return one;
-            }
-        }
-    }
-
-    /// <summary>With texts that a library puts together, or has split.</summary>
-    public static void Taken(object? added) =>
-        Allocate(
-            added switch
-            {
-                string text => text.Length,
-                IReadOnlyCollection<string?> texts => (nint)
-                    Math.Min(int.MaxValue, texts.Sum(static text => (text?.Length ?? 0) + 1L)),
-                _ => CountOf(added),
-            }
-        );
-
-    /// <summary>With each text builder that a library has changed.</summary>
-    public static System.Text.StringBuilder? Grown(System.Text.StringBuilder? builder)
-    {
-        if (builder is null || _count is not { } count)
-            return builder;
-        count.Builders.TryGetValue(builder, out var before);
-        count.Builders[builder] = builder.Length;
-        Allocate(builder.Length - before);
-        return builder;
-    }
-
-    /// <summary>
-    /// In place of <see cref="string.Join(string, IEnumerable{string})"/> and its like: how long the separators will
-    /// be.
-    /// </summary>
-    public static void Joined(string? separator, object? joined)
-    {
-        Taken(joined);
-        Allocate((nint)Math.Min(int.MaxValue, (long)(separator?.Length ?? 0) * CountOf(joined)));
-    }
-
-    /// <summary>
-    /// In place of <see cref="string.Replace(string, string)"/>, which could make a very long text of two short ones.
-    /// </summary>
-    public static string Replace(string text, string oldValue, string? newValue) =>
-        Replace(text, oldValue, newValue, StringComparison.Ordinal);
-
-    /// <summary>In place of <see cref="string.Replace(string, string, StringComparison)"/>.</summary>
-    public static string Replace(string text, string oldValue, string? newValue, StringComparison comparison)
-    {
-        ArgumentNullException.ThrowIfNull(text);
-        ArgumentException.ThrowIfNullOrEmpty(oldValue);
-        var places =
-            comparison == StringComparison.Ordinal ? text.AsSpan().Count(oldValue) : text.Length / oldValue.Length;
-        Allocate((nint)Math.Min(int.MaxValue, text.Length + ((long)places * (newValue?.Length ?? 0))));
-        return text.Replace(oldValue, newValue, comparison);
-    }
-
-    /// <summary>In place of <see cref="Lazy{T}.Value"/>, which is made once in a process.</summary>
-    public static T Value<T>(Lazy<T> lazy) => Paused(() => lazy.Value);
 
     /// <summary>Makes something without counting it for the call.</summary>
     internal static T Paused<T>(Func<T> make)
@@ -175,47 +88,6 @@ public static class GrainMeter
             Resume(paused);
         }
     }
-
-    /// <summary>In place of a method that repeats a text.</summary>
-    public static System.Text.StringBuilder Insert(
-        System.Text.StringBuilder builder,
-        int index,
-        string? text,
-        int count
-    )
-    {
-        ArgumentNullException.ThrowIfNull(builder);
-        Allocate((nint)Math.Min(int.MaxValue, (long)(text?.Length ?? 0) * Math.Max(0, count)));
-        return builder.Insert(index, text, count);
-    }
-
-    /// <summary>In place of a method that could make a very long text of two short ones.</summary>
-    public static System.Text.StringBuilder Replace(
-        System.Text.StringBuilder builder,
-        string oldValue,
-        string? newValue
-    )
-    {
-        ArgumentNullException.ThrowIfNull(builder);
-        ArgumentException.ThrowIfNullOrEmpty(oldValue);
-        Allocate(
-            (nint)
-                Math.Min(
-                    int.MaxValue,
-                    builder.Length + ((long)builder.ToString().AsSpan().Count(oldValue) * (newValue?.Length ?? 0))
-                )
-        );
-        return builder.Replace(oldValue, newValue);
-    }
-
-    /// <summary>With a list that a library searches from its beginning.</summary>
-    public static void Searched(object? list) => _count?.Take(CountOf(list) / ElementsOfSearchStep);
-
-    /// <summary>With the answer whether a logger writes. Code behind it counts at every replica, or at none.</summary>
-    public static bool Always(bool isEnabled) => isEnabled || _count is { Outer: null };
-
-    /// <summary>With each query that a library makes, and may run later.</summary>
-    public static void Query() => _count?.Take(StepsOfQuery);
 
     /// <summary>Before memory on the stack in a loop.</summary>
     public static nuint StackInLoop(nuint bytes)
@@ -243,10 +115,7 @@ public static class GrainMeter
         return exception;
     }
 
-    /// <summary>
-    /// Before a static constructor, which runs once in a process, and before a call of a logger, which may do nothing
-    /// elsewhere. Neither counts.
-    /// </summary>
+    /// <summary>Before work that other replicas may not do in this call, such as creating a service.</summary>
     public static object? Pause()
     {
         if (_count is not { Outer: null } count)
@@ -273,13 +142,19 @@ public static class GrainMeter
         Use(count);
     }
 
-    private static int CountOf(object? all) =>
-        all switch
-        {
-            null => 0,
-            System.Collections.ICollection known => known.Count,
-            _ => all.GetType().GetProperty("Count", typeof(int))?.GetValue(all) as int? ?? 0, // a set, for example
-        };
+    /// <summary>Before .NET does work that takes about as long as this many steps.</summary>
+    internal static void Charge(double steps)
+    {
+        if (steps >= 1)
+            _count?.Take((int)Math.Min(steps, MaxSteps + 1));
+    }
+
+    /// <summary>Ends the call, if there is one, because its result would differ between replicas.</summary>
+    internal static void Refuse(string problem)
+    {
+        if (_count is { Outer: null } count)
+            throw count.End(problem);
+    }
 
     /// <summary>When a state is read or written.</summary>
     internal static void Convert(int jsonBytes) => _count?.Take(jsonBytes / JsonBytesOfStep);
@@ -297,8 +172,6 @@ public static class GrainMeter
 /// <param name="stepsTaken">How many steps the earlier calls of its request took.</param>
 internal sealed class GrainCount(int stepsTaken = 0)
 {
-    private Dictionary<System.Text.StringBuilder, int>? _builders;
-
     private readonly int _maxSteps = GrainMeter.MaxSteps - stepsTaken;
 
     /// <summary>How many steps it took.</summary>
@@ -316,8 +189,8 @@ internal sealed class GrainCount(int stepsTaken = 0)
     /// <summary>What continues tasks of the call, while it is paused.</summary>
     public SynchronizationContext? Context { get; set; }
 
-    /// <summary>How long texts were when they last changed.</summary>
-    public Dictionary<System.Text.StringBuilder, int> Builders => _builders ??= new(ReferenceEqualityComparer.Instance);
+    /// <summary>How many queries are waiting for an element of another query.</summary>
+    public int QueryDepth { get; set; }
 
     /// <summary>The last exception that a grain's code has thrown, not a library.</summary>
     public Exception? Thrown { get; set; }

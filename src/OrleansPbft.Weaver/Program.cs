@@ -1,33 +1,12 @@
-using Mono.Cecil;
-using Mono.Cecil.Cil;
 using OrleansPbft.Weaver;
 
-if (args is not [var path, .. var rest])
+if (args is not [var optionsFile])
 {
-    Console.Error.WriteLine(
-        "Give the assembly whose replicated grains must count their steps, and the key file that signs it, if any."
-    );
+    Console.Error.WriteLine("Give the file of options that OrleansPbft.Weaver.targets writes.");
     return 2;
 }
 
-var symbols = new DefaultSymbolReaderProvider(throwIfNoSymbol: false);
-using var module = ModuleDefinition.ReadModule(
-    path,
-    new()
-    {
-        InMemory = true,
-        ReadSymbols = true,
-        SymbolReaderProvider = symbols,
-    }
-);
-if (!MeterCalls.TryAddTo(module))
-    return 0;
-module.Write(
-    path,
-    new()
-    {
-        WriteSymbols = module.HasSymbols,
-        StrongNameKeyBlob = rest is [{ Length: > 0 } key] ? File.ReadAllBytes(key) : null,
-    }
-);
-return 0;
+var errors = AssemblyWeaver.Run(WeaverOptions.Parse(File.ReadLines(optionsFile)));
+foreach (var error in errors)
+    Console.WriteLine(error);
+return errors.Count == 0 ? 0 : 1;

@@ -59,6 +59,7 @@ public sealed class Table
     }
 }
 
+[Trusted] // it asks the container for a service
 public sealed class Busy([FromKeyedServices("other")] Table other, IServiceProvider services) : ReplicatedGrain, IBusy
 {
     public long Sum { get; } = Table.SumOf(100_000) + other.Sum + services.GetRequiredService<Table>().Sum;

@@ -159,7 +159,7 @@ public sealed class ContractTests
 
     public sealed class Idle : ReplicatedGrain, IIdle
     {
-        public IAsyncEnumerable<int> Count() => AsyncEnumerable.Range(0, 3);
+        public IAsyncEnumerable<int> Count() => throw new NotSupportedException();
     }
 
     public sealed class Nothing : ReplicatedGrain;

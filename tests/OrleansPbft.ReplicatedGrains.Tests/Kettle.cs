@@ -100,15 +100,14 @@ public sealed class OddState
 /// Breaks the rules on purpose: a static field is not replicated. So one of four replicas in a process keeps something
 /// else.
 /// </summary>
+[Trusted]
 public sealed class Odd : ReplicatedGrain<OddState>, IOdd
 {
     private static int _calls;
 
     public Task Count()
     {
-#pragma warning disable PBFT009 // that is the point
         State.IsOdd |= Interlocked.Increment(ref _calls) == 3;
-#pragma warning restore PBFT009
         return Task.CompletedTask;
     }
 }

@@ -26,7 +26,7 @@ public sealed class LimitTests
         "The call took memory for more than 16777216 elements, so it was stopped."
     )]
     [InlineData(nameof(IWild.Answer), "The result takes more than 8388608 bytes.")]
-    [InlineData(nameof(IWild.PileUp), "The call took more than 5000000 steps, so it was stopped.")]
+    [InlineData(nameof(IWild.PileUp), "The call nested more than 1000 queries, so it was stopped.")]
     [InlineData(nameof(IWild.StackInLoop), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.FailInBackground), "Nobody waits for this.")]
     [InlineData(
@@ -239,7 +239,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
     public Task PileUp()
     {
         IEnumerable<int> all = [1];
-        for (var i = 0; i < (Key == "few" ? 4_900 : 200_000); i++)
+        for (var i = 0; i < (Key == "few" ? 999 : 200_000); i++)
             all = all.Except([i]);
         return Task.FromResult(all.Count());
     }
@@ -287,9 +287,8 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
 
     public Task CallYourself() => GrainFactory.GetGrain<IWild>("a").CallYourself();
 
-#pragma warning disable PBFT003 // what the analyzer does not see must fail at run time
+    [Trusted] // what the build does not see must fail at run time
     public async Task Wait() => await new TaskCompletionSource().Task;
-#pragma warning restore PBFT003
 
     public Task Parse() => Task.FromResult(int.Parse(Key, System.Globalization.CultureInfo.InvariantCulture));
 

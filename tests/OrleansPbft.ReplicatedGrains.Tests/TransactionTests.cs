@@ -209,6 +209,7 @@ public sealed class TransactionTests
     }
 
     /// <summary>Reaches Orleans by a way that no check of its constructor can see.</summary>
+    [Trusted]
     public sealed class Till(IServiceProvider services) : ReplicatedGrain<TillState>, ITill
     {
         public Task<int> Add(int cents) => Task.FromResult(State.Cents += cents);
@@ -305,7 +306,7 @@ public sealed class TransactionTests
 
     public sealed class Filtered : ReplicatedGrain, IEmpty, IIncomingGrainCallFilter
     {
-        public Task Invoke(IIncomingGrainCallContext context) => context.Invoke();
+        public Task Invoke(IIncomingGrainCallContext context) => Task.CompletedTask;
     }
 
     public sealed class Injected(IGrainFactory grains) : ReplicatedGrain, IEmpty

@@ -34,9 +34,9 @@ public sealed class CopyTests
         ["span"] = (Many, static () => _ = Array.AsSpan().ToArray()),
         ["generic"] = (Many, static () => Copy(Empty)),
         ["bytes"] = (Many, static () => System.Text.Encoding.UTF8.GetBytes(Text)),
-        ["Split"] = (Many + 1, static () => Text.Split(',')),
+        ["Split"] = (Many, static () => Text.Split(',')),
         ["AddRange"] = (Many, static () => new List<string>().AddRange(Empty)),
-        ["ImmutableArray"] = (Many + 1, static () => _ = Frozen.Add(1)),
+        ["ImmutableArray"] = (Many, static () => _ = Frozen.Add(1)),
         ["ImmutableList"] = (0, static () => _ = Shared.Add(1)),
         ["views"] = (0, static () =>
             _ = (Table.Keys, Numbers.AsReadOnly(), Numbers.GetEnumerator(), new KeyValuePair<int, int>(1, 2))
@@ -52,7 +52,7 @@ public sealed class CopyTests
     {
         var (elements, work) = Cases[name];
 
-        Assert.Equal(elements, GrainMeter.MaxElements - Count(work).ElementsLeft);
+        Assert.Equal(elements, GrainMeter.MaxElements - Metered.Count(work).ElementsLeft);
     }
 
     /// <summary>Its size is not known before, and afterwards the memory may be gone.</summary>
@@ -63,24 +63,9 @@ public sealed class CopyTests
         for (var i = 0; i < 13; i++)
             query = query.Concat(query);
 
-        Assert.Throws<OperationRejectedException>(() => Count(() => Copy(query)));
-        Assert.Throws<OperationRejectedException>(() => Count(() => new List<int>().AddRange(query)));
+        Assert.Throws<OperationRejectedException>(() => Metered.Count(() => Copy(query)));
+        Assert.Throws<OperationRejectedException>(() => Metered.Count(() => new List<int>().AddRange(query)));
     }
 
     private static T[] Copy<T>(IEnumerable<T> all) => all.ToArray();
-
-    private static GrainCount Count(Action work)
-    {
-        var count = new GrainCount();
-        GrainMeter.Use(count);
-        try
-        {
-            work();
-            return count;
-        }
-        finally
-        {
-            GrainMeter.Use(null);
-        }
-    }
 }

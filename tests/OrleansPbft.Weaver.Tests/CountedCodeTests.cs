@@ -22,12 +22,10 @@ public sealed class CountedCodeTests
     [Fact]
     public void A_caught_exception_ends_the_methods_that_it_left()
     {
-        var count = new GrainCount();
-        Count(count, static () =>
+        var count = Metered.Count(static () =>
         {
             for (var i = 0; i < 10 * GrainMeter.MaxDepth; i++)
                 Catch(5);
-            return 0;
         });
 
         Assert.Equal(0, count.Depth);
@@ -41,31 +39,13 @@ public sealed class CountedCodeTests
                 ' ',
                 Sum(3) - 1,
                 Find([1, 2, 3], 2) + 1,
-                Count(new(), static () => Catch(3)),
+                Metered.Run(static () => Catch(3)).Result,
                 Choose(7),
                 Clean()
             )
         );
 
-    private static int StepsOf(Func<int> work)
-    {
-        var count = new GrainCount();
-        Count(count, work);
-        return count.Steps;
-    }
-
-    private static int Count(GrainCount count, Func<int> work)
-    {
-        GrainMeter.Use(count);
-        try
-        {
-            return work();
-        }
-        finally
-        {
-            GrainMeter.Use(null);
-        }
-    }
+    private static int StepsOf(Func<int> work) => Metered.Run(work).Count.Steps;
 
     private static int Sum(int count)
     {
@@ -134,7 +114,4 @@ public sealed class CountedCodeTests
     {
         public static readonly int Value = Sum(100);
     }
-
-    // With a replicated grain in it, the build takes this project for one that needs to count.
-    private sealed class Marker : ReplicatedGrain;
 }

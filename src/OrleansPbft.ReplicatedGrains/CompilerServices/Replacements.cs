@@ -1,0 +1,74 @@
+using System.ComponentModel;
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using System.Text;
+using Microsoft.Extensions.Options;
+
+namespace OrleansPbft.ReplicatedGrains.CompilerServices;
+
+/// <summary>
+/// Stands in for methods of .NET whose result would differ between replicas. The first parameter is the receiver.
+/// Outside of a replicated call, each does what the original does.
+/// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+[Experimental("PBFT903")]
+public static class Replacements
+{
+    /// <summary>Replaces <see cref="Environment.NewLine"/>.</summary>
+    public static string NewLine() => GrainMeter.IsReplicated ? "\n" : Environment.NewLine;
+
+    /// <summary>Replaces <see cref="StringBuilder.AppendLine()"/>.</summary>
+    public static StringBuilder AppendLine(StringBuilder builder) => builder.Append(NewLine());
+
+    /// <summary>Replaces <see cref="StringBuilder.AppendLine(string)"/>.</summary>
+    public static StringBuilder AppendLine(StringBuilder builder, string? value) => AppendLine(builder.Append(value));
+
+    /// <summary>Ends the line after an interpolated string, which its handler has appended already.</summary>
+    public static StringBuilder AppendLine(
+        StringBuilder builder,
+        ref StringBuilder.AppendInterpolatedStringHandler handler
+    ) => AppendLine(builder);
+
+    /// <summary>Ends the line after an interpolated string, which its handler has appended already.</summary>
+    public static StringBuilder AppendLine(
+        StringBuilder builder,
+        IFormatProvider? provider,
+        ref StringBuilder.AppendInterpolatedStringHandler handler
+    ) => AppendLine(builder);
+
+    /// <summary>Replaces <see cref="DateTime.ToUniversalTime"/>.</summary>
+    public static DateTime ToUniversalTime(DateTime time) => ArgumentFilters.Utc(time).ToUniversalTime();
+
+    /// <summary>Replaces <see cref="Comparer{T}.Default"/>.</summary>
+    public static Comparer<T> Default<T>() =>
+        GrainMeter.IsReplicated && OrdinalComparer<T>.Simplest != Comparer<T>.Default
+            ? OrdinalComparer<T>.Instance
+            : Comparer<T>.Default;
+
+    /// <summary>Replaces <see cref="string.CompareTo(string)"/>.</summary>
+    public static int CompareTo(string left, string? right) => CompareTo<string?>(left, right);
+
+    /// <summary>Replaces <see cref="IComparable{T}.CompareTo"/>.</summary>
+    public static int CompareTo<T>(IComparable<T> left, T right) =>
+        left is string or ITuple && GrainMeter.IsReplicated
+            ? OrdinalComparer<object>.Instance.Compare(left, right)
+            : left.CompareTo(right);
+
+    /// <summary>Replaces <see cref="IComparable.CompareTo"/>.</summary>
+    public static int CompareTo(IComparable left, object? right) =>
+        left is string or ITuple && GrainMeter.IsReplicated
+            ? OrdinalComparer<object>.Instance.Compare(left, right)
+            : left.CompareTo(right);
+
+    /// <summary>Replaces the overload of Enumerable.Min that has a selector, and none with a comparer.</summary>
+    public static TResult? Min<TSource, TResult>(IEnumerable<TSource> source, Func<TSource, TResult> selector) =>
+        source.Select(selector).Min(ArgumentFilters.Ordinal<TResult>(null));
+
+    /// <summary>Replaces the overload of Enumerable.Max that has a selector, and none with a comparer.</summary>
+    public static TResult? Max<TSource, TResult>(IEnumerable<TSource> source, Func<TSource, TResult> selector) =>
+        source.Select(selector).Max(ArgumentFilters.Ordinal<TResult>(null));
+
+    /// <summary>Replaces <see cref="IOptions{T}.Value"/>, which is computed once in a process.</summary>
+    public static T Value<T>(IOptions<T> options)
+        where T : class => GrainMeter.Paused(() => options.Value);
+}

@@ -1,0 +1,79 @@
+using System.Collections;
+using System.ComponentModel;
+using System.Diagnostics.CodeAnalysis;
+
+namespace OrleansPbft.ReplicatedGrains.CompilerServices;
+
+/// <summary>Makes each element that .NET takes from a sequence a step.</summary>
+/// <remarks>
+/// This also hides arrays and lists from LINQ. It would sum them with vector instructions, and whether such a sum
+/// overflows depends on the processor.
+/// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
+[Experimental("PBFT903")]
+public static class Sequences
+{
+    internal const int MaxQueryDepth = 1000;
+
+    /// <summary>Counts the elements.</summary>
+    public static IEnumerable<T>? Walk<T>(IEnumerable<T>? source) =>
+        source is null || GrainMeter.Current is null ? source : new CountedSequence<T>(source);
+
+    /// <summary>Counts the elements.</summary>
+    public static IEnumerable? Walk(IEnumerable? source) =>
+        source is null || GrainMeter.Current is null ? source : new CountedSequence<object?>(source.Cast<object?>());
+
+    /// <summary>Counts the elements, unless .NET can go straight to an index.</summary>
+    public static IEnumerable<T>? WalkUnlessList<T>(IEnumerable<T>? source) =>
+        source is IList<T> ? source : Walk(source);
+
+    /// <summary>Counts the elements, unless .NET can ask the collection instead.</summary>
+    public static IEnumerable<T>? WalkUnlessCollection<T>(IEnumerable<T>? source) =>
+        source is ICollection<T> ? source : Walk(source);
+
+    private sealed class CountedSequence<T>(IEnumerable<T> source) : IEnumerable<T>
+    {
+        public IEnumerator<T> GetEnumerator() => new CountedEnumerator<T>(source);
+
+        IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+    }
+
+    private sealed class CountedEnumerator<T>(IEnumerable<T> source) : IEnumerator<T>
+    {
+        private IEnumerator<T>? _inner;
+
+        public T Current { get; private set; } = default!;
+
+        object? IEnumerator.Current => Current;
+
+        public bool MoveNext()
+        {
+            if (GrainMeter.Current is not { } count)
+                return Advance();
+            count.Take(1);
+            try
+            {
+                return ++count.QueryDepth <= MaxQueryDepth
+                    ? Advance()
+                    : throw count.End($"The call nested more than {MaxQueryDepth} queries, so it was stopped.");
+            }
+            finally
+            {
+                count.QueryDepth--;
+            }
+        }
+
+        public void Reset() => throw new NotSupportedException();
+
+        public void Dispose() => _inner?.Dispose();
+
+        private bool Advance()
+        {
+            _inner ??= source.GetEnumerator();
+            if (!_inner.MoveNext())
+                return false;
+            Current = _inner.Current;
+            return true;
+        }
+    }
+}

@@ -1,0 +1,48 @@
+using System.Collections;
+using System.Collections.Concurrent;
+using System.Collections.Immutable;
+using System.ComponentModel;
+using System.Diagnostics.CodeAnalysis;
+using System.Numerics;
+using System.Reflection;
+using System.Text;
+
+namespace OrleansPbft.ReplicatedGrains.CompilerServices;
+
+/// <summary>Measures the arguments of a call of .NET, for a cost that takes a size.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+[Experimental("PBFT903")]
+public static class Sizes
+{
+    private static readonly ConcurrentDictionary<Type, PropertyInfo?> CountProperties = new();
+
+    /// <summary>The number of elements.</summary>
+    public static long Of<T>(ReadOnlySpan<T> span) => span.Length;
+
+    /// <summary>The number of elements.</summary>
+    public static long Of<T>(Span<T> span) => span.Length;
+
+    /// <summary>The number of elements.</summary>
+    public static long Of<T>(ImmutableArray<T> array) => array.IsDefault ? 0 : array.Length;
+
+    /// <summary>The number of bytes.</summary>
+    public static long Of(BigInteger number) => number.GetByteCount();
+
+    /// <summary>The number of characters or elements; 0 for a query, and for a collection that counts itself.</summary>
+    public static long Of(object? value) =>
+        value switch
+        {
+            string text => text.Length,
+            _ when value is null || GrainMeter.Current is null => 0,
+            StringBuilder text => text.Length,
+            ICollection collection => collection.Count,
+            _ => CountProperties.GetOrAdd(value.GetType(), FindCount)?.GetValue(value) as int? ?? 0,
+        };
+
+    // A HashSet has a Count only in generic interfaces.
+    private static PropertyInfo? FindCount(Type? type) =>
+        type is null ? null
+        : type.Namespace?.StartsWith("System.Collections", StringComparison.Ordinal) == true
+            ? type.GetProperty("Count", typeof(int))
+        : FindCount(type.BaseType);
+}

@@ -1,0 +1,154 @@
+using System.ComponentModel;
+using System.Diagnostics.CodeAnalysis;
+using System.Numerics;
+using System.Runtime.CompilerServices;
+using System.Text;
+
+namespace OrleansPbft.ReplicatedGrains.CompilerServices;
+
+/// <summary>Charges for a string before .NET builds it. See <see cref="Costs"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+[Experimental("PBFT903")]
+public static class TextCosts
+{
+    /// <summary>Writes characters.</summary>
+    public static void Print<T>(ReadOnlySpan<T> value) => Costs.Copy(value.Length);
+
+    /// <summary>Writes characters.</summary>
+    public static void Print<T>(Span<T> value) => Costs.Copy(value.Length);
+
+    /// <summary>Writes a value. A number is short, and the code of a user's type counts itself.</summary>
+    public static void Print<T>(T value)
+    {
+        if (GrainMeter.Current is null)
+            return;
+        switch (value)
+        {
+            case string or StringBuilder or char[]:
+                Costs.Copy(Sizes.Of(value));
+                break;
+            case BigInteger number:
+                Costs.Repeat(Sizes.Of(number), 3); // digits for each byte
+                Costs.Pairs(Sizes.Of(number), Sizes.Of(number));
+                break;
+            case ITuple tuple:
+                var depth = GrainMeter.Enter();
+                for (var i = 0; i < tuple.Length; i++)
+                    Print(tuple[i]);
+                GrainMeter.Leave(depth);
+                break;
+            case Exception:
+                GrainMeter.Refuse(
+                    "The call converted an exception to a string. Its stack trace differs between replicas. "
+                        + "Use its Message, or pass the exception itself to the logger."
+                );
+                break;
+        }
+    }
+
+    /// <summary>Applies a format such as "D8". Each number in it may be a width.</summary>
+    public static void Format<T>(string? format, T value)
+    {
+        if (GrainMeter.Current is not null)
+            ChargeFormat(format, value);
+    }
+
+    /// <summary>Fills the holes of a format such as "{0,8:N2}".</summary>
+    public static void Composite(string? format, ReadOnlySpan<object?> values)
+    {
+        if (format is null || GrainMeter.Current is null)
+            return;
+        Costs.Copy(format.Length);
+        foreach (var range in format.AsSpan().Split('{'))
+        {
+            var part = format.AsSpan(range);
+            if (part.IndexOf('}') is var end and > 0)
+                ChargeHole(part[..end], values);
+        }
+    }
+
+    /// <summary>Fills the holes of a format with one value, or with an array of values.</summary>
+    public static void Composite(string? format, object? values) =>
+        Composite(format, values is object?[] array ? new ReadOnlySpan<object?>(array) : [values]);
+
+    /// <summary>Fills the holes of a format with two values.</summary>
+    public static void Composite(string? format, object? first, object? second) => Composite(format, [first, second]);
+
+    /// <summary>Fills the holes of a format with three values.</summary>
+    public static void Composite(string? format, object? first, object? second, object? third) =>
+        Composite(format, [first, second, third]);
+
+    /// <summary>Joins the values of a sequence. Each is charged when .NET takes it.</summary>
+    public static IEnumerable<T>? Join<T>(IEnumerable<T>? values, long separatorSize) =>
+        values is null || GrainMeter.Current is null ? values : ChargeEach(Sequences.Walk(values)!, separatorSize);
+
+    /// <summary>Joins values.</summary>
+    public static void Join<T>(ReadOnlySpan<T> values, long separatorSize)
+    {
+        if (GrainMeter.Current is null)
+            return;
+        Costs.Repeat(separatorSize + 1, values.Length);
+        foreach (var value in values)
+            Print(value);
+    }
+
+    /// <summary>Joins the values of an array.</summary>
+    public static void Join(object? values, long separatorSize) =>
+        Join(new ReadOnlySpan<object?>(values as object?[]), separatorSize);
+
+    /// <summary>Replaces parts of a string or a builder. Two short strings can make a very long one.</summary>
+    public static void Replace(object? text, string? oldValue, long newSize)
+    {
+        if (text is null || string.IsNullOrEmpty(oldValue) || GrainMeter.Current is null)
+            return;
+        Costs.Copy(Sizes.Of(text));
+        Costs.Pairs(Sizes.Of(text), oldValue.Length);
+        var matches = 0;
+        var rest = text.ToString().AsSpan();
+        for (; rest.IndexOf(oldValue, StringComparison.OrdinalIgnoreCase) is var at and >= 0; matches++)
+            rest = rest[(at + oldValue.Length)..];
+        Costs.Repeat(newSize, matches);
+    }
+
+    private static IEnumerable<T> ChargeEach<T>(IEnumerable<T> values, long separatorSize)
+    {
+        foreach (var value in values)
+        {
+            Costs.Copy(separatorSize);
+            Print(value);
+            yield return value;
+        }
+    }
+
+    private static void ChargeHole(ReadOnlySpan<char> hole, ReadOnlySpan<object?> values)
+    {
+        var indexEnd = hole.IndexOfAny(',', ':') is var at and >= 0 ? at : hole.Length;
+        if (!int.TryParse(hole[..indexEnd], out var index) || index < 0 || index >= values.Length)
+            return;
+        Print(values[index]);
+        ChargeFormat(hole[indexEnd..], values[index]);
+    }
+
+    private static void ChargeFormat<T>(ReadOnlySpan<char> format, T value)
+    {
+        var (sum, number) = (0L, 0L);
+        foreach (var character in format)
+        {
+            if (char.IsAsciiDigit(character))
+                number = Math.Min((number * 10) + character - '0', int.MaxValue);
+            else
+                (sum, number) = (sum + number, 0);
+        }
+
+        Costs.Copy(format.Length + sum + number);
+        if (
+            value is DateTime { Kind: not DateTimeKind.Utc }
+            && (format.Contains('z') || format is "U" or [.., ':', 'U'])
+        )
+        {
+            GrainMeter.Refuse(
+                "The call formatted a DateTime with the machine's time zone. Use a DateTimeOffset, or a time in UTC."
+            );
+        }
+    }
+}

@@ -1,0 +1,138 @@
+using System.Runtime.CompilerServices;
+using Mono.Cecil;
+using Mono.Cecil.Cil;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>Questions about compiled code that Cecil does not answer itself.</summary>
+internal static class CecilExtensions
+{
+    private static readonly ConditionalWeakTable<ModuleDefinition, object> PlatformModules = [];
+
+    /// <summary>The types of a module, except for the serializers and proxies that Orleans generates.</summary>
+    public static IEnumerable<TypeDefinition> UserTypes(this ModuleDefinition module) =>
+        module
+            .GetTypes()
+            .Where(static type => !type.Outermost().Namespace.StartsWith("OrleansCodeGen", StringComparison.Ordinal));
+
+    /// <summary>
+    /// True for .NET, Orleans and this library, and for an assembly without code. The allow-list decides about these.
+    /// The code of all others is read.
+    /// </summary>
+    public static bool IsPlatform(this ModuleDefinition module) =>
+        (bool)PlatformModules.GetValue(module, static module => module.Assembly.CustomAttributes.Any(MarksPlatform));
+
+    public static bool Has(this ICustomAttributeProvider member, string attribute) =>
+        member.HasCustomAttributes && member.CustomAttributes.Any(one => one.AttributeType.Name == attribute);
+
+    /// <summary>True if the member, its property or a type around it is marked [Trusted].</summary>
+    public static bool IsTrusted(this IMemberDefinition member) =>
+        member.CustomAttributes.Any(static one =>
+            one.AttributeType.FullName == $"{RuntimeLibrary.Name}.TrustedAttribute"
+        )
+        || member.DeclaringType?.IsTrusted() == true
+        || (
+            member is MethodDefinition { IsSpecialName: true } method
+            && method.DeclaringType.Properties.Any(one =>
+                (one.GetMethod == method || one.SetMethod == method) && one.IsTrusted()
+            )
+        );
+
+    /// <summary>True for closures, state machines and other types that C# code cannot name.</summary>
+    public static bool IsUnspeakable(this TypeReference type) =>
+        type.Name.StartsWith('<') || type.DeclaringType?.IsUnspeakable() == true;
+
+    public static bool IsDelegate(this TypeDefinition type) => type.BaseType?.FullName == "System.MulticastDelegate";
+
+    public static bool IsStaticConstructor(this MethodDefinition method) =>
+        method is { IsConstructor: true, IsStatic: true };
+
+    public static TypeReference Outermost(this TypeReference type) => type.DeclaringType?.Outermost() ?? type;
+
+    /// <summary>The name without the generic arity.</summary>
+    public static string PlainName(this TypeReference type) => type.Name.Split('`')[0];
+
+    /// <summary>The named types in a type: its element type and its type arguments, at any depth.</summary>
+    public static IEnumerable<TypeReference> Parts(this TypeReference type) =>
+        type switch
+        {
+            GenericParameter or FunctionPointerType => [],
+            GenericInstanceType generic => [generic.ElementType, .. generic.GenericArguments.SelectMany(Parts)],
+            TypeSpecification specification => specification.ElementType.Parts(),
+            _ => [type],
+        };
+
+    /// <summary>The definitions of <see cref="Parts"/> that are no part of the platform.</summary>
+    public static IEnumerable<TypeDefinition> UserParts(this TypeReference type) =>
+        type.Parts().Select(static part => part.Resolve()).Where(static part => part?.Module.IsPlatform() == false);
+
+    public static IEnumerable<FieldDefinition> InstanceFields(this TypeDefinition type) =>
+        type.Fields.Where(static field => !field.IsStatic);
+
+    public static IList<TypeReference> TypeArguments(this MemberReference member) =>
+        member is IGenericInstance generic ? generic.GenericArguments : Array.Empty<TypeReference>();
+
+    /// <summary>Puts the type arguments of a call into a type of its signature, for use in the calling module.</summary>
+    public static TypeReference Close(this TypeReference type, MethodReference call)
+    {
+        switch (type)
+        {
+            case GenericParameter open:
+                var arguments =
+                    open.Type == GenericParameterType.Method
+                        ? call.TypeArguments()
+                        : call.DeclaringType.TypeArguments();
+                return open.Position < arguments.Count ? arguments[open.Position] : open;
+            case GenericInstanceType generic:
+                var closed = new GenericInstanceType(generic.ElementType.Close(call));
+                foreach (var argument in generic.GenericArguments)
+                    closed.GenericArguments.Add(argument.Close(call));
+                return closed;
+            case ArrayType array:
+                return new ArrayType(array.ElementType.Close(call), array.Rank);
+            case ByReferenceType reference:
+                return new ByReferenceType(reference.ElementType.Close(call));
+            case PointerType pointer:
+                return new PointerType(pointer.ElementType.Close(call));
+            case IModifierType modified:
+                return modified.ElementType.Close(call);
+            default:
+                return call.Module.ImportReference(type);
+        }
+    }
+
+    public static Instruction[] Targets(this Instruction instruction) =>
+        instruction.Operand switch
+        {
+            Instruction target => [target],
+            Instruction[] targets => targets,
+            _ => [],
+        };
+
+    /// <summary>Replaces an instruction. Whatever jumped to it jumps to the first of the new ones.</summary>
+    public static void Expand(this ILProcessor il, Instruction instruction, IReadOnlyList<Instruction> replacement)
+    {
+        (instruction.OpCode, instruction.Operand) = (replacement[0].OpCode, replacement[0].Operand);
+        foreach (var next in replacement.Skip(1).Reverse())
+            il.InsertAfter(instruction, next);
+    }
+
+    /// <summary>Inserts instructions before another one. Whatever jumped to it jumps to the first of them.</summary>
+    public static void Prepend(this ILProcessor il, Instruction instruction, params IEnumerable<Instruction> added)
+    {
+        var moved = Instruction.Create(OpCodes.Nop);
+        (moved.OpCode, moved.Operand) = (instruction.OpCode, instruction.Operand);
+        il.Expand(instruction, [.. added, moved]);
+    }
+
+    private static bool MarksPlatform(CustomAttribute attribute) =>
+        attribute.AttributeType.Name switch
+        {
+            "ReferenceAssemblyAttribute" => true,
+            "AssemblyCompanyAttribute" => attribute.ConstructorArguments[0].Value
+                is "Microsoft"
+                    or "Microsoft Corporation",
+            "AssemblyMetadataAttribute" => attribute.ConstructorArguments[0].Value is "OrleansPbft.Library",
+            _ => false,
+        };
+}

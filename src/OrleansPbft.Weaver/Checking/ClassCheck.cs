@@ -1,0 +1,69 @@
+using System.Reflection;
+using System.Runtime.InteropServices;
+using System.Runtime.Loader;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>
+/// Runs the library's own check of grain classes, by reflection over the compiled assembly. So the build and the silo
+/// cannot disagree about what a valid class is.
+/// </summary>
+internal static class ClassCheck
+{
+    public static IReadOnlyList<BuildError> Run(string path, References references, SourceMap sources)
+    {
+        var context = new ProjectContext(references);
+        try
+        {
+            var findProblems = context
+                .LoadFromAssemblyName(new(RuntimeLibrary.Name))
+                .GetType($"{RuntimeLibrary.Name}.GrainClassCheck", throwOnError: true)!
+                .GetMethod("FindProblems")!
+                .CreateDelegate<Func<Assembly, IReadOnlyList<(Type Type, string Problem)>>>();
+            using var stream = new MemoryStream(File.ReadAllBytes(path)); // the file is written afterwards
+            return
+            [
+                .. findProblems(context.LoadFromStream(stream))
+                    .Select(found => new BuildError(
+                        sources.Find(found.Type) ?? sources.Assembly,
+                        Rules.GrainClass,
+                        found.Problem
+                    )),
+            ];
+        }
+        catch (Exception problem)
+            when (problem is IOException or BadImageFormatException or TypeLoadException or ReflectionTypeLoadException)
+        {
+            var message =
+                $"The build could not load the grain classes to check them. Add {Rules.GrainClass} to NoWarn to leave that to the silo. {problem.Message}";
+            return [new(sources.Assembly, Rules.GrainClass, message)];
+        }
+        finally
+        {
+            context.Unload();
+        }
+    }
+
+    private sealed class ProjectContext(References references) : AssemblyLoadContext(isCollectible: true)
+    {
+        private static readonly DirectoryInfo Runtime = new(RuntimeEnvironment.GetRuntimeDirectory());
+
+        protected override Assembly? Load(AssemblyName assemblyName)
+        {
+            var name = assemblyName.Name!;
+            if (references.Resolve(name)?.Has("ReferenceAssemblyAttribute") == false)
+                return LoadFromAssemblyPath(Path.GetFullPath(references.FindPath(name)!));
+            var isInRuntime = File.Exists(Path.Combine(Runtime.FullName, $"{name}.dll"));
+            return !isInRuntime && FindInOtherFramework(name) is { } path ? LoadFromAssemblyPath(path) : null;
+        }
+
+        /// <summary>The compiler sees only the signatures of ASP.NET Core. Its code is beside the runtime.</summary>
+        private static string? FindInOtherFramework(string name) =>
+            Runtime
+                .Parent!.Parent!.EnumerateDirectories()
+                .SelectMany(static framework => framework.EnumerateDirectories())
+                .OrderByDescending(static version => version.Name.AsSpan().CommonPrefixLength(Runtime.Name))
+                .Select(version => Path.Combine(version.FullName, $"{name}.dll"))
+                .FirstOrDefault(File.Exists);
+    }
+}

@@ -1,0 +1,124 @@
+using Mono.Cecil;
+using Mono.Cecil.Cil;
+using OrleansPbft.Analyzers;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>Finds fields that carry data from call to call, but are no part of the replicated state.</summary>
+internal sealed class FieldRules(TypeHierarchy types)
+{
+    private readonly HashSet<TypeDefinition> _services = [];
+
+    /// <summary>Notes what dependency injection gives to a constructor, and what that gets in turn.</summary>
+    public void AddServicesOf(TypeDefinition consumer)
+    {
+        var injected = consumer
+            .Methods.Where(static method => method is { IsConstructor: true, IsPublic: true })
+            .SelectMany(static constructor => constructor.Parameters)
+            .Select(static parameter => parameter.ParameterType.Resolve())
+            .Where(static type => type is { IsValueType: false } && !type.Module.IsPlatform());
+        foreach (var service in injected.SelectMany(types.DescendantsOf).Where(one => !types.IsGrainClass(one)))
+        {
+            if (_services.Add(service))
+                AddServicesOf(service);
+        }
+    }
+
+    public bool IsService(TypeReference type) => type.Resolve() is { } definition && _services.Contains(definition);
+
+    public Violation? Check(MethodDefinition user, Instruction access, FieldDefinition field)
+    {
+        var isInitializing =
+            user.IsConstructor && user.IsStatic == field.IsStatic && user.DeclaringType == field.DeclaringType;
+        if (isInitializing || field.IsTrusted() || field.DeclaringType.IsUnspeakable())
+            return null;
+        return field.IsStatic ? CheckStatic(field)
+            : _services.Contains(field.DeclaringType) ? CheckService(access, field)
+            : null;
+    }
+
+    private Violation? CheckStatic(FieldDefinition field)
+    {
+        const string Problem = "so replicas can have different values";
+        if (!field.IsInitOnly)
+        {
+            return new(
+                Rules.StaticState,
+                $"The static '{Rules.NameOf(field)}' can be assigned, {Problem}. Make it readonly, or keep the value in State."
+            );
+        }
+
+        return IsLogMessage(field) || IsImmutable(field.FieldType, [])
+            ? null
+            : new(
+                Rules.StaticState,
+                $"The static '{Rules.NameOf(field)}' holds a {ListedMembers.NameOf(field.FieldType)} that can change, {Problem}. "
+                    + "Use an immutable type, such as ImmutableArray or ImmutableSortedDictionary, or keep the value in State."
+            );
+    }
+
+    private static Violation? CheckService(Instruction access, FieldDefinition field)
+    {
+        var isAssigned = access.OpCode == OpCodes.Stfld && !field.IsInitOnly;
+        var isMutableData =
+            field.FieldType.IsArray
+            || (
+                field.FieldType is { IsValueType: false, IsGenericParameter: false } type
+                && (type.FullName is "System.Random" or "System.Text.StringBuilder" || IsMutableCollection(type))
+            );
+        return isAssigned || isMutableData
+            ? new(
+                Rules.ServiceState,
+                $"'{Rules.NameOf(field)}' of an injected service can change, but the replicas do not share it. "
+                    + "Make it readonly and immutable, or keep the value in the grain's State."
+            )
+            : null;
+    }
+
+    private static bool IsMutableCollection(TypeReference type) =>
+        type.Namespace == "System.Collections.Generic"
+        && !type.Name.StartsWith("IReadOnly", StringComparison.Ordinal)
+        && type.PlainName() is not ("IEnumerable" or "IComparer" or "IEqualityComparer");
+
+    /// <summary>True for the delegates of LoggerMessage.Define, and for those that [LoggerMessage] generates.</summary>
+    private static bool IsLogMessage(FieldDefinition field) =>
+        field.FieldType.Resolve()?.IsDelegate() == true
+        && (
+            field.FieldType.TypeArguments() is [{ Name: "ILogger" }, ..]
+            || field.DeclaringType.Has("GeneratedCodeAttribute")
+        );
+
+    /// <param name="type">The type.</param>
+    /// <param name="assumed">The types around it, which count as immutable if nothing else speaks against them.</param>
+    private bool IsImmutable(TypeReference type, HashSet<TypeDefinition> assumed)
+    {
+        if (type is GenericParameter)
+            return assumed.Count > 0; // the type around it has checked its type arguments
+        if (
+            type.IsArray
+            || type.Resolve() is not { } definition
+            || !type.TypeArguments().All(one => IsImmutable(one, assumed))
+        )
+            return false;
+        if (definition.IsEnum || definition.IsTrusted() || assumed.Contains(definition))
+            return true;
+        if (definition.Module.IsPlatform())
+            return !definition.IsNested && AllowList.IsImmutable(ListedMembers.TypeOf(definition));
+        HashSet<TypeDefinition> inner = [.. assumed, definition];
+        var classes = types
+            .DescendantsOf(definition)
+            .SelectMany(types.AncestorsOf)
+            .Where(static one => !one.IsInterface)
+            .Distinct()
+            .ToList();
+        return classes.Count > 0 && classes.All(one => HasImmutableFields(one, inner));
+    }
+
+    private bool HasImmutableFields(TypeDefinition type, HashSet<TypeDefinition> assumed) =>
+        type.Module.IsPlatform()
+            ? type.FullName is "System.Object" or "System.ValueType"
+            : !type.IsDelegate()
+                && type.BaseType.TypeArguments().All(argument => IsImmutable(argument, assumed))
+                && type.InstanceFields()
+                    .All(field => (field.IsInitOnly || type.IsValueType) && IsImmutable(field.FieldType, assumed));
+}

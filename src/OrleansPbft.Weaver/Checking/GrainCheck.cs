@@ -1,0 +1,198 @@
+using Mono.Cecil;
+using Mono.Cecil.Cil;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>Reads all code that the grains of a project can run, and finds what breaks a rule (ADR 0047).</summary>
+internal sealed class GrainCheck
+{
+    private readonly ModuleDefinition _project;
+    private readonly TypeHierarchy _types;
+    private readonly SourceMap _sources;
+    private readonly ReachableCode _code;
+    private readonly CallGraph _calls = new();
+    private readonly PlatformRules _platform;
+    private readonly UserCallRules _userCalls;
+    private readonly FieldRules _fields;
+    private readonly StaticConstructorRules _staticConstructors;
+    private readonly UnwovenCode _unwoven;
+    private readonly Dictionary<(SourceLocation, string), BuildError> _errors = [];
+
+    public GrainCheck(ModuleDefinition project, TypeHierarchy types, RuntimeLibrary runtime, SourceMap sources)
+    {
+        (_project, _types, _sources) = (project, types, sources);
+        _code = new(types);
+        _platform = new(runtime);
+        _userCalls = new(types);
+        _fields = new(types);
+        _staticConstructors = new(_calls);
+        _unwoven = new(project, types, runtime);
+    }
+
+    public bool Reaches(MethodDefinition method) => _code.Methods.ContainsKey(method);
+
+    public IEnumerable<BuildError> Run(IReadOnlyList<TypeDefinition> grains)
+    {
+        foreach (var grain in grains)
+            _fields.AddServicesOf(grain);
+        foreach (var grain in grains.Where(static grain => !grain.IsTrusted()))
+            AddGrain(grain);
+        foreach (var method in _code.Drain().Where(static method => method.HasBody))
+            Read(method);
+        foreach (var method in _code.Methods.Keys)
+        {
+            Report(method, OriginOf(method), _unwoven.Check(method, _calls));
+            Report(method, OriginOf(method), _staticConstructors.Check(method));
+        }
+
+        return _errors.Values;
+    }
+
+    private void AddGrain(TypeDefinition grain)
+    {
+        var origin = new Origin(grain, _sources.Find(grain));
+        foreach (var type in _types.AncestorsOf(grain).Where(static type => !type.Module.IsPlatform()))
+        {
+            // Lambdas and local functions are checked with the method that has them, which may be trusted.
+            foreach (var method in type.Methods.Where(static method => !method.Name.StartsWith('<')))
+                _code.Add(method, origin);
+            foreach (var data in DataOf(type).Where(data => !_fields.IsService(data) && data.PlainName() != "ILogger"))
+                _code.AddData(data, origin);
+        }
+    }
+
+    /// <summary>The types that a serializer makes for a grain's class or interface.</summary>
+    private static IEnumerable<TypeReference> DataOf(TypeDefinition type) =>
+        [
+            .. type.InstanceFields().Select(static field => field.FieldType),
+            .. type.BaseType?.TypeArguments() ?? [],
+            .. type.Interfaces.SelectMany(static one => one.InterfaceType.TypeArguments()),
+            .. type.Methods.Where(method => type.IsInterface || method.IsConstructor).SelectMany(SignatureOf),
+        ];
+
+    private static IEnumerable<TypeReference> SignatureOf(MethodDefinition method) =>
+        method.Parameters.Select(static parameter => parameter.ParameterType).Append(method.ReturnType);
+
+    private void Read(MethodDefinition method)
+    {
+        foreach (var parameter in method.Parameters)
+            Report(method, OriginOf(method), PlatformRules.CheckType(parameter.ParameterType));
+        foreach (var instruction in method.Body.Instructions)
+        {
+            if (instruction.Operand is not (MemberReference or CallSite) || instruction.OpCode == OpCodes.Ldtoken)
+                continue;
+            var origin = OriginOf(method, instruction);
+            var violation = instruction.Operand switch
+            {
+                MethodReference called => ReadCall(method, instruction, called, origin),
+                FieldReference field => ReadField(method, instruction, field, origin),
+                TypeReference type => ReadType(type, origin),
+                _ => new(Rules.Unknown, "A call through a function pointer cannot be checked. Use a delegate."),
+            };
+            Report(method, origin, violation);
+        }
+    }
+
+    private Violation? ReadCall(MethodDefinition user, Instruction call, MethodReference reference, Origin origin)
+    {
+        if (reference.DeclaringType.IsArray)
+            return null;
+        if (reference.Resolve() is not { } called)
+            return Rules.Refuse(Rules.Unknown, reference);
+        AddTypeArguments(reference, called, origin);
+        if (called.Module.IsPlatform())
+        {
+            if (_platform.ReadsEnvironment(call))
+                _staticConstructors.AddEnvironmentRead(user, called);
+            return PlatformRules.Check(user, called)
+                ?? _platform.CheckRewriting(call)
+                ?? PlatformRules.CheckType(called.ReturnType);
+        }
+
+        if (call.OpCode == OpCodes.Newobj)
+            _code.AddInstance(called.DeclaringType, origin);
+        if (called.IsTrusted())
+            return PlatformRules.CheckType(called.ReturnType);
+        var violation = _userCalls.Check(user, called);
+        if (_userCalls.IsGrainCall(called))
+            _code.AddData(called.ReturnType, origin);
+        if (violation?.Rule == Rules.Orleans)
+            return violation;
+        var isDispatched = called.IsVirtual && (call.OpCode != OpCodes.Call || called.IsStatic);
+        foreach (var target in isDispatched ? _types.ImplementationsOf(called) : [called])
+            Follow(user, target, origin);
+        return violation;
+    }
+
+    private void AddTypeArguments(MethodReference reference, MethodDefinition called, Origin origin)
+    {
+        var isOurs =
+            called.Module.Assembly.Name.Name == RuntimeLibrary.Name
+            && called.DeclaringType.Namespace == RuntimeLibrary.Name;
+        var pairs = reference
+            .TypeArguments()
+            .Zip(called.GenericParameters)
+            .Concat(reference.DeclaringType.TypeArguments().Zip(called.DeclaringType.GenericParameters));
+        foreach (var (argument, parameter) in pairs)
+        {
+            if (isOurs || parameter.HasDefaultConstructorConstraint)
+                _code.AddData(argument, origin);
+            else
+                _code.AddStructs(argument, origin);
+        }
+    }
+
+    private Violation? ReadField(MethodDefinition user, Instruction access, FieldReference reference, Origin origin)
+    {
+        if (reference.Resolve() is not { } field)
+            return Rules.Refuse(Rules.Unknown, reference);
+        if (field.Module.IsPlatform())
+            return PlatformRules.Check(user, field) ?? PlatformRules.CheckType(field.FieldType);
+        if (
+            field.IsStatic
+            && ReachableCode.StaticConstructorTriggeredBy(field) is { } constructor
+            && constructor != user
+        )
+            Follow(user, constructor, origin);
+        return PlatformRules.CheckType(field.FieldType) ?? _fields.Check(user, access, field);
+    }
+
+    private Violation? ReadType(TypeReference type, Origin origin)
+    {
+        _code.AddStructs(type, origin);
+        return PlatformRules.CheckType(type);
+    }
+
+    private void Follow(MethodDefinition caller, MethodDefinition callee, Origin origin)
+    {
+        _calls.Add(caller, callee);
+        if (
+            ReachableCode.StaticConstructorTriggeredBy(callee) is { } constructor
+            && callee.DeclaringType != caller.DeclaringType
+        )
+            _calls.Add(caller, constructor);
+        _code.Add(callee, origin);
+    }
+
+    private Origin OriginOf(MethodDefinition method, Instruction? instruction = null)
+    {
+        var origin = _code.Methods[method];
+        return _sources.Find(method, instruction) is { } location ? origin with { Location = location } : origin;
+    }
+
+    private void Report(MethodDefinition method, Origin origin, Violation? violation)
+    {
+        if (violation is null)
+            return;
+        var isForeign = method.Module != _project;
+        var context =
+            isForeign
+                ? $" (in '{Rules.NameOf(method)}' of {method.Module.Assembly.Name.Name}, used by {origin.Grain.PlainName()})"
+            : method.DeclaringType.Outermost() == origin.Grain.Outermost() ? ""
+            : $" (used by {origin.Grain.PlainName()})";
+
+        // One call into a library can lead to hundreds of places that break the same rule.
+        var key = (origin.Location, isForeign ? violation.Rule : violation.Message);
+        _errors.TryAdd(key, new(origin.Location, violation.Rule, violation.Message + context));
+    }
+}

@@ -1,0 +1,68 @@
+using Mono.Cecil;
+using Mono.Cecil.Cil;
+using OrleansPbft.Analyzers;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>Applies the allow-list to what a method uses of .NET, Orleans and this library.</summary>
+internal sealed class PlatformRules(RuntimeLibrary runtime)
+{
+    public static Violation? Check(MethodDefinition user, IMemberDefinition member)
+    {
+        var name = (MemberReference)member;
+        if (member.DeclaringType.IsDelegate() && member.Name is ".ctor" or "Invoke")
+            return null;
+        var entry = ListedMembers.Find(member);
+        if (entry is null)
+            return name.Module.Assembly.Name.Name == RuntimeLibrary.Name ? null : Rules.Refuse(Rules.Unknown, name);
+        if (entry.Has("hash"))
+            return CheckHashCode(user, member);
+        if (!entry.AllowsGrains)
+        {
+            // Our base class may offer its own version of something that Orleans has.
+            var isOurs = name.Module.Assembly.Name.Name == RuntimeLibrary.Name && entry.Types is ["*"];
+            return isOurs ? null : Rules.Refuse(entry.Rule ?? Rules.Uncounted, name, entry.Advice);
+        }
+
+        if (entry.Has("generated") && !user.DeclaringType.IsUnspeakable())
+            return Rules.Refuse(entry.Rule ?? Rules.Unknown, name);
+        return ListedMembers.IsReviewed(member)
+            ? null
+            : Rules.Refuse(
+                Rules.Unknown,
+                name,
+                "This overload is newer than the list. Use another one, or mark the calling method [Trusted]."
+            );
+    }
+
+    /// <summary>A hash code may only go into another hash code, which then serves look-ups.</summary>
+    public static Violation? CheckHashCode(MethodDefinition user, IMemberDefinition member) =>
+        ListedMembers.Find(member)?.Has("hash") == true
+        && !user.Name.EndsWith(nameof(GetHashCode), StringComparison.Ordinal)
+            ? Rules.Refuse(Rules.HashOrder, (MemberReference)member)
+            : null;
+
+    /// <summary>Refuses collections in hash order. Any method that takes a sequence could enumerate them.</summary>
+    public static Violation? CheckType(TypeReference type) =>
+        type.Parts().FirstOrDefault(static part => AllowList.IsUnordered(ListedMembers.TypeOf(part))) is { } unordered
+            ? Rules.Refuse(Rules.HashOrder, unordered.Outermost())
+            : null;
+
+    /// <summary>Refuses the rare uses of an allowed method that cannot be rewritten.</summary>
+    public Violation? CheckRewriting(Instruction call)
+    {
+        if (CallPlan.Of(call, runtime) is not { } plan)
+            return null;
+        var called = (MethodReference)call.Operand;
+        if (MethodGroups.IsMethodGroup(call) && !MethodGroups.CanWrap(call, plan))
+            return Rules.Refuse(Rules.Uncounted, called, "Call it in a lambda, instead of passing the method itself.");
+        return plan.Replacement is not null && called.Name == ".ctor" && call.OpCode == OpCodes.Call
+            ? Rules.Refuse(Rules.Random, called)
+            : null;
+    }
+
+    /// <summary>True for the agreed time and random values, which only a call has.</summary>
+    public bool ReadsEnvironment(Instruction call) =>
+        (CallPlan.Of(call, runtime)?.Replacement ?? call.Operand as MethodReference)?.DeclaringType.FullName
+        == RuntimeLibrary.Environment;
+}

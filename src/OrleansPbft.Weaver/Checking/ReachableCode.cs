@@ -1,0 +1,99 @@
+using Mono.Cecil;
+using OrleansPbft.Analyzers;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>Collects the methods that grains can run, each once, with the place that first led to it.</summary>
+internal sealed class ReachableCode(TypeHierarchy types)
+{
+    private readonly Dictionary<MethodDefinition, Origin> _methods = [];
+    private readonly Queue<MethodDefinition> _pending = [];
+    private readonly HashSet<TypeDefinition> _instantiated = [];
+    private readonly HashSet<TypeDefinition> _deserialized = [];
+
+    public IReadOnlyDictionary<MethodDefinition, Origin> Methods => _methods;
+
+    /// <summary>Returns each method once, including those that are added meanwhile.</summary>
+    public IEnumerable<MethodDefinition> Drain()
+    {
+        while (_pending.TryDequeue(out var method))
+            yield return method;
+    }
+
+    public void Add(MethodDefinition method, Origin origin)
+    {
+        if (method.IsAbstract || method.IsTrusted() || !_methods.TryAdd(method, origin))
+            return;
+        _pending.Enqueue(method);
+        if (StaticConstructorTriggeredBy(method) is { } constructor)
+            Add(constructor, origin);
+    }
+
+    /// <summary>Adds what .NET may call on an object without the grain naming it, such as Equals or MoveNext.</summary>
+    public void AddInstance(TypeDefinition type, Origin origin)
+    {
+        if (!_instantiated.Add(type))
+            return;
+        var ancestors = types.AncestorsOf(type).ToLookup(static ancestor => ancestor.Module.IsPlatform());
+        var slots = ancestors[true]
+            .Where(static one =>
+                one.Module.Assembly.Name.Name == RuntimeLibrary.Name || AllowList.IsKnown(ListedMembers.TypeOf(one))
+            )
+            .SelectMany(static ancestor => ancestor.Methods)
+            .Where(static slot => slot.IsVirtual)
+            .ToList();
+        foreach (var method in ancestors[false].SelectMany(static ancestor => ancestor.Methods))
+        {
+            if (slots.Any(slot => TypeHierarchy.Overrides(method, slot)))
+                Add(method, origin);
+        }
+
+        foreach (var field in type.InstanceFields())
+            AddStructs(field.FieldType, origin);
+    }
+
+    /// <summary>Adds the structs in a type. They need no constructor to exist.</summary>
+    public void AddStructs(TypeReference type, Origin origin)
+    {
+        foreach (var part in type.UserParts().Where(static part => part.IsValueType))
+            AddInstance(part, origin);
+    }
+
+    /// <summary>Adds a type whose objects come from a serializer: a state, an argument or a result.</summary>
+    public void AddData(TypeReference data, Origin origin)
+    {
+        foreach (var type in data.UserParts().Where(part => !IsGrain(part)).SelectMany(types.DescendantsOf))
+        {
+            if (IsGrain(type) || !_deserialized.Add(type))
+                continue;
+            AddInstance(type, origin);
+            if (
+                type.Methods.FirstOrDefault(static one => one is { Name: ".ctor", HasParameters: false }) is
+                { } constructor
+            )
+                Add(constructor, origin);
+            foreach (var ancestor in types.AncestorsOf(type).Where(static one => !one.Module.IsPlatform()))
+            {
+                var inherited = ancestor.BaseType?.TypeArguments() ?? [];
+                foreach (
+                    var part in ancestor.InstanceFields().Select(static field => field.FieldType).Concat(inherited)
+                )
+                    AddData(part, origin);
+            }
+        }
+    }
+
+    /// <summary>The static constructor that .NET runs before a member is used, if any.</summary>
+    public static MethodDefinition? StaticConstructorTriggeredBy(IMemberDefinition member) =>
+        member is FieldDefinition || !member.DeclaringType.IsBeforeFieldInit
+            ? member.DeclaringType.Methods.FirstOrDefault(static method => method.IsStaticConstructor())
+            : null;
+
+    private bool IsGrain(TypeDefinition type) =>
+        types.IsGrainClass(type) || types.Inherits(type, "Orleans.Runtime.IAddressable");
+}
+
+/// <summary>Why code is checked.</summary>
+/// <param name="Grain">The grain that can run it.</param>
+/// <param name="Location">The last place in the project's source on the way to it.</param>
+internal sealed record Origin(TypeDefinition Grain, SourceLocation Location);

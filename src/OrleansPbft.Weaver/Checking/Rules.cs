@@ -1,0 +1,72 @@
+using Mono.Cecil;
+using OrleansPbft.Analyzers;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>The errors of docs/guides/determinism.md, worded for grains.</summary>
+internal static class Rules
+{
+    public const string Random = "PBFT002";
+    public const string Machine = "PBFT005";
+    public const string HashOrder = "PBFT007";
+    public const string StaticState = "PBFT009";
+    public const string ServiceState = "PBFT010";
+    public const string Unknown = "PBFT011";
+    public const string Uncounted = "PBFT012";
+    public const string GrainClass = "PBFT013";
+    public const string Orleans = "PBFT014";
+
+    private const string Trust = "If it is equal at every replica and ends soon, mark the calling method [Trusted].";
+
+    private static readonly Dictionary<string, (string Reason, string Advice)> Texts = new()
+    {
+        ["PBFT001"] = ("reads the machine's clock", "Use Now, or DateTime.UtcNow: both give the agreed time."),
+        [Random] = ("is random in another way at each replica", "Use Random.Shared or Guid.NewGuid()."),
+        ["PBFT003"] = ("depends on threads or timers", "Use await and Task.WhenAll, or a reminder for later work."),
+        ["PBFT004"] = (
+            "would do input or output at every replica",
+            "Let the caller do it and pass the outcome as an argument, or keep the data in State."
+        ),
+        [Machine] = ("depends on the machine", "Use a constant, an argument, UTC or the invariant culture."),
+        ["PBFT006"] = ("rounds differently on other processors", "Use integers, decimal or BigInteger."),
+        [HashOrder] = (
+            "depends on hash codes, which differ between processes",
+            "Use Dictionary, HashSet or ImmutableSortedDictionary for a collection, and SHA256.HashData for a hash."
+        ),
+        ["PBFT008"] = (
+            "depends on the machine's ICU library",
+            "Use StringComparison.Ordinal or StringComparer.Ordinal."
+        ),
+        [StaticState] = ("keeps data from call to call that the replicas do not share", "Keep the data in State."),
+        [Unknown] = ("is not on the allow-list", Trust),
+        [Uncounted] = ("has a cost that cannot be counted", Trust),
+        [Orleans] = ("would act outside of the transaction", "Let the caller do it."),
+    };
+
+    /// <summary>The rule's reason and advice about a member or a type.</summary>
+    public static Violation Refuse(string rule, MemberReference member, string? advice = null) =>
+        new(rule, $"'{NameOf(member)}' {Texts[rule].Reason}. {advice ?? Texts[rule].Advice}");
+
+    /// <summary>The name of a member as the source has it, also for lambdas and the fields behind properties.</summary>
+    public static string NameOf(MemberReference member) =>
+        member switch
+        {
+            TypeReference type => type.PlainName(),
+            { Name: ".ctor" } => $"new {member.DeclaringType.PlainName()}",
+            { Name: ".cctor" } => $"static {member.DeclaringType.PlainName()}()",
+            _ => $"{NameOf(Speakable(member.DeclaringType))}.{AllowList.NameOf(SourceNameOf(member))}",
+        };
+
+    private static TypeReference Speakable(TypeReference type) =>
+        type.IsUnspeakable() && type.DeclaringType is { } outer ? Speakable(outer) : type;
+
+    private static string SourceNameOf(MemberReference member) =>
+        new[] { member.Name, member.DeclaringType.Name }
+            .Where(static name => name.StartsWith('<'))
+            .Select(static name => name.TrimStart('<').Split('>')[0])
+            .FirstOrDefault(static name => name.Length > 0)
+        ?? member.Name;
+}
+
+/// <summary>Something that replicated code must not do.</summary>
+internal sealed record Violation(string Rule, string Message);

@@ -1,0 +1,74 @@
+using Mono.Cecil;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>Knows which types derive from which, in the project and in the libraries that it uses.</summary>
+internal sealed class TypeHierarchy(ModuleDefinition project)
+{
+    private readonly Dictionary<TypeDefinition, HashSet<TypeDefinition>> _ancestors = [];
+    private readonly Dictionary<TypeDefinition, TypeDefinition[]> _descendants = [];
+    private List<ModuleDefinition>? _modules;
+
+    /// <summary>True for a class that derives from ReplicatedGrain.</summary>
+    public bool IsGrainClass(TypeDefinition type) => Inherits(type, $"{RuntimeLibrary.Name}.ReplicatedGrain");
+
+    /// <summary>True for the interface of a replicated grain, and for a class that implements one.</summary>
+    public bool IsReplicated(TypeDefinition type) => Inherits(type, $"{RuntimeLibrary.Name}.IReplicatedGrain");
+
+    public bool Inherits(TypeDefinition type, string ancestor) =>
+        AncestorsOf(type).Any(one => one.FullName == ancestor);
+
+    /// <summary>The type, its base classes, and all their interfaces.</summary>
+    public IReadOnlySet<TypeDefinition> AncestorsOf(TypeDefinition type)
+    {
+        if (_ancestors.TryGetValue(type, out var ancestors))
+            return ancestors;
+        _ancestors[type] = ancestors = [type];
+        var parents = type.Interfaces.Select(static one => one.InterfaceType).Prepend(type.BaseType);
+        foreach (var parent in parents.Select(static parent => parent?.Resolve()).OfType<TypeDefinition>())
+            ancestors.UnionWith(AncestorsOf(parent));
+        return ancestors;
+    }
+
+    /// <summary>The type, and all visible types that derive from it or implement it.</summary>
+    public IReadOnlyList<TypeDefinition> DescendantsOf(TypeDefinition type)
+    {
+        if (type.IsSealed)
+            return [type];
+        if (_descendants.TryGetValue(type, out var descendants))
+            return descendants;
+        return _descendants[type] = [
+            .. (_modules ??= FindModules())
+                .SelectMany(static module => module.UserTypes())
+                .Where(other => AncestorsOf(other).Contains(type)),
+        ];
+    }
+
+    /// <summary>The methods that a virtual call may run. Overloads with as many parameters are among them.</summary>
+    public IEnumerable<MethodDefinition> ImplementationsOf(MethodDefinition method) =>
+        DescendantsOf(method.DeclaringType)
+            .SelectMany(AncestorsOf)
+            .Distinct()
+            .Where(static type => !type.Module.IsPlatform())
+            .SelectMany(static type => type.Methods)
+            .Where(other => !other.IsAbstract && Overrides(other, method));
+
+    public static bool Overrides(MethodDefinition method, MethodDefinition slot) =>
+        method.Overrides.Any(explicitly => explicitly.Resolve() == slot)
+        || (method.IsVirtual && method.Name == slot.Name && method.Parameters.Count == slot.Parameters.Count);
+
+    private List<ModuleDefinition> FindModules()
+    {
+        List<ModuleDefinition> modules = [project];
+        for (var i = 0; i < modules.Count; i++)
+        {
+            var referenced = modules[i]
+                .AssemblyReferences.Select(name => project.AssemblyResolver.Resolve(name)?.MainModule);
+            modules.AddRange([
+                .. referenced.OfType<ModuleDefinition>().Where(static one => !one.IsPlatform()).Except(modules),
+            ]);
+        }
+
+        return modules;
+    }
+}

@@ -1,0 +1,71 @@
+using Mono.Cecil;
+using Mono.Cecil.Cil;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>
+/// Decides whether grains may call a library that was not woven. They may if its code is a straight line, so that
+/// there would be nothing to count or to replace in it.
+/// </summary>
+internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types, RuntimeLibrary runtime)
+{
+    public bool Contains(MethodDefinition method) =>
+        method.Module != project
+        && method.HasBody
+        && !CountedMethod.IsCounted(method)
+        && !IsBoundedRecordMember(method);
+
+    public Violation? Check(MethodDefinition method, CallGraph calls)
+    {
+        if (!Contains(method))
+            return null;
+
+        // A static constructor does not run again when its own code uses the class.
+        var reason = calls
+            .CalleesOf(method, callee => Contains(callee) && !callee.IsStaticConstructor())
+            .Contains(method)
+            ? "is recursive"
+            : method.Body.Instructions.Select(FindReason).FirstOrDefault(static reason => reason is not null);
+        return reason is null
+            ? null
+            : new(
+                Rules.Uncounted,
+                $"'{Rules.NameOf(method)}' {reason}, but the build of {method.Module.Assembly.Name.Name} has not woven it. "
+                    + "Let that project reference the package OrleansPbft and set <PbftWeave>true</PbftWeave>, "
+                    + "or mark the calling method [Trusted]."
+            );
+    }
+
+    private string? FindReason(Instruction instruction) =>
+        instruction switch
+        {
+            _ when instruction.Targets().Any(target => target.Offset <= instruction.Offset) => "has a loop",
+            { OpCode.Code: Code.Newarr or Code.Localloc }
+            or { Operand: MethodReference { DeclaringType.IsArray: true, Name: ".ctor" } } => "makes an array",
+            { Operand: MethodReference called } when CallPlan.Of(instruction, runtime) is not null =>
+                $"calls {Rules.NameOf(called)}",
+            { OpCode.Code: Code.Callvirt or Code.Ldvirtftn, Operand: MethodReference called }
+                when called.Resolve() is { IsVirtual: true, IsFinal: false } =>
+                $"may recurse through {Rules.NameOf(called)}",
+            _ => null,
+        };
+
+    /// <summary>True for Equals, ToString and their like in a record that cannot contain itself.</summary>
+    private bool IsBoundedRecordMember(MethodDefinition method)
+    {
+        if (!method.Has("CompilerGeneratedAttribute") || method.Name.StartsWith('<'))
+            return false;
+        var record = types.AncestorsOf(method.DeclaringType);
+        var seen = new HashSet<TypeDefinition>();
+        return !HoldsRecord(method.DeclaringType);
+
+        bool HoldsRecord(TypeDefinition type) =>
+            type.InstanceFields()
+                .SelectMany(static field => field.FieldType.Parts())
+                .Select(static part => part.Resolve())
+                .Any(part =>
+                    part is not null
+                    && (record.Contains(part) || (!part.Module.IsPlatform() && seen.Add(part) && HoldsRecord(part)))
+                );
+    }
+}

@@ -1,0 +1,46 @@
+using Mono.Cecil;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>Judges a call of the project's own code, or of a library's.</summary>
+internal sealed class UserCallRules(TypeHierarchy types)
+{
+    /// <summary>True if the call goes to another replicated grain, whose own project checks it.</summary>
+    public bool IsGrainCall(MethodDefinition called) =>
+        called.DeclaringType is { IsInterface: true } type
+        && (types.Inherits(type, "Orleans.IRemindable") || types.DescendantsOf(type).Any(types.IsReplicated));
+
+    public Violation? Check(MethodDefinition user, MethodDefinition called)
+    {
+        var type = called.DeclaringType;
+        if (called.Parameters.Any(static parameter => parameter.Has("CallerFilePathAttribute")))
+            return Rules.Refuse(
+                Rules.Machine,
+                called,
+                "[CallerFilePath] is a folder of the machine that builds. Remove it."
+            );
+        if (type.IsDelegate() || IsGrainCall(called))
+            return null;
+        if (types.Inherits(type, "Orleans.IGrainObserver"))
+            return Rules.Refuse(Rules.Orleans, called, "Call Publish, and let clients subscribe to the events.");
+        if (types.Inherits(type, "Orleans.Runtime.IAddressable") && type.IsInterface)
+        {
+            var advice =
+                $"Let {type.PlainName()} extend IReplicatedGrain, or call Publish and let a subscriber call it.";
+            return Rules.Refuse(Rules.Orleans, called, advice);
+        }
+
+        if (called.IsAbstract && !types.ImplementationsOf(called).Any())
+        {
+            return new(
+                Rules.Unknown,
+                $"The build sees no implementation of '{Rules.NameOf(called)}', so it cannot check one. "
+                    + $"Move the class into this project, or mark {type.PlainName()} [Trusted]."
+            );
+        }
+
+        return called is { IsAbstract: false, HasBody: false }
+            ? Rules.Refuse(Rules.Unknown, called)
+            : PlatformRules.CheckHashCode(user, called);
+    }
+}

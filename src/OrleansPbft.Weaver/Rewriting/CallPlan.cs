@@ -1,0 +1,148 @@
+using Mono.Cecil;
+using Mono.Cecil.Cil;
+using OrleansPbft.Analyzers;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>What the allow-list prescribes for one call: hooks before it, another overload, or a replacement.</summary>
+internal sealed class CallPlan
+{
+    private CallPlan(
+        MethodReference call,
+        MethodDefinition original,
+        AllowListEntry entry,
+        TypeReference? constraint,
+        RuntimeLibrary runtime
+    )
+    {
+        var wanted = entry.Terms.SelectMany(static term => term.Arguments).FirstOrDefault(static one => one[0] == '+');
+        Overload = wanted is null ? null : FindOverload(original, wanted[1..]);
+        Arguments = [.. ReceiverOf(call, original, constraint), .. ParametersOf(call, original, Overload ?? original)];
+        Hooks =
+        [
+            .. entry.Terms.Where(static term => term.IsHook).SelectMany(term => Hook.Bind(term, Arguments, runtime)),
+        ];
+        if (entry.Terms.FirstOrDefault(static term => term.Name == "use") is { } use)
+            Replacement = FindReplacement(
+                original,
+                use.Arguments is [var name] ? name : AllowList.NameOf(original.Name),
+                runtime
+            );
+    }
+
+    /// <summary>The receiver, unless the method is static or a constructor, and then the parameters.</summary>
+    public IReadOnlyList<Argument> Arguments { get; }
+
+    public IReadOnlyList<Hook> Hooks { get; }
+
+    /// <summary>The overload that is called instead, because it takes a comparer or a style.</summary>
+    public MethodDefinition? Overload { get; }
+
+    /// <summary>Our method that is called instead.</summary>
+    public MethodDefinition? Replacement { get; }
+
+    /// <summary>The plan for an instruction; null if it is no call, or needs no change.</summary>
+    public static CallPlan? Of(Instruction instruction, RuntimeLibrary runtime)
+    {
+        if (
+            instruction.Operand is not MethodReference { DeclaringType: not ArrayType } call
+            || instruction.OpCode == OpCodes.Ldtoken
+        )
+            return null;
+        var constraint = instruction.Previous?.OpCode == OpCodes.Constrained ? instruction.Previous.Operand : null;
+        return Of(call, (TypeReference?)constraint, runtime);
+    }
+
+    /// <inheritdoc cref="Of(Instruction, RuntimeLibrary)"/>
+    public static CallPlan? Of(MethodReference call, TypeReference? constraint, RuntimeLibrary runtime)
+    {
+        if (!AllowList.IsKnown(ListedMembers.TypeOf(call.DeclaringType)) || call.Resolve() is not { } method)
+            return null;
+        if (
+            !method.Module.IsPlatform()
+            || ListedMembers.Find(method) is not { AllowsGrains: true } entry
+            || !ListedMembers.IsReviewed(method)
+        )
+            return null;
+        return Of(call, method, entry, constraint, runtime);
+    }
+
+    /// <summary>The plan that an entry gives for a call; null if the call needs no change.</summary>
+    public static CallPlan? Of(
+        MethodReference call,
+        MethodDefinition method,
+        AllowListEntry entry,
+        TypeReference? constraint,
+        RuntimeLibrary runtime
+    )
+    {
+        if (!entry.Has("use") && !entry.Terms.Any(static term => term.IsHook))
+            return null;
+        var plan = new CallPlan(call, method, entry, constraint, runtime);
+        return plan.Hooks.Count > 0 || plan.Replacement is not null ? plan : null;
+    }
+
+    public override string ToString() =>
+        string.Join(' ', Hooks)
+        + (Overload is null ? "" : $" -> {ListedMembers.MemberOf(Overload)}")
+        + (Replacement is null ? "" : $" -> {Replacement.DeclaringType.Name}.{Replacement.Name}");
+
+    private static Argument[] ReceiverOf(MethodReference call, MethodDefinition method, TypeReference? constraint)
+    {
+        if (method.IsStatic || method.IsConstructor)
+            return [];
+        var type = constraint ?? call.DeclaringType;
+
+        // Only a signature tells Cecil that a referenced type is a struct, and this type may be in none yet.
+        if (
+            type is { IsValueType: false, IsArray: false, IsGenericParameter: false }
+            && type.Resolve()?.IsValueType == true
+        )
+            type.GetElementType().IsValueType = true;
+        return [new("this", type) { IsAddress = constraint is not null || type.IsValueType }];
+    }
+
+    private static IEnumerable<Argument> ParametersOf(
+        MethodReference call,
+        MethodDefinition original,
+        MethodDefinition target
+    ) =>
+        target.Parameters.Select(parameter => new Argument(parameter.Name, parameter.ParameterType.Close(call))
+        {
+            IsOpaque = parameter.ParameterType.IsGenericParameter,
+            IsAdded = !TypesOf(original).Contains(parameter.ParameterType.FullName),
+        });
+
+    /// <summary>The overload that differs only by a parameter of the wanted type, and perhaps by a culture.</summary>
+    private static MethodDefinition? FindOverload(MethodDefinition method, string wanted)
+    {
+        if (method.Parameters.Any(IsWanted))
+            return null;
+        var types = TypesOf(method).ToList();
+        return method.DeclaringType.Methods.FirstOrDefault(other =>
+            other.Name == method.Name
+            && other.IsPublic
+            && other.GenericParameters.Count == method.GenericParameters.Count
+            && other.Parameters.Any(IsWanted)
+            && other.Parameters.Where(IsPassed).Select(static one => one.ParameterType.FullName).SequenceEqual(types)
+        );
+
+        bool IsWanted(ParameterDefinition parameter) => parameter.ParameterType.PlainName() == wanted;
+
+        bool IsPassed(ParameterDefinition parameter) =>
+            types.Contains(parameter.ParameterType.FullName)
+            || !(IsWanted(parameter) || parameter.ParameterType.Name == nameof(IFormatProvider));
+    }
+
+    private static MethodDefinition FindReplacement(MethodDefinition method, string name, RuntimeLibrary runtime)
+    {
+        var receiver = method.IsStatic || method.IsConstructor ? [] : new[] { method.DeclaringType.Name };
+        var names = receiver.Concat(method.Parameters.Select(static one => one.ParameterType.Name));
+        return runtime
+            .Overloads(name)
+            .Single(ours => ours.Parameters.Select(static one => one.ParameterType.Name).SequenceEqual(names));
+    }
+
+    private static IEnumerable<string> TypesOf(MethodDefinition method) =>
+        method.Parameters.Select(static parameter => parameter.ParameterType.FullName);
+}

@@ -1,0 +1,132 @@
+using Mono.Cecil;
+using Mono.Cecil.Cil;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>
+/// Applies a <see cref="CallPlan"/> to one call. The arguments go from the stack into new variables, the hooks get
+/// them from there, and then they are loaded again.
+/// </summary>
+internal sealed class CallRewriter(MethodBody body, CallPlan plan)
+{
+    private readonly ModuleDefinition _module = body.Method.Module;
+    private readonly List<Instruction> _code = [];
+    private readonly Dictionary<Argument, VariableDefinition> _variables = plan.Arguments.ToDictionary(
+        static argument => argument,
+        static argument => new VariableDefinition(
+            argument.IsAddress ? new ByReferenceType(argument.Type) : argument.Type
+        )
+    );
+
+    public void Rewrite(Instruction call)
+    {
+        var called = (MethodReference)call.Operand;
+        if (plan.Replacement is not null && called.Name == ".ctor" && call.OpCode != OpCodes.Newobj)
+            return; // the constructor of a base class cannot be replaced
+
+        StoreArguments();
+        foreach (var hook in plan.Hooks)
+            CallHook(hook);
+        var prefix = call.Previous?.OpCode == OpCodes.Constrained ? call.Previous : null;
+        if (plan.Replacement is { } replacement)
+            CallReplacement(replacement, called);
+        else
+            CallOriginal(call.OpCode, called, (TypeReference?)prefix?.Operand);
+        if (prefix is not null)
+            (prefix.OpCode, prefix.Operand) = (OpCodes.Nop, null);
+        body.GetILProcessor().Expand(call, _code);
+    }
+
+    private void StoreArguments()
+    {
+        foreach (var argument in plan.Arguments.Reverse())
+        {
+            var variable = _variables[argument];
+            body.Variables.Add(variable);
+            if (argument.IsAdded)
+                _code.AddRange(
+                    Instruction.Create(OpCodes.Ldloca, variable),
+                    Instruction.Create(OpCodes.Initobj, argument.Type)
+                );
+            else
+                _code.Add(Instruction.Create(OpCodes.Stloc, variable));
+        }
+    }
+
+    private void CallHook(Hook hook)
+    {
+        var typeArguments = new List<TypeReference?>();
+        foreach (var (input, parameter) in hook.Inputs.Zip(hook.Method.Parameters))
+        {
+            if (input.Argument is not { } argument)
+            {
+                _code.Add(Instruction.Create(OpCodes.Ldc_I8, 0L));
+                continue;
+            }
+
+            LoadValue(argument);
+            if (input.Measure is { } measure)
+                Call(measure, [argument.InferTypeArgument(measure.Parameters[0].ParameterType)]);
+            else if (parameter.ParameterType.MetadataType == MetadataType.Int64)
+                _code.Add(Instruction.Create(OpCodes.Conv_I8));
+            else
+                typeArguments.Add(argument.InferTypeArgument(parameter.ParameterType));
+        }
+
+        Call(hook.Method, typeArguments);
+        if (hook.Method.ReturnType.MetadataType != MetadataType.Void)
+            _code.Add(Instruction.Create(OpCodes.Stloc, _variables[hook.Inputs[0].Argument!]));
+    }
+
+    private void CallReplacement(MethodDefinition replacement, MethodReference called)
+    {
+        foreach (var (argument, parameter) in plan.Arguments.Zip(replacement.Parameters))
+        {
+            LoadValue(argument);
+            if (argument.IsAddress && !parameter.ParameterType.IsValueType)
+                _code.Add(Instruction.Create(OpCodes.Box, argument.Type));
+        }
+
+        Call(replacement, [.. called.DeclaringType.TypeArguments(), .. called.TypeArguments()]);
+    }
+
+    private void CallOriginal(OpCode opCode, MethodReference called, TypeReference? constraint)
+    {
+        _code.AddRange(plan.Arguments.Select(argument => Instruction.Create(OpCodes.Ldloc, _variables[argument])));
+        if (constraint is not null)
+            _code.Add(Instruction.Create(OpCodes.Constrained, constraint));
+        if (plan.Overload is not null)
+        {
+            var overload = _module.ImportReference(plan.Overload);
+            overload.DeclaringType = called.DeclaringType;
+            called = Instantiate(overload, called.TypeArguments());
+        }
+
+        _code.Add(Instruction.Create(opCode, called));
+    }
+
+    private void LoadValue(Argument argument)
+    {
+        _code.Add(Instruction.Create(OpCodes.Ldloc, _variables[argument]));
+        if (argument.IsAddress)
+            _code.Add(Instruction.Create(OpCodes.Ldobj, argument.Type));
+    }
+
+    private void Call(MethodDefinition method, IEnumerable<TypeReference?> typeArguments) =>
+        _code.Add(
+            Instruction.Create(
+                OpCodes.Call,
+                Instantiate(_module.ImportReference(method), typeArguments.OfType<TypeReference>())
+            )
+        );
+
+    private static MethodReference Instantiate(MethodReference method, IEnumerable<TypeReference> typeArguments)
+    {
+        if (!method.HasGenericParameters)
+            return method;
+        var instance = new GenericInstanceMethod(method);
+        foreach (var argument in typeArguments)
+            instance.GenericArguments.Add(argument);
+        return instance;
+    }
+}

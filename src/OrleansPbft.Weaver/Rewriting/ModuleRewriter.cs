@@ -1,0 +1,68 @@
+using Mono.Cecil;
+using Mono.Cecil.Rocks;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>Weaves all code of an assembly: it counts its steps, and calls .NET as the allow-list prescribes.</summary>
+internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary runtime)
+{
+    private const string Mark = "OrleansPbft.Counted"; // the silo looks for it
+
+    public static bool IsRewritten(ModuleDefinition module) =>
+        module.Assembly.CustomAttributes.Any(static attribute =>
+            attribute.AttributeType.Name == "AssemblyMetadataAttribute"
+            && attribute.ConstructorArguments is [{ Value: Mark }, _]
+        );
+
+    /// <param name="isUsedByGrains">True for a static constructor that must run alike inside and outside of calls.</param>
+    public void Rewrite(Func<MethodDefinition, bool> isUsedByGrains)
+    {
+        var methods = module
+            .UserTypes()
+            .Where(static type => !IsGenerated(type))
+            .SelectMany(static type => type.Methods);
+        foreach (var method in methods.Where(static method => method.HasBody).ToList())
+            Rewrite(method, isUsedByGrains);
+        module.Assembly.CustomAttributes.Add(CreateMark());
+    }
+
+    private void Rewrite(MethodDefinition method, Func<MethodDefinition, bool> isUsedByGrains)
+    {
+        method.Body.SimplifyMacros(); // short jumps may become long ones
+        foreach (var instruction in method.Body.Instructions.ToList())
+        {
+            if (CallPlan.Of(instruction, runtime) is not { } plan)
+                continue;
+            if (!MethodGroups.IsMethodGroup(instruction))
+                new CallRewriter(method.Body, plan).Rewrite(instruction);
+            else if (MethodGroups.CanWrap(instruction, plan))
+                Rewrite(MethodGroups.Wrap(method, instruction, plan), isUsedByGrains);
+        }
+
+        var counted = new CountedMethod(method, runtime);
+        counted.AddCounters();
+        if (method.IsStaticConstructor())
+            counted.Isolate(
+                isReplicated: isUsedByGrains(method) && !method.IsTrusted() && !method.DeclaringType.IsUnspeakable()
+            );
+        method.Body.OptimizeMacros();
+    }
+
+    /// <summary>True for regular expressions and JSON contracts. They work differently the first time.</summary>
+    private static bool IsGenerated(TypeDefinition type) =>
+        type.Outermost()
+            is TypeDefinition { Namespace: "System.Text.RegularExpressions.Generated" }
+                or TypeDefinition { BaseType.Name: "JsonSerializerContext" };
+
+    private CustomAttribute CreateMark()
+    {
+        var types = module.TypeSystem;
+        var type = new TypeReference("System.Reflection", "AssemblyMetadataAttribute", module, types.CoreLibrary);
+        var constructor = new MethodReference(".ctor", types.Void, type)
+        {
+            HasThis = true,
+            Parameters = { new(types.String), new(types.String) },
+        };
+        return new(constructor) { ConstructorArguments = { new(types.String, Mark), new(types.String, "") } };
+    }
+}

@@ -1,0 +1,25 @@
+using Mono.Cecil;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>The methods of OrleansPbft.ReplicatedGrains that woven code calls.</summary>
+internal sealed class RuntimeLibrary(References references)
+{
+    public const string Name = "OrleansPbft.ReplicatedGrains";
+    public const string Environment = $"{Name}.GrainEnvironment";
+
+    private readonly ILookup<string, MethodDefinition> _methods = references
+        .Resolve(Name)!
+        .MainModule.Types.Where(static type =>
+            type.IsPublic
+            && (type.Namespace == $"{Name}.CompilerServices" || type.FullName is Environment or $"{Name}.GrainMeter")
+        )
+        .SelectMany(static type => type.Methods)
+        .Where(static method => method.IsPublic)
+        .ToLookup(static method => method.Name, StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>The overloads of a name, in the order of their declaration.</summary>
+    public IEnumerable<MethodDefinition> Overloads(string name) => _methods[name];
+
+    public MethodDefinition Method(string name) => _methods[name].Single();
+}

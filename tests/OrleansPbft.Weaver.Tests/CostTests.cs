@@ -1,0 +1,85 @@
+using System.Numerics;
+using System.Text;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Weaver.Tests;
+
+/// <summary>
+/// A call of .NET whose cost depends on an argument is charged first. Each of these is just beyond a limit, and would
+/// be harmless without it.
+/// </summary>
+public sealed class CostTests
+{
+    private const int TooMany = 17_000_000;
+
+    private static readonly string Text = new('x', 1_000_000);
+    private static readonly List<int> Numbers = [.. Enumerable.Range(0, 1_000_000)];
+
+    private static readonly Dictionary<string, Func<object>> Cases = new()
+    {
+        ["random string"] = static () => new Random(1).GetHexString(TooMany),
+        ["capacity"] = static () => new List<byte>(TooMany),
+        ["two dimensions"] = static () => new byte[5000, 5000],
+        ["precision"] = static () => 1.ToString($"D{TooMany}"),
+        ["interpolated precision"] = static () => $"{1:D17000000}",
+        ["interpolated width"] = static () => Repeat(600, static () => $"{1, -30_000}"),
+        ["composite precision"] = static () => string.Format(null, "{0}{1:D17000000}", 1, 2),
+        ["repeated hole"] = static () => string.Format(string.Concat(Enumerable.Repeat("{0}", 17)), Text),
+        ["joined query"] = static () => string.Join(',', Enumerable.Repeat(Text, 17)),
+        ["builder"] = static () => new StringBuilder().Append('x', TooMany),
+        ["tuple"] = static () => Repeat(9, static () => (Text, Text).ToString()),
+        ["power"] = static () => BigInteger.Pow(3, 400_000),
+        ["digits"] = static () => (BigInteger.One << 320_000).ToString(),
+        ["sum"] = static () => Repeat(6, static () => Numbers.Sum(static _ => 0L) + Numbers.Max()),
+        ["sort"] = static () => Repeat(2, static () => Numbers.Order().First() + Sorted()),
+        ["long key"] = static () => Repeat(21, static () => new HashSet<string>().Add(Text)),
+        ["through an interface"] = static () => Repeat(21, static () => ((ICollection<int>)Numbers).Contains(-1)),
+        ["method group"] = static () => Enumerable.Repeat(TooMany, 1).Select("".PadLeft).ToList(),
+        ["generic method group"] = static () => Finder<int>.FindAll(Numbers, new int[21]),
+    };
+
+    public static TheoryData<string> Names => [.. Cases.Keys];
+
+    [Theory]
+    [MemberData(nameof(Names))]
+    public void It_ends_at_a_limit(string name) =>
+        Assert.EndsWith(
+            "so it was stopped.",
+            Assert.Throws<OperationRejectedException>(() => Metered.Run(Cases[name])).Message
+        );
+
+    [Fact]
+    public void What_a_collection_answers_at_once_is_cheap()
+    {
+        var table = Numbers.Take(10_000).ToDictionary(static one => one);
+        IEnumerable<int> keys = table.Keys;
+
+        var count = Metered.Count(() =>
+            _ = (Numbers.Count(), Numbers.Last(), Numbers.Skip(999_990).Sum(), keys.Contains(5))
+        );
+
+        Assert.InRange(count.Steps, 1, 50);
+    }
+
+    [Fact]
+    public void Outside_of_a_call_there_is_no_limit() =>
+        Assert.Equal(TooMany, ((List<byte>)Cases["capacity"]()).Capacity);
+
+    private static int Sorted()
+    {
+        Numbers.Sort();
+        return 0;
+    }
+
+    private static int Repeat(int times, Func<object> work)
+    {
+        for (var i = 0; i < times; i++)
+            work();
+        return times;
+    }
+
+    private static class Finder<T>
+    {
+        public static bool FindAll(ICollection<T> all, T[] wanted) => wanted.All(all.Contains);
+    }
+}

@@ -1,0 +1,31 @@
+using System.Globalization;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Weaver.Tests;
+
+/// <summary>Runs woven code as a replica does: counted, and under the invariant culture.</summary>
+internal static class Metered
+{
+    public static (T Result, GrainCount Count) Run<T>(Func<T> work)
+    {
+        var (count, culture) = (new GrainCount(), CultureInfo.CurrentCulture);
+        CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
+        GrainMeter.Use(count);
+        try
+        {
+            return (work(), count);
+        }
+        finally
+        {
+            GrainMeter.Use(null);
+            CultureInfo.CurrentCulture = culture;
+        }
+    }
+
+    public static GrainCount Count(Action work) =>
+        Run(() =>
+        {
+            work();
+            return 0;
+        }).Count;
+}
