@@ -41,6 +41,7 @@ internal sealed class ConsoleProgram
             context.Options.Json,
             context.Options.Endpoint,
             context.Options.Config,
+            context.Options.Key,
             context.Options.Timeout,
         };
         foreach (var verb in StoreVerbs.Create(context))

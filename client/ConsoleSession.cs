@@ -105,7 +105,7 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
 
     private KeyPair KeysOf(ClusterTarget target)
     {
-        if (_keys is null || _keysOf?.Folder != target.Folder)
+        if (_keys is null || _keysOf?.Folder != target.Folder || _keysOf?.KeyPath != target.KeyPath)
         {
             var keys = target.CreateKeys();
             _keys?.Dispose();

@@ -43,7 +43,8 @@ internal static class FederationGenerator
                 plan.Addresses,
                 plan.Service,
                 plan.Options,
-                plan.Access == AccessMode.Open ? [] : [.. clients]
+                plan.Access == AccessMode.Open ? [] : [.. clients],
+                plan.RoleAuthority
             );
             CreatePrivate(root);
             WritePublic(Path.Combine(root, ConfigFolder.Cluster), file.ToJson());
@@ -233,10 +234,12 @@ internal static class FederationGenerator
                 ),
             ]),
             ["client"] = plan.Client,
+            ["roleAuthority"] = KeyDescription.RoleAuthorityJson(file),
         };
         return VerbResult.Done(
             [
                 $"cluster {file.Membership.Id}: n = {size.Replicas}, f = {size.MaxFaulty}; {file.Service}; access {file.Access}; {file.Options.Authentication}",
+                .. KeyDescription.RoleAuthorityLines(file),
                 "",
                 $"{plan.Folder}/{ConfigFolder.Cluster} is public. It has the replicas' keys and addresses, and everybody gets the same.",
                 .. replicas.Select(one =>

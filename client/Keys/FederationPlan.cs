@@ -33,6 +33,21 @@ internal sealed record FederationPlan
     /// <summary>The name of the first client.</summary>
     public required string Client { get; init; }
 
+    /// <summary>The clients that alone may give clients names and roles.</summary>
+    public required ImmutableArray<ClientId> RoleAuthority { get; init; }
+
+    /// <summary>Reads the values of --role-authority.</summary>
+    /// <exception cref="UsageException">A value is empty, or is not a list of client ids.</exception>
+    public static ImmutableArray<ClientId> RoleAuthorityOf(string[] values)
+    {
+        // An unset shell variable must not found a cluster in which nobody can ever have a role.
+        if (values.Any(string.IsNullOrWhiteSpace))
+            throw new UsageException("--role-authority is empty. Give a client id, or leave the option out.");
+        return RoleAuthorityList.TryParse(string.Join(',', values), out var ids, out var problem)
+            ? ids
+            : throw new UsageException($"--role-authority: {problem}");
+    }
+
     /// <summary>
     /// Reads the addresses of the replicas. If none are given, all replicas are on one host, from a port upwards.
     /// </summary>

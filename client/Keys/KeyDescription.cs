@@ -39,6 +39,13 @@ internal static class KeyDescription
         return VerbResult.Done(lines, new() { ["files"] = json });
     }
 
+    /// <summary>One line for each client of the role authority.</summary>
+    public static IEnumerable<string> RoleAuthorityLines(ClusterFile file) =>
+        file.RoleAuthority.Select(static id => $"  role authority {id}");
+
+    public static JsonArray RoleAuthorityJson(ClusterFile file) =>
+        new([.. file.RoleAuthority.Select(static id => (JsonNode)id.ToString())]);
+
     private static string[] Known =>
         [ConfigFolder.Cluster, ConfigFolder.ReplicaKey, ConfigFolder.Certificate, ConfigFolder.ClientKey];
 
@@ -73,10 +80,12 @@ internal static class KeyDescription
                     (key, id) => $"  replica {id} at {file.Addresses[id]}, key {key.Fingerprint}"
                 ),
                 .. file.Clients.Select(static client => $"  client {client.Name}, key {client.Key.Fingerprint}"),
+                .. RoleAuthorityLines(file),
             ],
             new()
             {
                 ["cluster"] = file.Membership.Id.ToString(),
+                ["roleAuthority"] = RoleAuthorityJson(file),
                 ["fingerprints"] = new JsonArray([
                     .. file.Membership.Replicas.Select(static key => (JsonNode)key.Fingerprint),
                 ]),

@@ -29,6 +29,15 @@ internal sealed class GlobalOptions
             Recursive = true,
         };
 
+    public Option<string?> Key { get; } =
+        new("--key")
+        {
+            Description =
+                "The file with the client's key, which is created if it is missing. By default the key in the --config folder, or else a new key.",
+            HelpName = "file",
+            Recursive = true,
+        };
+
     public Option<double> Timeout { get; } =
         new("--timeout")
         {
@@ -49,9 +58,15 @@ internal sealed class GlobalOptions
     /// <summary>Whether to answer in JSON.</summary>
     public bool IsJson(ParseResult parse) => GivenIn(parse, Json)?.GetValue(Json) ?? false;
 
-    /// <summary>Gets the cluster that the command line or the settings name.</summary>
+    /// <summary>Gets the cluster that the command line or the settings name, and the key file to use there.</summary>
     /// <exception cref="UsageException">There are both an address and a folder, or the address is invalid.</exception>
-    public ClusterTarget TargetOf(ParseResult parse)
+    public ClusterTarget TargetOf(ParseResult parse) =>
+        ClusterOf(parse) with
+        {
+            KeyPath = GivenIn(parse, Key)?.GetValue(Key),
+        };
+
+    private ClusterTarget ClusterOf(ParseResult parse)
     {
         var endpoint = GivenIn(parse, Endpoint)?.GetValue(Endpoint);
         var folder = GivenIn(parse, Config)?.GetValue(Config);

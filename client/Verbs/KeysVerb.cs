@@ -18,6 +18,7 @@ internal static class KeysVerb
         {
             CreateInit(context),
             CreateClient(context),
+            CreateId(context),
             CreateRenew(context),
             CreateShow(context),
             CreateAllow(context),
@@ -78,6 +79,12 @@ internal static class KeysVerb
             HelpName = "name",
             DefaultValueFactory = static _ => "client",
         };
+        var authority = new Option<string[]>("--role-authority")
+        {
+            Description =
+                "The id of a client that may give clients names and roles, or several with commas. It cannot change later.",
+            HelpName = "id",
+        };
         var settings = new Option<string[]>("--option")
         {
             Description = "An option that all replicas share, such as LogWindow=512.",
@@ -99,6 +106,7 @@ internal static class KeysVerb
             access,
             authentication,
             client,
+            authority,
             settings,
             days,
         };
@@ -120,6 +128,7 @@ internal static class KeysVerb
                 Options = FederationPlan.OptionsOf(n, parse.GetValue(settings) ?? [], parse.GetValue(authentication)),
                 ValidFor = TimeOf(parse.GetValue(days)),
                 Client = NameOf(parse.GetValue(client)!),
+                RoleAuthority = FederationPlan.RoleAuthorityOf(parse.GetValue(authority) ?? []),
             };
             if (plan.HttpPort is < 1 || plan.HttpPort + n > 65_536)
                 throw new UsageException("--http-port must leave a port from 1 to 65535 for each replica.");
@@ -164,6 +173,32 @@ internal static class KeysVerb
             var called = NameOf(parse.GetValue(name)!);
             var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
             return Task.FromResult(FederationGenerator.MakeClient(parse.GetValue(output) ?? new(called), called, file));
+        });
+        return verb;
+    }
+
+    private static Command CreateId(VerbContext context)
+    {
+        var file = new Argument<string>("file") { Description = "The file with the client's key, as for --key." };
+        var verb = new Command("id", "Print the client id of a key file. The file is created if it is missing.")
+        {
+            file,
+        };
+        context.SetAction(verb, (parse, _) =>
+        {
+            var path = parse.GetValue(file)!;
+            using var key = KeyFile.LoadOrCreate(path);
+            return Task.FromResult(
+                VerbResult.Done(
+                    [$"{key.ClientId}"],
+                    new()
+                    {
+                        ["file"] = Path.GetFullPath(path),
+                        ["client"] = $"{key.ClientId}",
+                        ["publicKey"] = $"{key.PublicKey}",
+                    }
+                )
+            );
         });
         return verb;
     }

@@ -76,7 +76,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <param name="where">
     /// The address of a silo, such as http://127.0.0.1:5080, or several of one Orleans cluster with commas. For a
     /// federation, the path of the client's folder, which <c>pbft keys init</c> or <c>pbft keys client</c> made. Its
-    /// key is used, and a new one for a silo.
+    /// key is used, and a new one for a silo, unless <see cref="PbftClientOptions.KeyFile"/> is set.
     /// </param>
     /// <param name="options">How the client behaves.</param>
     /// <param name="cancellationToken">Stops waiting.</param>
@@ -84,19 +84,23 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <exception cref="PbftConnectionException">
     /// Nobody answers there, or the answer does not describe a cluster.
     /// </exception>
+    /// <exception cref="System.Security.Cryptography.CryptographicException">
+    /// Others than its owner can read the key file, or it has no key.
+    /// </exception>
+    /// <exception cref="IOException">The key file cannot be read or created.</exception>
     public static async Task<PbftClient> ConnectAsync(
         string where,
         PbftClientOptions? options = null,
         CancellationToken cancellationToken = default
     )
     {
-        var target = ClusterTarget.Parse(where);
+        var target = ClusterTarget.Parse(where) with { KeyPath = options?.KeyFile };
         var keys = target.CreateKeys();
         ClusterConnection? connection = null;
         try
         {
             connection = target.Connect(await target.DescribeAsync(cancellationToken), keys);
-            var client = connection.CreateClient(keys, options);
+            var client = connection.CreateClient(keys, options is null ? null : options with { KeyFile = null });
             client._ownConnection = connection;
             return client;
         }

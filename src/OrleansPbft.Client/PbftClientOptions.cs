@@ -4,6 +4,16 @@ namespace OrleansPbft.Client;
 public sealed record PbftClientOptions
 {
     /// <summary>
+    /// The file with the client's private key, so that the client has the same <see cref="PbftClient.Id"/> in every
+    /// run. If the file is missing, it is created with a new key, and only its owner can read it.
+    /// </summary>
+    /// <value>
+    /// Null by default: the key in the client's folder, or a new key for the address of a silo. Only
+    /// <see cref="PbftClient.ConnectAsync"/> accepts it. Methods that are given a key refuse it.
+    /// </value>
+    public string? KeyFile { get; init; }
+
+    /// <summary>
     /// How long a request may take in all, including the wait for its turn, before the client gives it up.
     /// </summary>
     /// <value>
@@ -61,6 +71,10 @@ public sealed record PbftClientOptions
             $"MaxRetransmitAfter ({MaxRetransmitAfter}) must be at least RetransmitAfter ({RetransmitAfter}), and at most 1 h."
         );
         Require(MaxWaitingCalls >= 1, $"MaxWaitingCalls ({MaxWaitingCalls}) must be 1 or more.");
+        Require(
+            KeyFile is null,
+            "KeyFile works only with PbftClient.ConnectAsync. Leave it out, and pass KeyFile.LoadOrCreate(path) as the key."
+        );
         return problems;
 
         void Require(bool holds, string problem)

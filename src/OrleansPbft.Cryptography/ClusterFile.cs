@@ -11,16 +11,27 @@ namespace OrleansPbft.Cryptography;
 /// public JSON file that the organisations exchange.
 /// </summary>
 /// <remarks>
-/// The cluster's id is computed from the keys, the services, the options and the first clients. So a file in which one
-/// of these was changed is refused, and replicas whose files differ in them belong to different clusters. Addresses are
-/// not part of the id. They may change, and changing them lets nobody pass for a replica. The file has no fingerprints
-/// of certificates: each replica makes its certificate with its own key, which is in the file (ADR 0010).
+/// The cluster's id is computed from the keys, the services, the options, the first clients and the role authority. So
+/// a file in which one of these was changed is refused, and replicas whose files differ in them belong to different
+/// clusters. Addresses are not part of the id. They may change, and changing them lets nobody pass for a replica. The
+/// file has no fingerprints of certificates: each replica makes its certificate with its own key, which is in the file
+/// (ADR 0010).
 /// </remarks>
 internal sealed class ClusterFile
 {
     private const int Version = 1;
     private const int MaxServiceLength = 256;
     private const int MaxFileBytes = 1 << 20;
+
+    /// <summary>Describes a federation without a role authority.</summary>
+    public ClusterFile(
+        ImmutableArray<PublicKey> keys,
+        ImmutableArray<ReplicaAddress> addresses,
+        string service,
+        ProtocolOptions options,
+        params ImmutableArray<ListedClient> clients
+    )
+        : this(keys, addresses, service, options, clients, roleAuthority: []) { }
 
     /// <summary>Describes a federation.</summary>
     /// <param name="keys">The public key of each replica, in the order of their ids.</param>
@@ -32,13 +43,15 @@ internal sealed class ClusterFile
     /// <param name="clients">
     /// The clients that may use the cluster from the start, and may allow others. None if all are served.
     /// </param>
+    /// <param name="roleAuthority">The clients that alone may give clients names and roles.</param>
     /// <exception cref="ArgumentException">This does not describe a cluster. The message says why.</exception>
     public ClusterFile(
         ImmutableArray<PublicKey> keys,
         ImmutableArray<ReplicaAddress> addresses,
         string service,
         ProtocolOptions options,
-        params ImmutableArray<ListedClient> clients
+        ImmutableArray<ListedClient> clients,
+        ImmutableArray<ClientId> roleAuthority
     )
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -49,10 +62,11 @@ internal sealed class ClusterFile
             ClusterParameters.ValuesOf(options).AsSpan(),
             options.Authentication
         );
-        Membership = new(keys, ClusterParameters.DigestOf(service, Options, clients.AsSpan()));
+        Membership = new(keys, ClusterParameters.DigestOf(service, Options, clients.AsSpan(), roleAuthority.AsSpan()));
         Addresses = addresses;
         Service = service;
         Clients = clients;
+        RoleAuthority = roleAuthority;
     }
 
     /// <summary>The replicas' keys, and the cluster's id.</summary>
@@ -80,6 +94,9 @@ internal sealed class ClusterFile
     /// </summary>
     public ImmutableArray<ListedClient> Clients { get; }
 
+    /// <summary>The clients that alone may give clients names and roles. Empty if nobody can have roles.</summary>
+    public ImmutableArray<ClientId> RoleAuthority { get; }
+
     /// <summary>Writes the text of the file.</summary>
     public string ToJson()
     {
@@ -91,6 +108,7 @@ internal sealed class ClusterFile
             Service = Service,
             Access = Access.ToString(),
             Clients = Clients.IsEmpty ? null : [.. Clients.Select(static client => client.ToString())],
+            RoleAuthority = RoleAuthority.IsEmpty ? null : [.. RoleAuthority.Select(static id => id.ToString())],
             Authentication = Options.Authentication.ToString(),
             Options = ClusterParameters
                 .Names.Select((name, i) => KeyValuePair.Create(name, values[i]))
@@ -199,6 +217,15 @@ internal sealed class ClusterFile
                     + "Make a new federation with 'keys init'.";
         }
 
+        if (
+            !RoleAuthorityList.TryParse(
+                string.Join(',', content.RoleAuthority ?? []),
+                out var authority,
+                out var wrongId
+            )
+        )
+            return $"The role authority in the cluster file: {wrongId}";
+
         var values = new int[ClusterParameters.Names.Length];
         foreach (var name in content.Options.Keys)
         {
@@ -217,10 +244,10 @@ internal sealed class ClusterFile
         var options = ClusterParameters.OptionsOf(new(n), values, authentication);
         if (FindProblem(keys, addresses, content.Service, options) is { } problem)
             return problem;
-        var read = new ClusterFile([.. keys], [.. addresses], content.Service, options, clients);
+        var read = new ClusterFile([.. keys], [.. addresses], content.Service, options, clients, authority);
         if (read.Membership.Id.ToString() != content.Id)
         {
-            return $"The cluster file says it describes the cluster {content.Id}, but its keys, service, options and mode of authentication are those of {read.Membership.Id}.";
+            return $"The cluster file says it describes the cluster {content.Id}, but its keys, service, options, clients, role authority and mode of authentication are those of {read.Membership.Id}.";
         }
 
         file = read;
@@ -262,6 +289,10 @@ internal sealed class ClusterFileContent
     public required string Access { get; init; }
 
     public string[]? Clients { get; init; }
+
+    /// <summary>Left out if there is none, so that older programs can read the file.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string[]? RoleAuthority { get; init; }
 
     /// <summary>Null in old files, which means Signatures.</summary>
     public string? Authentication { get; init; }

@@ -85,14 +85,22 @@ internal static class ClusterParameters
     /// <param name="service">The names of the services.</param>
     /// <param name="options">The cluster's options.</param>
     /// <param name="clients">The clients with which the list of a cluster begins; none if all are served.</param>
+    /// <param name="roleAuthority">The clients that may give names and roles, in any order.</param>
     /// <remarks>
-    /// Mode Signatures adds nothing to it, so clusters that are older than the choice keep their ids.
+    /// Mode Signatures and an empty role authority add nothing to it, so older clusters keep their ids.
     /// </remarks>
-    public static Digest DigestOf(string service, ProtocolOptions options, params ReadOnlySpan<ListedClient> clients)
+    public static Digest DigestOf(
+        string service,
+        ProtocolOptions options,
+        ReadOnlySpan<ListedClient> clients = default,
+        ReadOnlySpan<ClientId> roleAuthority = default
+    )
     {
         var text = new StringBuilder(service);
         foreach (var client in clients)
             text.Append('\n').Append(client);
+        if (!roleAuthority.IsEmpty)
+            text.Append("\nrole-authority ").Append(RoleAuthorityList.Format(roleAuthority));
         var name = Encoding.UTF8.GetBytes(text.ToString());
         var values = ValuesOf(options);
         var hasMode = options.Authentication != AuthenticationMode.Signatures;

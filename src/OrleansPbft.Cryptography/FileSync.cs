@@ -49,6 +49,10 @@ internal static partial class FileSync
         }
     }
 
+    /// <summary>Gives a file a second name, unless that name exists. Concurrent calls never replace a file.</summary>
+    /// <returns>False if the name exists, or if the system or the file system has no such call.</returns>
+    public static bool TryLink(string path, string newPath) => !OperatingSystem.IsWindows() && Link(path, newPath) == 0;
+
     private static IOException Failure(string path, string call)
     {
         var error = Marshal.GetLastPInvokeError();
@@ -57,6 +61,9 @@ internal static partial class FileSync
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Open(string path, int flags);
+
+    [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Link(string path, string newPath);
 
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
     private static partial int FlushAll(int descriptor);

@@ -37,6 +37,24 @@ public static class KeyFile
         FileSync.Flush(file.SafeFileHandle, path);
     }
 
+    /// <summary>Reads a key file. If it is missing, first creates it with a new key and mode 0600.</summary>
+    /// <remarks>
+    /// The file appears complete or not at all. Processes that create it at the same time all get the same key. On
+    /// Linux and macOS, that needs a file system with hard links.
+    /// </remarks>
+    /// <exception cref="CryptographicException">
+    /// Others than the owner can read or change the file, or it is not a P-256 private key. It is left as it is.
+    /// </exception>
+    /// <exception cref="IOException">The file cannot be read or created.</exception>
+    /// <exception cref="UnauthorizedAccessException">This user may not read or create the file.</exception>
+    public static KeyPair LoadOrCreate(string path)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(path);
+        if (!File.Exists(path))
+            CreateIfMissing(Path.GetFullPath(path));
+        return Load(path);
+    }
+
     /// <summary>Reads a key file.</summary>
     /// <exception cref="CryptographicException">
     /// Others than the owner can read or change the file, or it is not a P-256 private key. The message says which, and
@@ -65,5 +83,31 @@ public static class KeyFile
         {
             throw new CryptographicException($"The file {path} is not a P-256 private key in PEM: {e.Message}", e);
         }
+    }
+
+    private static void CreateIfMissing(string path)
+    {
+        if (Directory.Exists(path))
+            throw new IOException($"{path} is a folder. Give the path of a key file, such as me.pem.");
+        var directory = Directory.CreateDirectory(Path.GetDirectoryName(path)!).FullName;
+        var unfinished = $"{path}.{Guid.NewGuid():N}.new";
+        try
+        {
+            using var key = KeyPair.Create();
+            Save(unfinished, key);
+            // On Unix, File.Move checks and then renames, so it can replace a key that another process has just made.
+            if (!FileSync.TryLink(unfinished, path))
+                File.Move(unfinished, path);
+        }
+        catch (IOException) when (File.Exists(path))
+        {
+            // Another process was first, and its key is used.
+        }
+        finally
+        {
+            File.Delete(unfinished);
+        }
+
+        FileSync.FlushDirectory(directory);
     }
 }

@@ -24,6 +24,9 @@ public sealed class KeyPair : IDisposable
     /// <summary>The public key.</summary>
     public PublicKey PublicKey { get; }
 
+    /// <summary>The id of the client that has this key.</summary>
+    public ClientId ClientId => PublicKey.ClientId;
+
     /// <summary>Makes a new key pair.</summary>
     public static KeyPair Create() => new(ECDsa.Create(ECCurve.NamedCurves.nistP256));
 

@@ -23,9 +23,11 @@ internal sealed class PbftCluster
         ProtocolOptions options,
         string service,
         ImmutableArray<ListedClient> clients,
+        ImmutableArray<ClientId> roleAuthority,
         bool isOneOrleansCluster
     )
     {
+        RoleAuthority = roleAuthority;
         _clients = clients;
         _keys = keys;
         Options = options;
@@ -58,6 +60,12 @@ internal sealed class PbftCluster
     public string Service { get; }
 
     /// <summary>
+    /// The clients that alone may give clients names and roles, in ascending order. It is part of the cluster's id.
+    /// Empty if nobody can have roles.
+    /// </summary>
+    internal ImmutableArray<ClientId> RoleAuthority { get; }
+
+    /// <summary>
     /// The replicas of this process, in the order of their ids. These are all replicas in shape S1, and one in S2 and
     /// S3.
     /// </summary>
@@ -87,19 +95,34 @@ internal sealed class PbftCluster
     /// </summary>
     /// <param name="options">n, and the limits. The parameters among them are part of the cluster's id.</param>
     /// <param name="service">The service's name, which is part of the cluster's id.</param>
-    internal static PbftCluster CreateLocal(ProtocolOptions options, string service) =>
-        CreateLocal(options, service, [.. options.Cluster.All.ToIndexes().Select(static _ => KeyPair.Create())]);
+    /// <param name="roleAuthority">The clients that may give names and roles. Part of the cluster's id.</param>
+    internal static PbftCluster CreateLocal(
+        ProtocolOptions options,
+        string service,
+        ImmutableArray<ClientId> roleAuthority
+    ) =>
+        CreateLocal(
+            options,
+            service,
+            roleAuthority,
+            [.. options.Cluster.All.ToIndexes().Select(static _ => KeyPair.Create())]
+        );
 
     /// <summary>
     /// Makes a cluster of shape S1 that keeps its state. The same keys at every start make it the same cluster.
     /// </summary>
-    internal static PbftCluster CreateLocal(ProtocolOptions options, string service, ImmutableArray<KeyPair> keys)
+    internal static PbftCluster CreateLocal(
+        ProtocolOptions options,
+        string service,
+        ImmutableArray<ClientId> roleAuthority,
+        ImmutableArray<KeyPair> keys
+    )
     {
         var membership = new Membership(
             [.. keys.Select(static key => key.PublicKey)],
-            ClusterParameters.DigestOf(service, options)
+            ClusterParameters.DigestOf(service, options, roleAuthority: roleAuthority.AsSpan())
         );
-        return new(membership, [.. keys], options, service, [], isOneOrleansCluster: true);
+        return new(membership, [.. keys], options, service, [], roleAuthority, isOneOrleansCluster: true);
     }
 
     /// <summary>Takes part with one replica: in an Orleans cluster (shape S2), or in a federation (S3).</summary>
@@ -113,8 +136,9 @@ internal sealed class PbftCluster
     /// <param name="isOneOrleansCluster">
     /// True if the silos of the other replicas are in the same Orleans cluster as this one.
     /// </param>
+    /// <param name="roleAuthority">The clients that may give names and roles, as in the cluster file.</param>
     /// <exception cref="ArgumentException">
-    /// The key belongs to no replica, or the cluster has other options or another service.
+    /// The key belongs to no replica, or the cluster has other options, another service or another role authority.
     /// </exception>
     public static PbftCluster CreateMember(
         Membership membership,
@@ -122,21 +146,33 @@ internal sealed class PbftCluster
         ProtocolOptions options,
         string service,
         ImmutableArray<ListedClient> clients,
-        bool isOneOrleansCluster = false
+        bool isOneOrleansCluster = false,
+        ImmutableArray<ClientId> roleAuthority = default
     )
     {
         ArgumentNullException.ThrowIfNull(membership);
         ArgumentNullException.ThrowIfNull(keys);
         if (!membership.TryFind(keys.PublicKey, out var self))
             throw new ArgumentException("The key belongs to no replica of the cluster.", nameof(keys));
-        if (membership.Parameters != ClusterParameters.DigestOf(service, options, clients.AsSpan()))
+        if (
+            membership.Parameters
+            != ClusterParameters.DigestOf(service, options, clients.AsSpan(), roleAuthority.AsSpan())
+        )
         {
             throw new ArgumentException("The cluster has another service or other options.", nameof(options));
         }
 
         var all = new KeyPair?[membership.Cluster.Replicas];
         all[self.Index] = keys;
-        return new(membership, [.. all], options, service, clients, isOneOrleansCluster);
+        return new(
+            membership,
+            [.. all],
+            options,
+            service,
+            clients,
+            roleAuthority.IsDefault ? [] : roleAuthority,
+            isOneOrleansCluster
+        );
     }
 
     /// <summary>True if a replica runs in this process.</summary>

@@ -20,6 +20,9 @@ internal sealed record ClusterTarget
     /// <summary>The client's folder; null for a silo.</summary>
     public string? Folder { get; private init; }
 
+    /// <summary>The client's key file, which is created if it is missing; null for the default key.</summary>
+    public string? KeyPath { get; init; }
+
     /// <summary>A short name for people: the silo's host and port, or the folder.</summary>
     public string Name => Endpoint?.Authority ?? Folder!;
 
@@ -47,9 +50,9 @@ internal sealed record ClusterTarget
             );
     }
 
-    /// <summary>True for the same silos or the same folder. The prompt then goes on with its connection.</summary>
+    /// <summary>True for the same silos or folder, and the same key file. The prompt then stays connected.</summary>
     public bool Equals(ClusterTarget? other) =>
-        other is not null && Folder == other.Folder && Silos.SequenceEqual(other.Silos);
+        other is not null && Folder == other.Folder && KeyPath == other.KeyPath && Silos.SequenceEqual(other.Silos);
 
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(Folder, Endpoint);
@@ -70,13 +73,15 @@ internal sealed record ClusterTarget
             : StatusDocument.FetchAsync(LoadFile(), cancellationToken);
 
     /// <summary>
-    /// Gets the client's key: the one in the folder, or a new one for a silo, which serves every client.
+    /// Gets the client's key: the one in <see cref="KeyPath"/>, else the one in the folder, else a new one.
     /// </summary>
     /// <exception cref="System.Security.Cryptography.CryptographicException">
-    /// The folder's key file can be read by others, or has no key.
+    /// The key file can be read by others, or has no key.
     /// </exception>
     public KeyPair CreateKeys() =>
-        Folder is null ? KeyPair.Create() : KeyFile.Load(Path.Combine(Folder, ConfigFolder.ClientKey));
+        KeyPath is not null ? KeyFile.LoadOrCreate(KeyPath)
+        : Folder is null ? KeyPair.Create()
+        : KeyFile.Load(Path.Combine(Folder, ConfigFolder.ClientKey));
 
     /// <summary>Makes a connection for clients with this key.</summary>
     /// <param name="cluster">The result of <see cref="DescribeAsync"/>.</param>

@@ -162,10 +162,12 @@ internal sealed class ReplicaFolder
         sources.Insert(place + 1, settings);
 
         var values = ClusterParameters.ValuesOf(File.Options);
+        var authorityKey = KeyOf(nameof(PbftOptions.RoleAuthority));
         Dictionary<string, string?> shared = new(StringComparer.OrdinalIgnoreCase)
         {
             [KeyOf(nameof(PbftOptions.Replicas))] = Text(File.Membership.Cluster.Replicas),
             [KeyOf(nameof(PbftOptions.Service))] = File.Service,
+            [authorityKey] = RoleAuthorityList.Format(File.RoleAuthority.AsSpan()),
             [KeyOf(nameof(ProtocolOptions.Authentication))] = File.Options.Authentication.ToString(),
         };
         for (var i = 0; i < values.Length; i++)
@@ -181,6 +183,8 @@ internal sealed class ReplicaFolder
             foreach (var (key, value) in shared)
             {
                 if (!provider.TryGet(key, out var other) || other == value)
+                    continue;
+                if (key == authorityKey && RoleAuthorityList.Matches(other, File.RoleAuthority))
                     continue;
                 problems.Add(
                     $"{key} ('{other}') must be the same for all replicas, and the cluster file has '{value}'. Remove this setting."

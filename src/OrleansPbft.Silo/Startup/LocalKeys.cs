@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Security.Cryptography;
+using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Journal;
 using OrleansPbft.Journal.Storage;
@@ -13,19 +14,24 @@ namespace OrleansPbft.Silo;
 internal static class LocalKeys
 {
     private const string Folder = "keys";
+    private const string RoleAuthorityFile = "role-authority.txt";
 
     /// <summary>Reads the keys of n replicas, or makes them if there are none.</summary>
     /// <exception cref="JournalMismatchException">
-    /// The keys belong to a cluster of another size, or are missing although there are journals.
+    /// The keys belong to a cluster of another size or role authority, or are missing although there are journals.
     /// </exception>
     /// <exception cref="JournalAccessException">
     /// A key cannot be read or written, its file holds no key, or others than its owner can open it.
     /// </exception>
-    public static ImmutableArray<KeyPair> LoadOrCreate(string journalDirectory, int replicas)
+    public static ImmutableArray<KeyPair> LoadOrCreate(
+        string journalDirectory,
+        int replicas,
+        ImmutableArray<ClientId> roleAuthority
+    )
     {
         try
         {
-            return LoadOrCreateAll(journalDirectory, replicas);
+            return LoadOrCreateAll(journalDirectory, replicas, roleAuthority);
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException)
         {
@@ -36,22 +42,14 @@ internal static class LocalKeys
     /// <summary>
     /// Reads the key of the silo's own client, or makes it. The keys of the replicas must be there already.
     /// </summary>
-    public static KeyPair LoadOrCreateClient(string journalDirectory)
-    {
-        var path = Path.Combine(journalDirectory, Folder, "client.pem");
-        if (!File.Exists(path))
-        {
-            var unfinished = path + ".new";
-            File.Delete(unfinished);
-            using var key = KeyPair.Create();
-            KeyFile.Save(unfinished, key);
-            File.Move(unfinished, path);
-        }
+    public static KeyPair LoadOrCreateClient(string journalDirectory) =>
+        KeyFile.LoadOrCreate(Path.Combine(journalDirectory, Folder, "client.pem"));
 
-        return KeyFile.Load(path);
-    }
-
-    private static ImmutableArray<KeyPair> LoadOrCreateAll(string journalDirectory, int replicas)
+    private static ImmutableArray<KeyPair> LoadOrCreateAll(
+        string journalDirectory,
+        int replicas,
+        ImmutableArray<ClientId> roleAuthority
+    )
     {
         var folder = Path.Combine(journalDirectory, Folder);
         if (!Directory.Exists(folder))
@@ -63,7 +61,7 @@ internal static class LocalKeys
                 );
             }
 
-            Create(folder, replicas);
+            Create(folder, replicas, roleAuthority);
         }
 
         var found = Directory.GetFiles(folder, "replica-*.pem").Length;
@@ -75,7 +73,32 @@ internal static class LocalKeys
             );
         }
 
+        RequireRoleAuthority(folder, roleAuthority);
         return [.. Enumerable.Range(0, replicas).Select(i => KeyFile.Load(PathOf(folder, i)))];
+    }
+
+    /// <summary>
+    /// Refuses another role authority than that of the first start. The journals would refuse it too, but they know
+    /// only the cluster's id. They could not tell somebody who has lost the authority's key which value to set.
+    /// </summary>
+    private static void RequireRoleAuthority(string folder, ImmutableArray<ClientId> roleAuthority)
+    {
+        var path = Path.Combine(folder, RoleAuthorityFile);
+        var original = File.Exists(path) ? File.ReadAllText(path).Trim() : "";
+        if (RoleAuthorityList.Matches(original, roleAuthority))
+            return;
+        throw new JournalMismatchException(
+            $"The cluster in {Path.GetDirectoryName(folder)} was founded with RoleAuthority '{original}', but Pbft:RoleAuthority is now '{RoleAuthorityList.Format(roleAuthority.AsSpan())}'. "
+                + "It cannot change. Set it back, or give a new cluster another JournalDirectory. Nothing was changed."
+        );
+    }
+
+    private static void SaveRoleAuthority(string folder, ImmutableArray<ClientId> roleAuthority)
+    {
+        var path = Path.Combine(folder, RoleAuthorityFile);
+        File.WriteAllText(path, RoleAuthorityList.Format(roleAuthority.AsSpan()) + "\n");
+        using var file = File.OpenHandle(path, access: FileAccess.Write);
+        FileSync.Flush(file, path);
     }
 
     private static bool HasJournal(string journalDirectory, int replica) =>
@@ -84,7 +107,7 @@ internal static class LocalKeys
         && Directory.EnumerateFiles(path, "*.segment").Any();
 
     /// <summary>Makes all keys or none. The folder gets its name only when it is complete.</summary>
-    private static void Create(string folder, int replicas)
+    private static void Create(string folder, int replicas, ImmutableArray<ClientId> roleAuthority)
     {
         var unfinished = folder + ".new";
         if (Directory.Exists(unfinished))
@@ -96,6 +119,8 @@ internal static class LocalKeys
             KeyFile.Save(PathOf(unfinished, i), key);
         }
 
+        if (!roleAuthority.IsEmpty)
+            SaveRoleAuthority(unfinished, roleAuthority);
         for (var i = 0; i < replicas; i++)
             new BootstrapMarker(ConfigFolder.JournalOf(Path.GetDirectoryName(folder)!, i)).Create();
         new DirectoryStorage(unfinished).FlushDirectory(); // the keys must be on disk before any journal is

@@ -28,6 +28,17 @@ public sealed class PbftOptions
     public string Service { get; set; } = "";
 
     /// <summary>
+    /// The ids of the clients that alone may give clients names and roles, separated by commas. It is part of the
+    /// cluster's id, so it cannot change after the first start.
+    /// </summary>
+    /// <value>
+    /// Empty by default, so nobody can have roles. An id has 32 hexadecimal digits, as in
+    /// <c>KeyFile.LoadOrCreate("admin.pem").ClientId.ToString()</c>. A replica with a folder gets it from the cluster
+    /// file.
+    /// </value>
+    public string RoleAuthority { get; set; } = "";
+
+    /// <summary>
     /// How long a session key is used before a new one replaces it. Only mode <c>Macs</c> has session keys.
     /// </summary>
     /// <value>1 h by default; 1 s to 7 days. Each replica may have its own.</value>

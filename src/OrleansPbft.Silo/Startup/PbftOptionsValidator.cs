@@ -24,6 +24,8 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
             chosen.All(services.Names.Contains) && chosen.Distinct(StringComparer.Ordinal).Count() == chosen.Length,
             $"Service ('{options.Service}') must be one of {string.Join(", ", services.Names)}, or several with commas."
         );
+        if (!RoleAuthorityList.TryParse(options.RoleAuthority, out _, out var wrongId))
+            problems.Add($"RoleAuthority must be client ids, separated by commas. {wrongId}");
         Require(
             options.ClientTimeout > TimeSpan.Zero && options.ClientTimeout <= TimeSpan.FromHours(1),
             $"ClientTimeout ({options.ClientTimeout}) must be above 0, and at most 1 h."

@@ -134,12 +134,14 @@ public static class PbftSiloBuilderExtensions
         services.TryAddSingleton(static provider =>
         {
             var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
+            var authority = RoleAuthorityList.Parse(options.RoleAuthority);
             return options.Durability == Durability.None
-                ? PbftCluster.CreateLocal(options.ToProtocolOptions(), options.Service)
+                ? PbftCluster.CreateLocal(options.ToProtocolOptions(), options.Service, authority)
                 : PbftCluster.CreateLocal(
                     options.ToProtocolOptions(),
                     options.Service,
-                    LocalKeys.LoadOrCreate(options.JournalDirectory, options.Replicas)
+                    authority,
+                    LocalKeys.LoadOrCreate(options.JournalDirectory, options.Replicas, authority)
                 );
         });
         services.TryAddSingleton<ReplicaJournals>();
@@ -276,9 +278,17 @@ public static class PbftSiloBuilderExtensions
                 options.ToProtocolOptions(),
                 options.Service,
                 folder.File.Clients,
-                isOneOrleansCluster: !isFederation
+                isOneOrleansCluster: !isFederation,
+                folder.File.RoleAuthority
             );
         });
+        builder
+            .Services.AddOptions<PbftOptions>()
+            .Validate(
+                options => RoleAuthorityList.Matches(options.RoleAuthority, folder.File.RoleAuthority),
+                $"RoleAuthority must be the same for all replicas, and the cluster file has '{RoleAuthorityList.Format(folder.File.RoleAuthority.AsSpan())}'. "
+                    + "Do not set it for a replica with a folder. 'keys init --role-authority' sets it."
+            );
         builder.Services.PostConfigure<PbftOptions>(options =>
         {
             if (options.JournalDirectory.Trim().Length > 0)

@@ -81,7 +81,13 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
     public async Task Json_about_keys_has_the_documented_members()
     {
         var folder = Path.Combine(_directory.FullName, "cluster");
-        AssertDocumented("keys init", (await RunAsync("keys", "init", "--out", folder)).Json);
+        var id = (await RunAsync("keys", "id", Path.Combine(_directory.FullName, "admin.pem"))).Json;
+        var authority = id.GetProperty("client").GetString()!;
+        AssertDocumented("keys id", id);
+        AssertDocumented(
+            "keys init",
+            (await RunAsync("keys", "init", "--out", folder, "--role-authority", authority)).Json
+        );
         AssertDocumented(
             "keys client",
             (await RunAsync("keys", "client", "--name", "bob", "--out", Path.Combine(_directory.FullName, "bob"))).Json

@@ -269,6 +269,8 @@ public sealed class KeysVerbTests : IDisposable
     [InlineData("the name of a replica", "init", "--out", "x", "--client", "replica-0")]
     [InlineData("cannot be the name of a client", "client", "--name", "a/b")]
     [InlineData("Option '--out' is required", "init")]
+    [InlineData("'alice' is not a client id", "init", "--out", "x", "--role-authority", "alice")]
+    [InlineData("--role-authority is empty", "init", "--out", "x", "--role-authority", "")]
     public async Task Invalid_options_are_refused_and_nothing_is_written(string reason, params string[] arguments)
     {
         var run = await ConsoleRun.OfAsync(["keys", .. arguments.Select(argument => argument == "x" ? Out : argument)]);

@@ -1,0 +1,91 @@
+using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.ClientConsole.Tests;
+
+/// <summary>A key file gives a client the same id in the library and in the console.</summary>
+public sealed class ClientKeyTests : IDisposable
+{
+    private readonly string _directory = Directory.CreateTempSubdirectory("orleanspbft-client-key-").FullName;
+
+    public void Dispose() => Directory.Delete(_directory, recursive: true);
+
+    [Fact]
+    public async Task The_library_and_the_console_use_the_key_in_the_file()
+    {
+        await using var cluster = new TestCluster();
+        await cluster.StartAsync();
+        var (first, second) = (Path.Combine(_directory, "first.pem"), Path.Combine(_directory, "second.pem"));
+
+        await using var client = await PbftClient.ConnectAsync(
+            cluster.Address,
+            new() { KeyFile = first },
+            TestContext.Current.CancellationToken
+        );
+        var id = await ConsoleRun.OfAsync("keys", "id", first);
+        var put = await ConsoleRun.OfAsync("put", "a", "b", "--endpoint", cluster.Address, "--key", second);
+
+        Assert.Equal(client.Id.ToString(), id.Output.Trim());
+        Assert.Equal(ExitCode.Done, put.ExitCode);
+        using var key = KeyFile.Load(second);
+
+        // At the prompt, a line can name another key than the line before.
+        await using var session = new ConsoleSession(TextWriter.Null);
+        foreach (var (path, expected) in new[] { (first, client.Id), (second, key.ClientId) })
+        {
+            var target = ClusterTarget.Parse(cluster.Address) with { KeyPath = path };
+            var connected = await session.ConnectAsync(
+                target,
+                TimeSpan.FromMinutes(1),
+                TestContext.Current.CancellationToken
+            );
+            await new KeyValueClient(connected).GetAsync("a", cancellationToken: TestContext.Current.CancellationToken);
+            Assert.Equal(expected, connected.Id);
+        }
+
+        await using var connection = new ClusterConnection(new(cluster.Address), client.Cluster);
+        Assert.Throws<ArgumentException>(() => connection.CreateClient(key, new() { KeyFile = first }));
+    }
+
+    [Fact]
+    public async Task Callers_that_create_the_file_at_the_same_time_get_the_same_key()
+    {
+        var path = Path.Combine(_directory, "new", "me.pem");
+        using var start = new Barrier(8);
+
+        var ids = await Task.WhenAll(
+            Enumerable
+                .Range(0, 8)
+                .Select(_ =>
+                    Task.Factory.StartNew(
+                        () =>
+                        {
+                            start.SignalAndWait(TestContext.Current.CancellationToken);
+                            using var key = KeyFile.LoadOrCreate(path);
+                            return key.ClientId;
+                        },
+                        TestContext.Current.CancellationToken,
+                        TaskCreationOptions.LongRunning,
+                        TaskScheduler.Default
+                    )
+                )
+        );
+
+        using var kept = KeyFile.Load(path); // which refuses a file that others can read
+        Assert.All(ids, id => Assert.Equal(kept.ClientId, id));
+        Assert.Equal([path], Directory.GetFiles(Path.GetDirectoryName(path)!));
+    }
+
+    [Fact]
+    public async Task A_file_without_a_key_is_refused_and_not_replaced()
+    {
+        var path = Path.Combine(_directory, "notes.txt");
+        await File.WriteAllTextAsync(path, "notes", TestContext.Current.CancellationToken);
+
+        var run = await ConsoleRun.OfAsync("keys", "id", path);
+
+        Assert.Equal(ExitCode.Failure, run.ExitCode);
+        Assert.Equal("notes", await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken));
+    }
+}
