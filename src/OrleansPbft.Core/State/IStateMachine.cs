@@ -45,6 +45,13 @@ public interface IStateMachine
     /// <exception cref="OperationRejectedException">The operation is malformed or not read-only.</exception>
     void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result);
 
+    /// <summary>Answers a read-only operation of a client. Implement this too if the answer depends on who asks.</summary>
+    /// <param name="operation">The operation.</param>
+    /// <param name="client">The client that signed the read.</param>
+    /// <param name="result">Takes the answer.</param>
+    /// <exception cref="OperationRejectedException">The operation is malformed, not read-only or not allowed.</exception>
+    void Query(ReadOnlySpan<byte> operation, ClientId client, IBufferWriter<byte> result) => Query(operation, result);
+
     /// <summary>
     /// Replaces the whole state by <paramref name="state"/>. From then on the tree belongs to the service.
     /// </summary>

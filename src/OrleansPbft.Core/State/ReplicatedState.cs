@@ -216,8 +216,17 @@ internal sealed class ReplicatedState
         using var culture = CommonCulture.Enter();
         Begin(_readResults, read.Operations.Length);
         foreach (var operation in read.Operations)
-            Run(operation.Span, default, _readResults, isRead: true);
+            Run(operation.Span, default(OperationContext) with { Client = read.Client }, _readResults, isRead: true);
         return End(_readResults, out work);
+    }
+
+    /// <summary>Returns the results of one operation as a request or read of its own, without a session. For testers.</summary>
+    internal byte[] RunAlone(ReadOnlySpan<byte> operation, in OperationContext context, bool isRead, out long work)
+    {
+        using var culture = CommonCulture.Enter();
+        Begin(_results, operations: 1);
+        Run(operation, context, _results, isRead);
+        return End(_results, out work);
     }
 
     private void Begin(OperationResultsBuilder results, int operations)
@@ -363,7 +372,7 @@ internal sealed class ReplicatedState
         {
             var service = _services[ServiceAddress.Take(ref operation, _services.Length)];
             if (isRead)
-                service.Query(operation, results);
+                service.Query(operation, context.Client, results);
             else
                 service.Apply(operation, context, results);
             results.EndResult(OperationStatus.Done);
