@@ -47,6 +47,8 @@ internal sealed class ConsoleProgram
         foreach (var verb in StoreVerbs.Create(context))
             root.Add(verb);
         root.Add(CallVerb.Create(context));
+        root.Add(GrainsVerb.Create(context));
+        root.Add(RolesVerb.Create(context));
         root.Add(SubmitVerb.Create(context));
         root.Add(StatusVerb.Create(context));
         root.Add(TraceVerb.Create(context));

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole;
@@ -14,6 +15,14 @@ internal static class Failures
             PbftBusyException busy => Of(ExitCode.Busy, busy),
             PbftRefusedException { Status: 404 } missing => Of(ExitCode.NotFound, missing),
             PbftRefusedException { Status: 400 } refused => Of(ExitCode.Usage, refused),
+            PbftOperationException { Details: { } thrown } failure => VerbResult.Error(
+                ExitCode.Failure,
+                failure.Code,
+                failure.Message,
+                ("mayHaveExecuted", false),
+                ("exception", thrown.ClassName),
+                ("fields", JsonObject.Create(thrown.Fields))
+            ),
             PbftException other => Of(ExitCode.Failure, other),
             UsageException usage => VerbResult.Error(ExitCode.Usage, "usage", usage.Message),
             ArgumentException refused => VerbResult.Error(ExitCode.Usage, "usage", WithoutParameter(refused)),

@@ -42,24 +42,24 @@ internal static class CallVerb
             if (
                 parse.GetValue(id) is not null
                 && context.Options is { OfPrompt: null } options
-                && options.TargetOf(parse).Folder is null
+                && options.TargetOf(parse) is { Folder: null, KeyPath: null }
             )
             {
                 throw new UsageException(
-                    "An id belongs to a key, and without --config each start of the console has a new one. Use --config, or the prompt."
+                    "An id belongs to a key, and without --key or --config each start of the console has a new one. Use one of them, or the prompt."
                 );
             }
 
-            var client = await context.ConnectAsync(parse, cancelled);
-            if (!client.Cluster.Services.Contains(GrainCall.Service))
-                throw new UsageException("This cluster has no replicated grains. See docs/guides/grains.md.");
-            var grains = new GrainClient(client);
+            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var known = context.Seen.Grains = await grains.DescribeAsync(cancelled);
             if (parse.GetValue(grain) is not { } name)
                 return List(known);
             var called = Find(known, name, parse.GetValue(method));
             var words = parse.GetValue(arguments) ?? [];
-            if (words.Length != called.Parameters.Length)
+            if (
+                words.Length > called.Parameters.Length
+                || words.Length < called.Parameters.Count(static one => !one.IsOptional)
+            )
                 throw new UsageException(
                     $"{name} has {called}, which takes {called.Parameters.Length} arguments, not {words.Length}."
                 );
@@ -87,7 +87,9 @@ internal static class CallVerb
     private static VerbResult List(GrainContract[] grains)
     {
         var lines = grains.SelectMany(static grain =>
-            grain.Methods.Select(method => $"{grain.Name} KEY {method}{(method.IsReadOnly ? ", read-only" : "")}")
+            grain.Methods.Select(method =>
+                $"{grain.Name} KEY {method}{(method.IsReadOnly ? ", read-only" : "")}{(method.Name.Contains('(', StringComparison.Ordinal) ? $", as '{method.Name}'" : "")}"
+            )
         );
         return VerbResult.Done(lines, new() { ["grains"] = JsonSerializer.SerializeToNode(grains, GrainClient.Json) });
     }

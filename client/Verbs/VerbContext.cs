@@ -8,9 +8,9 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
 {
     private static readonly TimeSpan CompletionTimeout = TimeSpan.FromSeconds(1);
 
-    // The current verb's notice about a request without an answer, and the token that ends it.
+    // The current verb's notice about a request without an answer, and what ends it.
     private Task _notice = Task.CompletedTask;
-    private CancellationToken _answered;
+    private CancellationTokenSource? _answering;
 
     public GlobalOptions Options { get; } = new();
 
@@ -27,7 +27,7 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
     {
         var target = Options.TargetOf(parse);
         var client = await session.ConnectAsync(target, Options.TimeoutOf(parse), cancellationToken);
-        _notice = WaitNotice.ShowAsync(target, io, _answered);
+        _notice = WaitNotice.ShowAsync(target, io, _answering?.Token ?? default);
         Seen.Replicas = client.Cluster.Cluster.Replicas;
         return client;
     }
@@ -67,6 +67,19 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
     public async Task<KeyValueClient> ConnectToStoreAsync(ParseResult parse, CancellationToken cancellationToken) =>
         new(await ConnectAsync(parse, cancellationToken));
 
+    /// <summary>Gets a client for the replicated grains of that cluster.</summary>
+    /// <exception cref="UsageException">It has none.</exception>
+    public async Task<GrainClient> ConnectToGrainsAsync(ParseResult parse, CancellationToken cancellationToken)
+    {
+        var client = await ConnectAsync(parse, cancellationToken);
+        return client.Cluster.Services.Contains(GrainCall.Service)
+            ? new(client)
+            : throw new UsageException("This cluster has no replicated grains. See docs/guides/grains.md.");
+    }
+
+    /// <summary>Ends the notice about a request without an answer, for a verb that goes on after its first answer.</summary>
+    public Task OnAnsweredAsync() => _answering?.CancelAsync() ?? Task.CompletedTask;
+
     /// <summary>Makes the option for the interval of a verb that watches.</summary>
     public static Option<double> IntervalOption(string description) =>
         new("--interval")
@@ -101,7 +114,7 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
     )
     {
         using var answered = new CancellationTokenSource();
-        _answered = answered.Token;
+        _answering = answered;
         try
         {
             return await run(parse, cancellationToken);
@@ -118,6 +131,7 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
         {
             await answered.CancelAsync();
             await _notice;
+            _answering = null;
         }
     }
 }

@@ -1,47 +1,95 @@
+using Microsoft.AspNetCore.Authorization;
+using Orleans.Concurrency;
 using OrleansPbft.ReplicatedGrains;
 
 namespace Auction;
 
-/// <summary>
-/// A lot, with its name as the key. The highest bid wins when it closes, five minutes after its first bid.
-/// </summary>
-public interface ILot : IReplicatedGrain
+/// <summary>Something for sale. The highest bid wins when it closes.</summary>
+public interface ILot : IReplicatedGrain, IGrainWithGuidKey
 {
+    /// <summary>Puts the lot up for sale.</summary>
+    [Authorize(Roles = "seller")]
+    Task Open(string title, TimeSpan duration);
+
     /// <summary>Bids in cents.</summary>
-    Task<Standing> Bid(long amount);
+    /// <exception cref="BidTooLowException">Somebody has bid as much.</exception>
+    [Authorize(Roles = "bidder")]
+    Task Bid(long cents);
+
+    /// <summary>Shows the lot, to anybody.</summary>
+    [ReadOnly]
+    Task<Standing> Show();
 }
 
-/// <summary>The result of a bid.</summary>
-/// <param name="Accepted">Whether the bid is now the highest.</param>
-/// <param name="Highest">The highest bid in cents.</param>
-public sealed record Standing(bool Accepted, long Highest);
+/// <summary>How a lot stands. It is also the event that says so.</summary>
+/// <param name="Title">What is sold.</param>
+/// <param name="Seller">The name of the client that sells it.</param>
+/// <param name="ClosesAt">The agreed time at which bidding ends.</param>
+/// <param name="Cents">The highest bid.</param>
+/// <param name="Bidder">The name of the client that made it; null if nobody has bid.</param>
+/// <param name="IsClosed">True once bidding has ended.</param>
+/// <param name="Version">Grows with each change, so that a page can ignore an older standing.</param>
+[GenerateSerializer]
+public sealed record Standing(
+    string Title,
+    string Seller,
+    DateTimeOffset ClosesAt,
+    long Cents = 0,
+    string? Bidder = null,
+    bool IsClosed = false,
+    int Version = 0
+);
 
-/// <summary>What the replicas remember of a lot.</summary>
-public sealed class LotState
+/// <summary>A bid is not above the highest one.</summary>
+[GenerateSerializer]
+public sealed class BidTooLowException(long highestCents) : Exception("The bid is too low.")
 {
-    /// <summary>The highest bid in cents.</summary>
-    public long Highest { get; set; }
-
-    /// <summary>Who made it.</summary>
-    public string Bidder { get; set; } = "";
-
-    /// <summary>When the lot closes; null before the first bid.</summary>
-    public DateTimeOffset? ClosesAt { get; set; }
+    /// <summary>The bid to beat.</summary>
+    [Id(0)]
+    public long HighestCents { get; } = highestCents;
 }
 
 /// <inheritdoc cref="ILot"/>
-public sealed class Lot : ReplicatedGrain<LotState>, ILot
+[AllowRead(GrainData.Keys | GrainData.Events)]
+public sealed class Lot : ReplicatedGrain, ILot, IRemindable
 {
+    private Standing? _standing;
+
+    private Standing Standing => _standing ?? throw new KeyNotFoundException("There is no such lot.");
+
     /// <inheritdoc/>
-    public Task<Standing> Bid(long amount)
+    public Task Open(string title, TimeSpan duration)
     {
-        // The bidder gets this message.
-        if (amount <= 0)
-            throw new InvalidOperationException("A bid is more than nothing.");
-        State.ClosesAt ??= Now.AddMinutes(5); // the time that the replicas agreed on, not this machine's
-        if (Now >= State.ClosesAt || amount <= State.Highest)
-            return Task.FromResult(new Standing(false, State.Highest));
-        (State.Highest, State.Bidder) = (amount, $"{Caller}");
-        return Task.FromResult(new Standing(true, amount));
+        if (_standing is not null)
+            throw new InvalidOperationException("This lot has been opened already.");
+        if (title.Length is 0 or > 80 || duration < TimeSpan.FromSeconds(1) || duration > TimeSpan.FromDays(7))
+            throw new InvalidOperationException(
+                "A lot has a title of 1 to 80 characters, and is open for a second to a week."
+            );
+        Become(new(title, CallerName!, Now + duration));
+        return RegisterOrUpdateReminder("close", duration, Timeout.InfiniteTimeSpan);
     }
+
+    /// <inheritdoc/>
+    public Task Bid(long cents)
+    {
+        if (Now >= Standing.ClosesAt) // the reminder may be late
+            throw new InvalidOperationException("This lot is closed.");
+        if (cents <= Standing.Cents)
+            throw new BidTooLowException(Standing.Cents);
+        Become(Standing with { Cents = cents, Bidder = CallerName });
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    public Task<Standing> Show() => Task.FromResult(Standing);
+
+    /// <inheritdoc/>
+    public Task ReceiveReminder(string reminderName, TickStatus status)
+    {
+        Become(Standing with { IsClosed = true });
+        return Task.CompletedTask;
+    }
+
+    private void Become(Standing standing) => Publish(_standing = standing with { Version = standing.Version + 1 });
 }

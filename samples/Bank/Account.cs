@@ -3,8 +3,11 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace Bank;
 
-/// <summary>An account, of which every replica has a copy.</summary>
-public interface IAccount : IReplicatedGrain
+/// <summary>
+/// An account, of which every replica has a copy. Anybody may use it, because this sample is about a lying replica. The
+/// template of <c>dotnet new pbft</c> has one that protects itself.
+/// </summary>
+public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 {
     /// <summary>Pays in, and returns the balance.</summary>
     ValueTask<long> Deposit(long cents);

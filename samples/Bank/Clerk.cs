@@ -3,7 +3,7 @@ using OrleansPbft.ReplicatedGrains;
 namespace Bank;
 
 /// <summary>Does the bank's routine work.</summary>
-public interface IClerk : IReplicatedGrain
+public interface IClerk : IReplicatedGrain, IGrainWithStringKey
 {
     /// <summary>Ends the day. At an honest replica, that changes no account.</summary>
     ValueTask CloseDay();

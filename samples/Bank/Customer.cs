@@ -25,7 +25,7 @@ internal sealed class Customer(IGrainFactory grains, IServer server, IHostApplic
         {
             await bob.Transfer("alice", -70);
         }
-        catch (PbftOperationException refusal)
+        catch (InvalidOperationException refusal)
         {
             Console.WriteLine($"{refusal.Message} alice has {await alice.Balance()}, bob has {await bob.Balance()}.");
         }

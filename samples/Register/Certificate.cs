@@ -4,7 +4,7 @@ using OrleansPbft.ReplicatedGrains;
 namespace Register;
 
 /// <summary>A certificate for a part. Its key is the part's serial number.</summary>
-public interface ICertificate : IReplicatedGrain
+public interface ICertificate : IReplicatedGrain, IGrainWithStringKey
 {
     /// <summary>Certifies the part. Whoever does so is its issuer.</summary>
     Task<Entry> Issue(string part, DateOnly validUntil);
@@ -40,6 +40,7 @@ public sealed class CertificateState
 }
 
 /// <inheritdoc cref="ICertificate"/>
+[AllowRead(GrainData.Keys | GrainData.Events)]
 public sealed class Certificate : ReplicatedGrain<CertificateState>, ICertificate
 {
     /// <inheritdoc/>
@@ -48,6 +49,7 @@ public sealed class Certificate : ReplicatedGrain<CertificateState>, ICertificat
         if (State.Entry is { Revoked: null })
             throw new InvalidOperationException($"{Key} has a certificate already.");
         State.Entry = new(part, $"{Caller}", Now, validUntil);
+        Publish(State.Entry);
         return Task.FromResult(State.Entry);
     }
 
@@ -57,6 +59,7 @@ public sealed class Certificate : ReplicatedGrain<CertificateState>, ICertificat
         if (State.Entry?.Issuer != $"{Caller}")
             throw new InvalidOperationException($"Only the issuer can revoke the certificate of {Key}.");
         State.Entry = State.Entry with { Revoked = reason };
+        Publish(State.Entry);
         return Task.FromResult(State.Entry);
     }
 

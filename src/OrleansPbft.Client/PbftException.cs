@@ -104,6 +104,9 @@ public sealed class PbftOperationException(OperationStatus status, string messag
     /// <summary>How it was refused.</summary>
     public OperationStatus Status { get; } = status;
 
+    /// <summary>The exception that a replicated grain threw; null if none did.</summary>
+    internal ExceptionDetails? Details { get; init; }
+
     /// <summary>Returns the data of a result that is <see cref="OperationStatus.Done"/>.</summary>
     /// <exception cref="PbftOperationException">It is not.</exception>
     internal static ReadOnlyMemory<byte> ThrowUnlessDone(in OperationResult result) =>
@@ -116,7 +119,7 @@ public sealed class PbftOperationException(OperationStatus status, string messag
             ),
             OperationStatus.ResultTooLarge => throw new PbftOperationException(
                 result.Status,
-                "The request had no room left for this operation; nothing changed. Ask for less."
+                "The result is larger than a request may have (MaxResultBytes, 128 KiB by default), or the operations before it in its request left no room for it. Nothing changed. Ask for less."
             ),
             _ => throw new PbftOperationException(
                 result.Status,
@@ -142,4 +145,18 @@ public sealed class PbftRefusedException(int status, string code, string message
 {
     /// <summary>The HTTP status that the silo answered with.</summary>
     public int Status { get; } = status;
+}
+
+/// <summary>A subscriber is so far behind that the replicas no longer keep its next events.</summary>
+/// <param name="grain">The name of the grain type.</param>
+/// <param name="resumeAfter">See <see cref="ResumeAfter"/>.</param>
+public sealed class PbftEventsExpiredException(string grain, EventPosition resumeAfter)
+    : PbftException(
+        "events-expired",
+        $"The events of {grain} up to {resumeAfter} are no longer kept, so this subscriber has missed some. Read the grains' current state, and go on after that position or a later one.",
+        mayHaveExecuted: false
+    )
+{
+    /// <summary>The earliest position after which no event is missing yet.</summary>
+    public EventPosition ResumeAfter { get; } = resumeAfter;
 }

@@ -1,23 +1,49 @@
+using System.ComponentModel;
+using System.Diagnostics.CodeAnalysis;
+
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>What the build calls in place of .NET's clock and random values.</summary>
+/// <summary>
+/// What the build calls in place of .NET's clock and random values. In a replicated call they are the agreed ones, and
+/// anywhere else those of the machine.
+/// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+[Experimental("PBFT903")]
 public static class GrainEnvironment
 {
     /// <summary>Replaces <see cref="DateTime.UtcNow"/>.</summary>
-    public static DateTime UtcNow() => DateTime.UtcNow;
+    public static DateTime UtcNow() => UtcNowOffset().UtcDateTime;
 
     /// <summary>Replaces <see cref="DateTimeOffset.UtcNow"/>.</summary>
-    public static DateTimeOffset UtcNowOffset() => DateTimeOffset.UtcNow;
+    public static DateTimeOffset UtcNowOffset() => GetUtcNow(TimeProvider.System);
+
+    /// <summary>Replaces <see cref="TimeProvider.GetUtcNow"/>, whichever provider a service was given.</summary>
+    public static DateTimeOffset GetUtcNow(TimeProvider time) => GrainTransaction.Current?.Now ?? time.GetUtcNow();
 
     /// <summary>Replaces <see cref="Guid.NewGuid"/>.</summary>
-    public static Guid NewGuid() => Guid.NewGuid();
+    public static Guid NewGuid()
+    {
+        if (GrainTransaction.Current is not { } transaction)
+            return Guid.NewGuid();
+        Span<byte> bytes = stackalloc byte[16];
+        transaction.Random.NextBytes(bytes);
+        (bytes[6], bytes[8]) = ((byte)((bytes[6] & 0x0F) | 0x40), (byte)((bytes[8] & 0x3F) | 0x80)); // version 4 of RFC 9562
+        return new(bytes, bigEndian: true);
+    }
 
     /// <summary>Replaces <see cref="Random.Shared"/>.</summary>
-    public static Random SharedRandom() => Random.Shared;
+    public static Random SharedRandom() => GrainTransaction.Current?.Random ?? Random.Shared;
 
     /// <summary>Replaces <see cref="Random()"/>.</summary>
-    public static Random NewRandom() => new();
+    public static Random NewRandom() => GrainTransaction.Current?.Random ?? new();
 
     /// <summary>Replaces <see cref="TimeProvider.System"/>.</summary>
-    public static TimeProvider Time() => TimeProvider.System;
+    public static TimeProvider Time() => AgreedTime.Instance;
+
+    private sealed class AgreedTime : TimeProvider
+    {
+        public static AgreedTime Instance { get; } = new();
+
+        public override DateTimeOffset GetUtcNow() => UtcNowOffset();
+    }
 }

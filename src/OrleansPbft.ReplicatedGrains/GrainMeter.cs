@@ -157,7 +157,11 @@ public static class GrainMeter
     }
 
     /// <summary>When a state is read or written.</summary>
-    internal static void Convert(int jsonBytes) => _count?.Take(jsonBytes / JsonBytesOfStep);
+    internal static void Convert(int jsonBytes)
+    {
+        _count?.ValueSteps += Math.Min(jsonBytes / JsonBytesOfStep, MaxSteps - _count.Steps);
+        _count?.Take(jsonBytes / JsonBytesOfStep);
+    }
 
     /// <summary>Counts for a call from here on, or for none. Returns for which one it did before.</summary>
     internal static GrainCount? Use(GrainCount? count)
@@ -176,6 +180,9 @@ internal sealed class GrainCount(int stepsTaken = 0)
 
     /// <summary>How many steps it took.</summary>
     public int Steps { get; private set; }
+
+    /// <summary>How many of them went into JSON.</summary>
+    public int ValueSteps { get; set; }
 
     public long ElementsLeft { get; set; } = GrainMeter.MaxElements;
 
@@ -213,4 +220,8 @@ internal sealed class GrainCount(int stepsTaken = 0)
     }
 
     public Exception End(string problem) => Problem ??= new OperationRejectedException(problem);
+
+    /// <summary>Ends the call for a reason other than a limit. A shortage of this machine replaces any other reason.</summary>
+    public Exception End(Exception problem) =>
+        Problem = Problem is null || ReplicatedState.IsOfThisMachine(problem) ? problem : Problem;
 }

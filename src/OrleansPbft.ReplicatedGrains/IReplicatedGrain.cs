@@ -1,12 +1,13 @@
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The base of a replicated grain's interface. The replicas agree on the order of all calls, each of them executes
-/// every call, and the caller gets the answer that f + 1 of them gave.
+/// Marks the interface of a replicated grain. The replicas agree on the order of all calls, each of them executes every
+/// call, and the caller gets the answer that f + 1 of them gave.
 /// </summary>
 /// <remarks>
-/// Methods return <see cref="Task"/>, <see cref="ValueTask"/>, or one of them with a result. A method with
-/// <c>[ReadOnly]</c> is not ordered, and must change nothing. Overloads need an <c>[Alias]</c>. A
-/// <see cref="CancellationToken"/> comes last: it ends the wait, not the call.
+/// The interface also extends one of Orleans' key interfaces, such as <see cref="IGrainWithStringKey"/>. Methods return
+/// <see cref="Task"/>, <see cref="ValueTask"/>, or one of them with a result. A method with <c>[ReadOnly]</c> must change
+/// nothing, and is ordered only if it asks for the time or for random values. A <see cref="CancellationToken"/> comes
+/// last: it ends the wait, not the call.
 /// </remarks>
-public interface IReplicatedGrain : IGrainWithStringKey;
+public interface IReplicatedGrain : IGrain;

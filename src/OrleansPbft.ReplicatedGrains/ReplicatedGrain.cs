@@ -1,224 +1,186 @@
-using Microsoft.Extensions.DependencyInjection;
+using System.Diagnostics.CodeAnalysis;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The base of the class behind a replicated grain's interface.</summary>
+/// <summary>The base of the class behind a replicated grain's interface, in place of Orleans' <see cref="Grain"/>.</summary>
 /// <remarks>
-/// <para>One call from outside is one transaction. If it fails, it has changed nothing, also in the grains that it
-/// called. Each call makes the object anew, so fields are no state.</para> <para>Every replica runs the code by itself,
-/// so it may use only its state, its arguments and what this class offers. It must not wait for anything but other
-/// replicated grains. An analyzer checks this (docs/guides/determinism.md).</para>
+/// <para>One call from outside is one transaction. A call that throws has changed nothing, also in the grains that it
+/// called. The grain's fields are stored after each call, except injected services and those marked
+/// <c>[NonSerialized]</c>. The constructor runs for each call.</para>
+/// <para>Every replica runs the code by itself, so it must compute the same everywhere, and wait for nothing but other
+/// replicated grains. The build checks this (docs/guides/determinism.md).</para>
 /// </remarks>
-[StatelessWorker]
+[StatelessWorker] // for the object that forwards Orleans' calls to the replicas, as is the next
 [Reentrant]
-public abstract class ReplicatedGrain : IIncomingGrainCallFilter
+public abstract class ReplicatedGrain : IGrainBase
 {
-    private const int MaxNameChars = 200;
+    private readonly GrainActivation? _activation = GrainActivation.TakeConstructing();
 
-    private static readonly TimeSpan MaxReminder = TimeSpan.FromDays(3650);
-    private static readonly TimeSpan MinPeriod = TimeSpan.FromSeconds(1);
+    /// <inheritdoc/>
+    IGrainContext IGrainBase.GrainContext => Activation.Context;
 
-    internal GrainTurn? Turn { get; set; }
-
-    internal GrainId Id { get; set; }
-
-    /// <summary>False if the transaction only reads this grain.</summary>
-    internal bool MayChange { get; set; }
-
-    /// <summary>The grain's key.</summary>
-    protected string Key => Id.Key;
-
-    /// <summary>The time that all replicas agree on.</summary>
-    /// <exception cref="OperationRejectedException">A read-only call has no agreed time.</exception>
-    protected DateTimeOffset Now => Context.Timestamp.ToDateTimeOffset();
+    internal GrainActivation Activation =>
+        _activation?.RequireOpen()
+        ?? throw new InvalidOperationException(
+            $"Only a replica can create a {GetType().Name}. In a test, use {nameof(ReplicatedGrainTester)}."
+        );
 
     /// <summary>
-    /// Random numbers, the same at all replicas and different for each call. They are good for ids. They are
-    /// predictable, so do not use them for secrets or to draw lots.
+    /// The grain's key as text: a string, a decimal number or a Guid with hyphens, and after a plus sign the extension of
+    /// a compound key.
     /// </summary>
-    /// <exception cref="OperationRejectedException">A read-only call has no random numbers.</exception>
-    protected Random Random => OpenTurn.Random ??= Context.CreateRandom();
+    protected string Key => Activation.Path.Key;
 
-    /// <summary>The client that made the call, by its key. Grains that call each other see the one outside.</summary>
-    /// <exception cref="OperationRejectedException">Nobody signs reminders and read-only calls.</exception>
+    /// <summary>The time that all replicas agree on, in UTC. <c>DateTime.UtcNow</c> gives the same.</summary>
+    protected DateTimeOffset Now => Transaction.Now;
+
+    /// <summary>
+    /// Random numbers, the same at all replicas and different for each call. <c>Random.Shared</c> and
+    /// <c>Guid.NewGuid()</c> draw from them. They are predictable, so do not use them for secrets or to draw lots.
+    /// </summary>
+    protected Random Random => Transaction.Random;
+
+    /// <summary>
+    /// The client that signed the call. Grains that call each other see the one outside. HTTP and Orleans callers act as
+    /// their silo.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">The transaction is a reminder, which nobody signs.</exception>
     protected ClientId Caller =>
-        OpenTurn.Caller
-        ?? throw new OperationRejectedException("Nobody signs reminders and read-only calls, so they have no caller.");
+        Transaction.Caller ?? throw new OperationRejectedException("Nobody signs a reminder, so it has no caller.");
 
-    /// <summary>Other replicated grains. To call one is part of the same transaction.</summary>
-    protected IReplicatedGrains GrainFactory => OpenTurn;
+    /// <summary>The name that the role authority gave to <see cref="Caller"/>; null if it has none.</summary>
+    protected string? CallerName => Transaction.CallerInfo?.Name;
 
-    private GrainTurn OpenTurn => Turn is { IsOpen: true } turn ? turn : throw IsOver();
+    /// <summary>The replicated grain that makes this call; null if it comes from a client or is a reminder.</summary>
+    protected IReplicatedGrain? CallingGrain => Transaction.CallingGrain;
 
-    private OperationContext Context =>
-        OpenTurn.Context
-        ?? throw new OperationRejectedException(
-            "A read-only call has no place in the order, so it has no agreed time, random numbers or reminders."
-        );
+    /// <summary>Other replicated grains. To call one is part of the same transaction, unless its method is <c>[OneWay]</c>.</summary>
+    protected IGrainFactory GrainFactory => Transaction;
+
+    /// <summary>True if earlier calls have stored anything for this grain.</summary>
+    protected bool Exists => Activation.Exists;
+
+    private GrainTransaction Transaction => Activation.Transaction;
 
     /// <summary>
-    /// Takes a call that another grain or an Orleans client makes, and has the replicas execute it. They have objects
-    /// of their own.
+    /// Called before the first call, and again after <see cref="DeactivateOnIdle"/>. A replicated grain is never
+    /// deactivated otherwise. If that first call is read-only, what this changes is dropped, and it runs again.
     /// </summary>
-    Task IIncomingGrainCallFilter.Invoke(IIncomingGrainCallContext context)
+    /// <param name="cancellationToken">Never cancelled.</param>
+    [SuppressMessage("Naming", "CA1725", Justification = "Named as in Orleans' Grain, whose overrides are ported.")]
+    public virtual Task OnActivateAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>Has <see cref="IRemindable.ReceiveReminder(string, TickStatus)"/> called at an agreed time, as a transaction of its own.</summary>
+    /// <param name="reminderName">1 to 200 characters. It replaces a reminder of the same name.</param>
+    /// <param name="dueTime">How long from now, up to ten years.</param>
+    /// <param name="period">How often after that, from a second to ten years; <see cref="Timeout.InfiniteTimeSpan"/> for once.</param>
+    /// <remarks>A reminder that throws changes nothing, and comes again after 1, 2, 4 and more seconds, up to an hour.</remarks>
+    /// <exception cref="OperationRejectedException">An argument is out of range, or the grain is no <see cref="IRemindable"/>.</exception>
+    public Task<IGrainReminder> RegisterOrUpdateReminder(string reminderName, TimeSpan dueTime, TimeSpan period)
     {
-        if (!context.InterfaceMethod.DeclaringType!.IsAssignableTo(typeof(IReplicatedGrain)))
-            return context.Invoke();
-        var method = GrainMethod.Of(context.InterfaceMethod);
-        var arguments = new object?[method.Parameters.Length];
-        for (var i = 0; i < arguments.Length; i++)
-            arguments[i] = context.Request.GetArgument(i);
-        var call = method.CreateCall(
-            GrainClass.NameOf(GetType()),
-            context.TargetId.Key.ToString()!,
-            arguments,
-            CallIdProxy.Take()
-        );
-        return AnswerAsync();
-
-        async Task AnswerAsync()
-        {
-            var caller = context.TargetContext.ActivationServices.GetRequiredService<IGrainCaller>();
-            context.Result = method.Answer.Read(
-                await caller.CallAsync(call, method.IsReadOnly, context.Request.GetCancellationToken())
-            );
-        }
-    }
-
-    /// <summary>
-    /// Called when a reminder is due, as a transaction of its own. If it fails, it has changed nothing, and a reminder
-    /// with a period comes again.
-    /// </summary>
-    /// <param name="reminder">Its name.</param>
-    protected virtual ValueTask OnReminder(string reminder) =>
-        throw new OperationRejectedException($"{Id.Name} sets reminders, so it must override {nameof(OnReminder)}.");
-
-    /// <summary>
-    /// Has <see cref="OnReminder"/> called later, at an agreed time. It replaces a reminder of the same name.
-    /// </summary>
-    /// <param name="name">The reminder's name.</param>
-    /// <param name="dueIn">How long from now.</param>
-    /// <param name="period">How often after that, at least a second; by default never.</param>
-    protected void SetReminder(string name, TimeSpan dueIn, TimeSpan? period = null)
-    {
-        ArgumentNullException.ThrowIfNull(name);
-        if (
-            name.Length > MaxNameChars
-            || dueIn < TimeSpan.Zero
-            || dueIn > MaxReminder
-            || period < MinPeriod
-            || period > MaxReminder
-        )
-        {
+        ArgumentNullException.ThrowIfNull(reminderName);
+        if (this is not IRemindable)
             throw new OperationRejectedException(
-                $"A reminder has a name of at most {MaxNameChars} characters, is due within ten years, and has a period of at least a second and at most ten years."
+                $"{GetType().Name} registers a reminder, so it must implement {nameof(IRemindable)}."
             );
-        }
-
-        var reminder = Named(name) with
-        {
-            Due = Context.Timestamp.Plus(dueIn).Microseconds,
-            Period = (period?.Ticks ?? 0) / TimeSpan.TicksPerMicrosecond,
-        };
-        OpenTurn.Plan(reminder, static (all, one) => all.Set(one));
+        var reminder = Reminder.Create(Activation.Path, reminderName, Transaction.Timestamp, dueTime, period);
+        Transaction.ChangeReminders(Key.Length + reminderName.Length).Set(reminder);
+        return Task.FromResult<IGrainReminder>(new ReminderHandle(reminderName));
     }
 
-    /// <summary>Forgets a reminder, if there is one.</summary>
-    protected void CancelReminder(string name)
+    /// <summary>Removes a reminder, if it still exists.</summary>
+    public Task UnregisterReminder(IGrainReminder reminder)
     {
-        ArgumentNullException.ThrowIfNull(name);
-        OpenTurn.Plan(Named(name), static (all, one) => all.Cancel(one));
+        ArgumentNullException.ThrowIfNull(reminder);
+        Transaction
+            .ChangeReminders(Key.Length + reminder.ReminderName.Length)
+            .Cancel(Activation.Path, reminder.ReminderName);
+        return Task.CompletedTask;
     }
 
-    internal static OperationRejectedException IsOver() =>
-        new("The call is over. A replicated grain must not go on in the background.");
+    /// <summary>Gets a reminder of this grain; null if there is none with that name.</summary>
+    public Task<IGrainReminder?> GetReminder(string reminderName)
+    {
+        ArgumentNullException.ThrowIfNull(reminderName);
+        GrainMeter.Charge(GrainTransaction.StepsOfEntry + Key.Length + reminderName.Length);
+        return Task.FromResult<IGrainReminder?>(
+            new Reminders(Transaction.State).Has(Activation.Path, reminderName)
+                ? new ReminderHandle(reminderName)
+                : null
+        );
+    }
 
-    internal ValueTask Remind(string reminder) => OnReminder(reminder);
+    /// <summary>Lists the reminders of this grain, by name.</summary>
+    public Task<List<IGrainReminder>> GetReminders() =>
+        Task.FromResult<List<IGrainReminder>>([
+            .. new Reminders(Transaction.State)
+                .NamesOf(Activation.Path)
+                .Select(static name => new ReminderHandle(name)),
+        ]);
 
-    /// <summary>Writes the state as it is now; nothing if it must be deleted, and null if it was not used.</summary>
-    internal virtual ReadOnlyMemory<byte>? Save() => null;
+    /// <summary>
+    /// Forgets the grain's fields when this call ends, so that the next call activates it anew. Its states, collections
+    /// and reminders stay.
+    /// </summary>
+    protected void DeactivateOnIdle() => Activation.Deactivate();
 
-    /// <summary>True if the state is what it was when the transaction began.</summary>
-    internal virtual bool IsUnchanged() => true;
+    /// <summary>
+    /// Deletes the grain's fields, states, collections and reminders when this call ends. Its events stay. Each entry of
+    /// a collection takes 50 steps, so empty a very large one in several calls first.
+    /// </summary>
+    protected void DeleteGrain() => Activation.Delete();
 
-    private Reminder Named(string name) => new(Id.Name, Id.Key, name, 0, 0);
+    /// <summary>True if the role authority has given <see cref="Caller"/> this role.</summary>
+    protected bool IsInRole(string role) => Transaction.CallerInfo?.Roles.Contains(role) == true;
+
+    /// <summary>Publishes an event. Subscribers get it if the transaction commits, and only then.</summary>
+    /// <param name="event">Up to 16 KiB as JSON. Its class's name or <c>[Alias]</c> names the event.</param>
+    /// <exception cref="OperationRejectedException">It is too large or cannot be kept, or the method is read-only.</exception>
+    protected void Publish(object @event)
+    {
+        ArgumentNullException.ThrowIfNull(@event);
+        Transaction.Publish(Activation, @event);
+    }
+
+    /// <summary>Lists the keys of the grains of a type that exist, in the order of their UTF-8 bytes.</summary>
+    /// <param name="after">The last key of the previous page; null for the first page.</param>
+    /// <param name="limit">How many keys at most, from 1 to 1,000.</param>
+    /// <typeparam name="TGrain">The grains' interface.</typeparam>
+    protected KeyPage ListKeys<TGrain>(string? after = null, int limit = 100)
+        where TGrain : IReplicatedGrain =>
+        GrainRecord.ListKeys(
+            Transaction.State,
+            Transaction.Classes.Get(GrainInterface.Of(typeof(TGrain)).Name),
+            after,
+            limit
+        );
+
+    private sealed record ReminderHandle(string ReminderName) : IGrainReminder;
 }
 
-/// <summary>The base of a replicated grain with a state.</summary>
-/// <typeparam name="TState">
-/// A class that is written as JSON. Its new instance is the state of a grain that was never called.
-/// </typeparam>
+/// <summary>The base of a replicated grain with one state, in place of Orleans' <see cref="Grain{TGrainState}"/>.</summary>
+/// <typeparam name="TState">Its new instance is the state of a grain that was never changed.</typeparam>
 public abstract class ReplicatedGrain<TState> : ReplicatedGrain
     where TState : class, new()
 {
-    private TState? _state;
-    private bool _isCleared;
-
-    /// <summary>
-    /// The state. Change it, or put another object here: all replicas remember what it is when the call returns.
-    /// </summary>
+    /// <summary>The state. Change it, or put another object here: it is stored when the call returns.</summary>
     protected TState State
     {
-        get => Turn is { IsOpen: true } ? _state ??= (_isCleared ? null : Load()) ?? new() : throw IsOver();
-        set
-        {
-            ArgumentNullException.ThrowIfNull(value);
-            _state = value;
-        }
+        get => Storage.State;
+        set => Storage.State = value;
     }
 
-    private TState? Load()
-    {
-        if (Turn!.State.FindJson(Id.Path) is not { } json)
-            return null;
-        GrainMeter.Convert(json.Length);
-        return ServiceState.FromJson<TState>(json);
-    }
+    private IPersistentState<TState> Storage => (IPersistentState<TState>)Activation.Facet(GrainFacet.DefaultState);
 
-    /// <summary>Forgets the state, which then takes no more room.</summary>
-    protected void ClearState() => (_state, _isCleared) = (null, true);
+    /// <inheritdoc cref="Orleans.Core.IStorage.ClearStateAsync()"/>
+    protected Task ClearStateAsync() => Storage.ClearStateAsync();
 
-    internal override ReadOnlyMemory<byte>? Save() => Write(_state, isKept: true);
+    /// <summary>Stores the state even if it is still the default. A changed state is stored without this.</summary>
+    protected Task WriteStateAsync() => Storage.WriteStateAsync();
 
-    internal override bool IsUnchanged()
-    {
-        if (Write(_state, isKept: false) is not { } now)
-            return true;
-        var stored = Turn!.State.FindJson(Id.Path) ?? ReadOnlyMemory<byte>.Empty;
-        if (now.Span.SequenceEqual(stored.Span))
-            return true;
-
-        // A new state, or one that an older version stored, is written otherwise although nobody changed it.
-        return now.Span.SequenceEqual(Write((stored.IsEmpty ? null : Load()) ?? new(), isKept: false)!.Value.Span);
-    }
-
-    private ReadOnlyMemory<byte>? Write(TState? state, bool isKept)
-    {
-        // With null here, this would always be the former.
-        if (state is null)
-            return _isCleared ? ReadOnlyMemory<byte>.Empty : default(ReadOnlyMemory<byte>?);
-        var json = LimitedJson.Write(
-            state,
-            isKept ? ServiceJson.Stored : ServiceJson.Compared,
-            "The value at ",
-            Id.Path,
-            isKept
-        );
-        GrainMeter.Convert(json.Length);
-        return json;
-    }
-}
-
-/// <summary>Other replicated grains, for a grain that calls them.</summary>
-public interface IReplicatedGrains
-{
-    /// <summary>Gets a replicated grain.</summary>
-    /// <param name="key">Its key.</param>
-    /// <typeparam name="TGrain">Its interface.</typeparam>
-    TGrain GetGrain<TGrain>(string key)
-        where TGrain : class, IReplicatedGrain;
+    /// <summary>Drops what this call has changed in the state since it was last written.</summary>
+    protected Task ReadStateAsync() => Storage.ReadStateAsync();
 }

@@ -52,16 +52,18 @@ public sealed class ServiceState
         RangeJson(prefix).Select(static one => KeyValuePair.Create(one.Key, FromJson<T>(one.Json)));
 
     /// <summary>As <see cref="Range"/>, with the values as they are stored.</summary>
-    internal IEnumerable<(string Key, ReadOnlyMemory<byte> Json)> RangeJson(string prefix)
-    {
-        var from = BytesOf(prefix);
-        foreach (var entry in _store.From(from))
-        {
-            if (!entry.Key.Span.StartsWith(from) || entry.Key.Span is [FurtherPart, ..])
-                yield break;
-            yield return (Encoding.UTF8.GetString(entry.Key.Span), JsonOf(entry));
-        }
-    }
+    internal IEnumerable<(string Key, ReadOnlyMemory<byte> Json)> RangeJson(string prefix) =>
+        Entries(prefix, from: "").Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), JsonOf(entry)));
+
+    /// <summary>What follows <paramref name="prefix"/> in each key, in order, beginning at <paramref name="from"/>.</summary>
+    internal IEnumerable<string> Keys(string prefix, string from = "") =>
+        Entries(prefix, from).Select(entry => Encoding.UTF8.GetString(entry.Key.Span)[prefix.Length..]);
+
+    /// <inheritdoc cref="OrderedStore.Save"/>
+    internal Savepoint Save() => _store.Save();
+
+    /// <inheritdoc cref="OrderedStore.RollbackTo"/>
+    internal void RollbackTo(Savepoint savepoint) => _store.RollbackTo(savepoint);
 
     /// <summary>The value at <paramref name="key"/> as it is stored; null if there is none.</summary>
     internal ReadOnlyMemory<byte>? FindJson(string key) =>
@@ -92,18 +94,34 @@ public sealed class ServiceState
     /// <exception cref="OperationRejectedException">It is not valid Unicode.</exception>
     internal static void RequireUnicode(string name, string what)
     {
+        if (!IsUnicode(name))
+            throw new OperationRejectedException(
+                $"{what} is not valid Unicode, perhaps because a surrogate pair was cut."
+            );
+    }
+
+    /// <summary>False if the text has half a surrogate pair.</summary>
+    internal static bool IsUnicode(string text)
+    {
         for (
-            var rest = name.AsSpan();
+            var rest = text.AsSpan();
             rest.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var at;
             rest = rest[(at + 2)..]
         )
         {
-            if (Rune.DecodeFromUtf16(rest[at..], out _, out _) == System.Buffers.OperationStatus.Done)
-                continue;
-            throw new OperationRejectedException(
-                $"{what} is not valid Unicode, perhaps because a surrogate pair was cut."
-            );
+            if (Rune.DecodeFromUtf16(rest[at..], out _, out _) != System.Buffers.OperationStatus.Done)
+                return false;
         }
+
+        return true;
+    }
+
+    private IEnumerable<StoreEntry> Entries(string prefix, string from)
+    {
+        var start = BytesOf(prefix);
+        return _store
+            .From(BytesOf(prefix + from))
+            .TakeWhile(entry => entry.Key.Span.StartsWith(start) && entry.Key.Span is not [FurtherPart, ..]);
     }
 
     private static byte[] BytesOf(string key)

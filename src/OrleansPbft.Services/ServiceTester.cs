@@ -40,7 +40,7 @@ public sealed class ServiceTester<TCommand, TResult>(Func<StateMachine<TCommand,
     /// <summary>Answers a read-only command.</summary>
     /// <inheritdoc cref="Submit"/>
     public TResult Query(TCommand command) =>
-        Run(command, static (service, operation, result) => service.Query(operation, result));
+        Run(command, (service, operation, result) => service.Query(operation, Client, result));
 
     private TResult Run(TCommand command, Action<IStateMachine, byte[], IBufferWriter<byte>> execute)
     {
@@ -68,7 +68,6 @@ public sealed class ServiceTester<TCommand, TResult>(Func<StateMachine<TCommand,
         (string Result, ReadOnlyMemory<byte> Data, Exception? Refusal) Run(IStateMachine service)
         {
             var result = new ArrayBufferWriter<byte>();
-            (service as ICountedService)?.BeginRequest();
             try
             {
                 execute(service, StateMachine<TCommand, TResult>.Encode(command), result);

@@ -86,30 +86,35 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
             Write(Apply(command, _state, context), result);
             scope.ThrowIfEscaped();
         }
-        catch
+        catch (Exception failure)
         {
             _store.Rollback();
+            OnEnded(failure);
             throw;
         }
 
         _store.Commit();
-        OnCommitted();
+        OnEnded(failure: null);
     }
 
     /// <summary>
-    /// The last command can no longer be taken back. Until now, its result could still have been too large.
+    /// The last command was committed, or taken back. Until now, its result could still have been too large.
     /// </summary>
-    internal virtual void OnCommitted() { }
+    internal virtual void OnEnded(Exception? failure) { }
 
     /// <inheritdoc/>
-    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
+        Query(operation, client: default, result);
+
+    /// <inheritdoc/>
+    public void Query(ReadOnlySpan<byte> operation, ClientId client, IBufferWriter<byte> result)
     {
         var command = Read(operation);
         _store.Begin();
         try
         {
             using var scope = ExecutionScope.Enter();
-            Write(Query(command, _state), result);
+            Write(Query(command, _state, client), result);
             scope.ThrowIfEscaped();
         }
         finally
@@ -140,6 +145,12 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     /// </remarks>
     protected virtual TResult Query(TCommand command, ServiceState state) =>
         throw new OperationRejectedException("This service answers no queries.");
+
+    /// <summary>Answers a read-only command of a client. Override this if the answer depends on who asks.</summary>
+    /// <param name="command">The command.</param>
+    /// <param name="state">The state, which it must not change.</param>
+    /// <param name="client">The client that signed the read.</param>
+    protected virtual TResult Query(TCommand command, ServiceState state, ClientId client) => Query(command, state);
 
     internal static TCommand Read(ReadOnlySpan<byte> operation)
     {

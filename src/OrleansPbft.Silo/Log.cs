@@ -121,6 +121,19 @@ internal static partial class Log
     [LoggerMessage(1207, LogLevel.Warning, "{Operation} failed with {Type}, which cannot be logged")]
     public static partial void FailureNotLogged(this ILogger log, string operation, string type);
 
+    [LoggerMessage(
+        1208,
+        LogLevel.Critical,
+        "The call {Call} of the client {Client} at {Sequence} halts this replica with {Type}. It may do so at every replica, and again after a restart"
+    )]
+    public static partial void CallHalts(
+        this ILogger log,
+        string call,
+        ClientId client,
+        SequenceNumber sequence,
+        string type
+    );
+
     [LoggerMessage(2001, LogLevel.Warning, "{Replica} has evidence of a faulty replica: {Evidence}")]
     public static partial void Accused(this ILogger log, ReplicaId replica, Evidence evidence);
 

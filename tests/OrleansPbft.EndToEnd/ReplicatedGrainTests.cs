@@ -1,4 +1,5 @@
 using System.Net.Http.Json;
+using System.Net.ServerSentEvents;
 using System.Text.Json;
 
 namespace OrleansPbft.EndToEnd;
@@ -67,6 +68,56 @@ public sealed class ReplicatedGrainTests
         var answer = await issued.EnsureSuccessStatusCode().Content.ReadFromJsonAsync<JsonElement>(Cancelled);
         Assert.Equal("Bolt", answer.GetProperty("answer").GetProperty("part").GetString());
         Assert.InRange(answer.GetProperty("replicas").GetArrayLength(), 2, 3);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_subscriber_gets_each_event_once_across_a_view_change_and_a_restart_of_all_replicas()
+    {
+        await using var register = await Federation.CreateAsync(
+            ["--service", "Grains"],
+            Federation.Quick,
+            program: "Register"
+        );
+        await register.StartAllAsync();
+        await using var watcher = ProgramProcess.Start(
+            "Client",
+            ["--config", register.PathOf("client"), "grains", "watch", "Certificate"]
+        );
+
+        var first = await IssueAsync("Bolt");
+        await register.KillAsync(0);
+        await IssueAsync("Nut");
+        await register.KillAllAsync();
+        await register.StartAllAsync();
+        await IssueAsync("Washer");
+
+        var (_, resumed) = await register.AskAsync(
+            "grains",
+            "watch",
+            "Certificate",
+            "--after",
+            first.Split(' ')[0],
+            "--no-follow"
+        );
+        Assert.Equal($"{first}\n{resumed}", watcher.Output, ignoreLineEndingDifferences: true);
+        Assert.Equal("Bolt\nNut\nWasher\n", (await register.AskAsync("grains", "keys", "Certificate")).Output);
+
+        using var api = await register.ApiOfAsync(1);
+        api.DefaultRequestHeaders.Add("Last-Event-ID", first.Split(' ')[0]);
+        await using var stream = await api.GetStreamAsync("/v1/grains/Certificate/events", Cancelled);
+        var sent = await SseParser.Create(stream).EnumerateAsync(Cancelled).Take(2).ToListAsync(Cancelled);
+        Assert.Equal(
+            ["Nut", "Washer"],
+            sent.Select(static one => JsonElement.Parse(one.Data).GetProperty("key").GetString())
+        );
+
+        async Task<string> IssueAsync(string part)
+        {
+            var (exitCode, output) = await register.AskAsync("call", "Certificate", part, "Issue", part, "2030-12-31");
+            Assert.True(exitCode == 0, output);
+            return await watcher.SaidAsync($"  {part}  Entry ");
+        }
     }
 
     /// <summary>An id belongs to the client's key, which a federation's console keeps.</summary>

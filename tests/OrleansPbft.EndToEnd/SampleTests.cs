@@ -4,25 +4,6 @@ namespace OrleansPbft.EndToEnd;
 public sealed class SampleTests
 {
     [Fact]
-    public async Task An_auction_house_of_four_replicas_takes_bids()
-    {
-        await using var auction = ProgramProcess.Start("Auction", []);
-
-        Assert.Equal(0, await auction.ExitAsync());
-        Assert.Equal(
-            """
-            Ada bids 1500: accepted
-            Bob bids 2000: accepted
-            Ada bids 1900: too low, the highest bid is 2000
-            Bob bids -1: A bid is more than nothing.
-
-            """,
-            auction.Output,
-            ignoreLineEndingDifferences: true
-        );
-    }
-
-    [Fact]
     public async Task A_replica_that_invents_money_is_outvoted_caught_and_repaired()
     {
         await using var bank = ProgramProcess.Start("Bank", ["--urls", "http://127.0.0.1:0"]);

@@ -1,15 +1,14 @@
 using Orleans.Concurrency;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-public interface IAccount : IReplicatedGrain
+public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 {
     ValueTask<long> Deposit(long cents);
 
     ValueTask Transfer(string to, long cents);
 
-    /// <summary>Ignores that the other account refuses.</summary>
+    /// <summary>Catches that the other account refuses.</summary>
     Task<string> TryTransfer(string to, long cents);
 
     Task Rename(Profile profile, CancellationToken cancellationToken = default);
@@ -62,12 +61,13 @@ public sealed class Account(Fees fees) : ReplicatedGrain<AccountState>, IAccount
 
     public async Task<string> TryTransfer(string to, long cents)
     {
+        State.Cents++;
         try
         {
             await GrainFactory.GetGrain<IAccount>(to).Transfer("nobody", cents);
             return "done";
         }
-        catch (OperationRejectedException refusal)
+        catch (InvalidOperationException refusal)
         {
             return refusal.Message;
         }
@@ -85,11 +85,7 @@ public sealed class Account(Fees fees) : ReplicatedGrain<AccountState>, IAccount
 
     public Task<string> Meet() => Task.FromResult($"{Caller} at {Now:O}, {Random.Next(1000)}");
 
-    public Task Close()
-    {
-        ClearState();
-        return Task.CompletedTask;
-    }
+    public Task Close() => ClearStateAsync();
 }
 
 /// <summary>Something that the constructor of a grain asks for.</summary>

@@ -29,19 +29,21 @@ public sealed class CallTests
     {
         await Alice.Deposit(100);
         await Alice.Transfer("bob", 30);
-        var refusal = await Assert.ThrowsAsync<OperationRejectedException>(() => Alice.Transfer("bob", 1000).AsTask());
+        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => Alice.Transfer("bob", 1000).AsTask());
 
         Assert.Equal("alice is 930 cents short.", refusal.Message);
         Assert.Equal((70, 30), (await Alice.Balance(), await Bob.Balance()));
     }
 
     [Fact]
-    public async Task A_failed_call_cannot_be_ignored_by_its_caller()
+    public async Task A_nested_call_that_throws_is_rolled_back_alone_and_can_be_caught()
     {
-        var refusal = await Assert.ThrowsAsync<OperationRejectedException>(() => Alice.TryTransfer("bob", 5));
+        Assert.Equal("bob is 5 cents short.", await Alice.TryTransfer("bob", 5));
 
-        Assert.Equal("bob is 5 cents short.", refusal.Message);
-        Assert.Equal(0, await _grains.GetGrain<IAccount>("nobody").Balance());
+        Assert.Equal(
+            (1, 0, 0),
+            (await Alice.Balance(), await Bob.Balance(), await _grains.GetGrain<IAccount>("nobody").Balance())
+        );
     }
 
     [Fact]
@@ -88,15 +90,19 @@ public sealed class CallTests
     )]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Deposit","args":["1"]}""",
-        "The method is Deposit(Int64 cents): Int64, and argument 1 is something else."
+        "The method is Deposit(Int64 cents): Int64, and cents is no Int64."
     )]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Deposit","args":[null]}""",
-        "The method is Deposit(Int64 cents): Int64, and argument 1 is something else."
+        "The method is Deposit(Int64 cents): Int64, and cents is null."
     )]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Transfer","args":[null,1]}""",
-        "The method is Transfer(String to, Int64 cents), and argument 1 is null."
+        "The method is Transfer(String to, Int64 cents), and to is null."
+    )]
+    [InlineData(
+        """{"grain":"Account","key":"a","call":"Rename","args":[{"Name":"x"}]}""",
+        "The method is Rename(Profile profile), and profile has no member 'Name', only: name, limit,"
     )]
     [InlineData("""{"grain":"","key":"a","call":"Deposit","args":[]}""", "The call names no grain.")]
     [InlineData(

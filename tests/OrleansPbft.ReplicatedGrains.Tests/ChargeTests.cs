@@ -1,12 +1,12 @@
 using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Core;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>Work outside a grain's methods counts, too, unless it happens only once in a process.</summary>
 public sealed class ChargeTests
 {
-    private const string Stopped = "The call took more than 5000000 steps, so it was stopped.";
+    private const string Stopped = "The call took more than 5000000 steps, so it was stopped";
 
     private readonly ReplicatedGrainTester _grains = new(
         new ServiceCollection().AddSingleton<Table>().AddKeyedSingleton<Table>("other").BuildServiceProvider(),
@@ -20,12 +20,12 @@ public sealed class ChargeTests
     {
         await Busy.Set(4_000);
 
-        Assert.Equal(Stopped, (await Assert.ThrowsAsync<OperationRejectedException>(() => Busy.Set(6_000))).Message);
+        Assert.Matches(Stopped, (await Assert.ThrowsAsync<PbftOperationException>(() => Busy.Set(6_000))).Message);
     }
 
     [Fact]
     public async Task The_name_of_a_reminder_counts() =>
-        Assert.Equal(Stopped, (await Assert.ThrowsAsync<OperationRejectedException>(() => Busy.Cancel(6))).Message);
+        Assert.Matches(Stopped, (await Assert.ThrowsAsync<PbftOperationException>(() => Busy.Cancel(6))).Message);
 
     /// <summary>Only the first replica makes the tables. Each takes more steps than the call has left.</summary>
     [Fact]
@@ -33,11 +33,11 @@ public sealed class ChargeTests
     {
         await Busy.Visit(40);
 
-        Assert.Equal(Stopped, (await Assert.ThrowsAsync<OperationRejectedException>(() => Busy.Visit(60))).Message);
+        Assert.Matches(Stopped, (await Assert.ThrowsAsync<PbftOperationException>(() => Busy.Visit(60))).Message);
     }
 }
 
-public interface IBusy : IReplicatedGrain
+public interface IBusy : IReplicatedGrain, IGrainWithStringKey
 {
     Task Set(int reminders);
 
@@ -60,14 +60,17 @@ public sealed class Table
 }
 
 [Trusted] // it asks the container for a service
-public sealed class Busy([FromKeyedServices("other")] Table other, IServiceProvider services) : ReplicatedGrain, IBusy
+public sealed class Busy([FromKeyedServices("other")] Table other, IServiceProvider services)
+    : ReplicatedGrain,
+        IBusy,
+        IRemindable
 {
     public long Sum { get; } = Table.SumOf(100_000) + other.Sum + services.GetRequiredService<Table>().Sum;
 
     public Task Set(int reminders)
     {
         for (var i = 0; i < reminders; i++)
-            SetReminder("a", TimeSpan.Zero);
+            RegisterOrUpdateReminder("a", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
         return Task.CompletedTask;
     }
 
@@ -75,9 +78,11 @@ public sealed class Busy([FromKeyedServices("other")] Table other, IServiceProvi
     {
         var name = new string('x', 1_000_000);
         for (var i = 0; i < reminders; i++)
-            CancelReminder(name);
+            GetReminder(name);
         return Task.CompletedTask;
     }
+
+    public Task ReceiveReminder(string reminderName, TickStatus status) => Task.CompletedTask;
 
     public async Task Visit(int grains)
     {

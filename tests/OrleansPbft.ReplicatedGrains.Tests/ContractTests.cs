@@ -1,50 +1,81 @@
 using System.Collections.Immutable;
-using System.Text.Json.Serialization;
+using System.Text;
+using Microsoft.AspNetCore.Authorization;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>What replicas could write differently is refused at the start, with its place.</summary>
+/// <summary>What cannot work is refused before anything runs, with its place and the alternative.</summary>
 public sealed class ContractTests
 {
     [Theory]
-    [InlineData(typeof(Grain<Dated>), "Box.State.at is of the type DateTime, which replicas could write differently")]
+    [InlineData(typeof(Grain<Deep>), "Box.state.inner[].any is of the type Object, which cannot be kept. Use a number")]
     [InlineData(
-        typeof(Grain<Deep>),
-        "Box.State.inner[].any is of the type Object, which replicas could write differently"
+        typeof(Grain<Holder<ImmutableHashSet<string>>>),
+        "Box.state.value is of the type ImmutableHashSet<String>, which cannot be kept. Use a List"
     )]
     [InlineData(
-        typeof(Grain<Hashed>),
-        "Box.State.set is of the type ImmutableHashSet<String>, which replicas could write differently"
+        typeof(Grain<Holder<StringBuilder>>),
+        "Box.state.value is of the type StringBuilder, which cannot be kept."
     )]
-    [InlineData(typeof(Grain<Lost>), "Box.State.names is written, but cannot be read again. Give it a public setter.")]
-    [InlineData(typeof(Grain<Converted>), "Box.State.day has a converter, which may write anything. Remove it.")]
-    [InlineData(typeof(Grain<Open>), "Box.State.Count is a field, which is not written. Make it a property.")]
+    [InlineData(typeof(Grain<Holder<Action>>), "Box.state.value is of the type Action, which cannot be kept.")]
     [InlineData(
-        typeof(Grain<Ordered>),
-        "Box.State.prices is of the type IReadOnlyDictionary<String, Int32>, which replicas could write differently"
+        typeof(Grain<Holder<CountedList>>),
+        "Box.state.value is of the type CountedList, which cannot be kept. Use a List"
     )]
     [InlineData(
-        typeof(Grain<Parent>),
-        "Box.State.entries[] can be a Child, of which only the Entry would be written. Add [JsonDerivedType(typeof(Child), \"name\")]"
+        typeof(Grain<Holder<ICook>>),
+        "Box.state.value is of the type ICook, which cannot be kept. Only a reference to a replicated grain can."
     )]
-    [InlineData(typeof(Twice), "Pair has two methods Put. Give one of them an [Alias].")]
-    [InlineData(typeof(Idle), "IIdle.Count returns IAsyncEnumerable<Int32>. Let it return a Task or ValueTask.")]
+    [InlineData(
+        typeof(Grain<Holder<IGrainObserver>>),
+        "Box.state.value is of the type IGrainObserver, which cannot be kept. Call Publish"
+    )]
+    [InlineData(
+        typeof(Grain<Holder<Three>>),
+        "Box.state.value is of the type Three, which cannot be kept. Use an array."
+    )]
+    [InlineData(typeof(Grain<>), "Grain<TState> is generic, which a replicated grain cannot be.")]
     [InlineData(typeof(Nothing), "Nothing must implement one interface that is an IReplicatedGrain, not 0.")]
-    public void A_grain_that_replicas_could_disagree_about_is_refused(Type grain, string problem)
-    {
+    [InlineData(typeof(Account), "Account asks for a Fees, which is not registered.")]
+    public void A_grain_that_cannot_work_is_refused(Type grain, string problem) =>
         Assert.StartsWith(
             problem,
             Assert.Throws<NotSupportedException>(() => Create(grain)).Message,
             StringComparison.Ordinal
         );
+
+    [Fact]
+    public void The_build_gets_all_problems_of_a_class_at_once()
+    {
+        var problems = GrainClassCheck
+            .FindProblems(typeof(Hopeless).Assembly)
+            .Where(static one => one.Type == typeof(Hopeless))
+            .Select(static one => one.Problem);
+
+        string[] expected =
+        [
+            "Hopeless.OnDeactivateAsync would never be called.",
+            "IHopeless has 2 kinds of keys.",
+            "IHopeless.Count returns IAsyncEnumerable<Int32>. Return pages, or call Publish.",
+            "IHopeless.Echo is generic",
+            "Hopeless.Guarded has [Authorize] with a policy",
+            "Hopeless.state needs a name under which it is stored",
+            "Hopeless.prices has keys of the type Double",
+        ];
+        Assert.Equal(expected, problems, static (start, problem) =>
+            problem.StartsWith(start, StringComparison.Ordinal)
+        );
     }
 
     [Fact]
     public void Two_classes_cannot_be_the_same_grain() =>
-        Assert.Equal(
-            "Two classes are the grain Box. Give one of their interfaces an [Alias].",
-            Assert.Throws<NotSupportedException>(() => Create(typeof(Grain<Fine>), typeof(Grain<Finer>))).Message
+        Assert.Contains(
+            "are both the grain Box.",
+            Assert
+                .Throws<NotSupportedException>(() => Create(typeof(Grain<Holder<int>>), typeof(Grain<Holder<long>>)))
+                .Message,
+            StringComparison.Ordinal
         );
 
     [Fact]
@@ -74,26 +105,19 @@ public sealed class ContractTests
     private static GrainClasses Create(params Type[] types) =>
         new(types, new ServiceCollection().BuildServiceProvider());
 
-    public interface IBox : IReplicatedGrain
+    public interface IBox : IReplicatedGrain, IGrainWithStringKey
     {
         Task<int> Open();
     }
 
-    public interface IPair : IReplicatedGrain
-    {
-        Task Put(int one);
-
-        Task Put(string one);
-    }
-
-    public interface IIdle : IReplicatedGrain
+    public interface IHopeless : IReplicatedGrain, IGrainWithStringKey, IGrainWithGuidKey
     {
         IAsyncEnumerable<int> Count();
-    }
 
-    public sealed class Dated
-    {
-        public DateTime At { get; set; }
+        Task<T> Echo<T>(T value);
+
+        [Authorize("policy")]
+        Task Guarded();
     }
 
     public sealed class Deep
@@ -103,46 +127,18 @@ public sealed class ContractTests
 
     public sealed record Inner(object Any);
 
-    public sealed class Hashed
+    public sealed class Holder<T>
     {
-        public ImmutableHashSet<string> Set { get; set; } = [];
+        public T? Value { get; set; }
     }
 
-    public sealed class Lost
+    [System.Runtime.CompilerServices.InlineArray(3)]
+    public struct Three
     {
-        public List<string> Names { get; } = [];
+        private int _first;
     }
 
-    public sealed class Open
-    {
-#pragma warning disable CA1051 // that is what is wrong
-        public int Count;
-#pragma warning restore CA1051
-    }
-
-    public sealed class Ordered
-    {
-        public IReadOnlyDictionary<string, int> Prices { get; set; } = new Dictionary<string, int>();
-    }
-
-    public sealed class Parent
-    {
-        public List<Entry> Entries { get; set; } = [];
-    }
-
-    public record Entry(long At);
-
-    public sealed record Child(long At, long Cents) : Entry(At);
-
-    public sealed class Converted
-    {
-        [JsonConverter(typeof(JsonNumberEnumConverter<DayOfWeek>))]
-        public DayOfWeek Day { get; set; }
-    }
-
-    public sealed class Fine;
-
-    public sealed class Finer;
+    public sealed class CountedList : List<string>;
 
     public sealed class Grain<TState> : ReplicatedGrain<TState>, IBox
         where TState : class, new()
@@ -150,16 +146,19 @@ public sealed class ContractTests
         public Task<int> Open() => Task.FromResult(1);
     }
 
-    public sealed class Twice : ReplicatedGrain, IPair
+    [Trusted]
+    public sealed class Hopeless(
+        IPersistentState<int> state,
+        [FromKeyedServices("prices")] IDurableDictionary<double, int> prices
+    ) : ReplicatedGrain, IHopeless
     {
-        public Task Put(int one) => Task.CompletedTask;
+        public IAsyncEnumerable<int> Count() => prices.Values.ToAsyncEnumerable();
 
-        public Task Put(string one) => Task.CompletedTask;
-    }
+        public Task<T> Echo<T>(T value) => Task.FromResult(value);
 
-    public sealed class Idle : ReplicatedGrain, IIdle
-    {
-        public IAsyncEnumerable<int> Count() => throw new NotSupportedException();
+        public Task Guarded() => state.ClearStateAsync();
+
+        public Task OnDeactivateAsync(DeactivationReason reason, CancellationToken token) => Guarded();
     }
 
     public sealed class Nothing : ReplicatedGrain;

@@ -15,8 +15,8 @@ public sealed class DifferenceTests
     [Theory]
     [InlineData("Lamp.Dim(Int32 by)", "Lamp.Dim(Decimal by)")]
     [InlineData("Lamp.Look(): Bulb", "Lamp.Look(): Bulb, read-only")]
-    [InlineData("Lamp: LampState { hours: Int32 }", "Lamp: LampState { hours: Int32, room: String? }")]
-    [InlineData("Lamp: Bulb { required tone: Tone } or led: Led", "Lamp: Bulb { required tone: Tone } or diode: Led")]
+    [InlineData("Lamp: LampState { hours: Int32 }", "Lamp: LampState { hours: Int32, room: String }")]
+    [InlineData("Lamp: Bulb { tone: Tone } or led: Led", "Lamp: Bulb { tone: Tone } or diode: Led")]
     [InlineData("Lamp: Tone { Warm = 0, Cold = 1 }", "Lamp: Tone { Cold = 0, Warm = 1 }")]
     public void What_differs_is_named(string before, string after)
     {
@@ -44,7 +44,7 @@ public sealed class DifferenceTests
         var grains = new ReplicatedGrainTester(typeof(Old.Lamp));
 
         Assert.Equal(1, grains.Run(GrainCall.Describe, isReadOnly: true).GetArrayLength());
-        Assert.Throws<Core.OperationRejectedException>(() => grains.Run(GrainCall.Describe, isReadOnly: false));
+        Assert.Throws<PbftOperationException>(() => grains.Run(GrainCall.Describe, isReadOnly: false));
     }
 
     private static GrainContract[] ContractsOf(Type grain) =>
@@ -58,7 +58,7 @@ public sealed class DifferenceTests
             Cold,
         }
 
-        public interface ILamp : IReplicatedGrain
+        public interface ILamp : IReplicatedGrain, IGrainWithStringKey
         {
             Task Dim(int by);
 
@@ -92,7 +92,7 @@ public sealed class DifferenceTests
             Warm,
         }
 
-        public interface ILamp : IReplicatedGrain
+        public interface ILamp : IReplicatedGrain, IGrainWithStringKey
         {
             Task Dim(decimal by);
 

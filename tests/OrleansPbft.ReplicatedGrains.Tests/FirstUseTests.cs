@@ -7,7 +7,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>The first call finds no stored state, and services that nobody has made yet.</summary>
 public sealed class FirstUseTests
 {
-    public interface IShop : IReplicatedGrain
+    public interface IShop : IReplicatedGrain, IGrainWithStringKey
     {
         [ReadOnly]
         Task<string> Name();

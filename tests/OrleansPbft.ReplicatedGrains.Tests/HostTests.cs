@@ -155,11 +155,11 @@ public sealed class HostTests
     public async Task A_grain_that_replicas_could_disagree_about_stops_the_start()
     {
         var failure = await Assert.ThrowsAsync<OptionsValidationException>(() =>
-            StartAsync(typeof(ContractTests.Grain<ContractTests.Dated>))
+            StartAsync(typeof(ContractTests.Grain<ContractTests.Deep>))
         );
 
         Assert.StartsWith(
-            "Box.State.at is of the type DateTime, ",
+            "Box.state.inner[].any is of the type Object, ",
             Assert.Single(failure.Failures),
             StringComparison.Ordinal
         );

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Numerics;
 using System.Text;
+using System.Text.Json;
 using System.Text.Json.Serialization;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -12,49 +12,51 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>A value in a state, an argument or a result is kept or refused, and never changed.</summary>
 public sealed class KeptValueTests
 {
-    public static TheoryData<string, string> Losses =>
-        new()
-        {
-            { "private field", "Drawer.Mixed._extra would be read back as another value" },
-            { "skipped default", "Drawer.Tries would be read back as another value" },
-            { "shared object", "Drawer.Orders[] is an object that another member holds too" },
-            { "shared list", "Drawer.Tags is an object that another member holds too" },
-            { "comparer", "Drawer.Names has a comparer" },
-            { "half a character", "Drawer.Tags[] is not valid Unicode" },
-            { "subclass of the state", "Drawer is a BigDrawer, and would be read back as a Drawer" },
-            { "subclass of a list", "Drawer.Tags is a CountedList, and would be read back as a List" },
-            { "parameter with another name", "could not be read again: InvalidOperationException" },
-            { "setter that needs a later member", "could not be read again: ArgumentException" },
-        };
+    private static readonly Codecs Codecs = Codecs.For(typeof(KeptValueTests).Assembly);
+    private static readonly ValueReader Reader = new ClientGrainFactory(new ReplicatedGrainTester()).Reader;
 
-    [Theory]
-    [InlineData(typeof(PrivateField), "Box.State._cents would not be kept.")]
-    [InlineData(typeof(PrivateList), "Box.State._items would not be kept.")]
-    [InlineData(typeof(Internal), "Box.State.Cents would not be kept.")]
-    [InlineData(typeof(PrivateSetter), "Box.State._cents would not be kept.")]
-    [InlineData(
-        typeof(Holder<BigInteger>),
-        "Box.State.value is of the type BigInteger, whose value would not be kept."
-    )]
-    [InlineData(
-        typeof(Holder<StringBuilder>),
-        "Box.State.value is of the type StringBuilder, whose value would not be kept."
-    )]
-    [InlineData(typeof(Holder<Money>), "Box.State.value.cents would not be kept.")]
-    [InlineData(typeof(Holder<Step>), "Box.State.value can be a Shipped, which would be read back as a Step.")]
-    public void A_type_that_would_lose_something_is_refused_at_the_start(Type state, string problem)
+    [Fact]
+    public void Values_come_back_as_they_were_and_have_one_spelling()
     {
-        var grain = typeof(ContractTests.Grain<>).MakeGenericType(state);
-
-        var refusal = Assert.Throws<NotSupportedException>(() =>
-            new GrainClasses([grain], new ServiceCollection().BuildServiceProvider())
+        Keeps(BigInteger.Pow(10, 30), "\"1000000000000000000000000000000\"");
+        Keeps(new DateTime(2030, 1, 2, 3, 4, 5, DateTimeKind.Utc), "\"2030-01-02T03:04:05Z\"");
+        Keeps(new DateTime(2030, 1, 2).AddTicks(1), "\"2030-01-02T00:00:00.0000001\"");
+        Keeps(double.NaN, "\"NaN\"");
+        Keeps(12.50m, "12.50");
+        Keeps(FileShare.Read | FileShare.Delete, "\"Read, Delete\"");
+        Keeps((Colour)7, "\"7\"");
+        Keeps((true, "a"), """{"item1":true,"item2":"a"}""");
+        Keeps(
+            new[,]
+            {
+                { 1, 2, 3 },
+                { 4, 5, 6 },
+            },
+            "[[2,3],[1,2,3,4,5,6]]"
         );
-
-        Assert.StartsWith(problem, refusal.Message, StringComparison.Ordinal);
+        Keeps(new Stack<int>([1, 2, 3]), "[3,2,1]");
+        Keeps(new SortedDictionary<int, int> { [2] = 1, [-1] = 2 }, """{"-1":2,"2":1}""");
+        Keeps(new Dictionary<ClientId, int> { [new(10)] = 1 }, """{"0000000000000000000000000000000a":1}""");
+        Keeps(new Dictionary<Label, int> { [new("a", null)] = 1 }, """[{"key":{"name":"a","tags":null},"value":1}]""");
+        Keeps(
+            new List<Step> { new Shipped("DHL"), new Lost() },
+            """[{"$type":"Shipped","carrier":"DHL"},{"$type":"gone"}]"""
+        );
+        Keeps(new Money(500), """{"cents":500}""");
+        Keeps(new Purse().Add(100), """{"0":100,"items":["100"],"doubled":200,"limit":3}""");
+        Keeps(new BigPurse { Extra = 1 }, """{"0":0,"items":[],"doubled":0,"limit":3,"\u002B0":1}""");
     }
 
     [Theory]
-    [MemberData(nameof(Losses))]
+    [InlineData("shared object", "Drawer.orders[] is an object that another member holds too")]
+    [InlineData("shared list", "Drawer.tags is an object that another member holds too")]
+    [InlineData("field that holds a part of the state", "Drawer.tags is an object that another member holds too")]
+    [InlineData("elements that have become equal", "Drawer.marks has two equal keys")]
+    [InlineData("view", "Drawer.view is a query or a view")]
+    [InlineData("comparer", "Drawer.names has a comparer")]
+    [InlineData("half a character", "Drawer.tags[] is not valid Unicode")]
+    [InlineData("subclass of a list", "Drawer.tags is a CountedList, and would be read back as a List")]
+    [InlineData("set as a collection", "Drawer.any is a HashSet<String>, and would be read back as a List")]
     public async Task A_call_whose_state_would_lose_something_is_refused_and_the_grain_stays_usable(
         string change,
         string problem
@@ -63,21 +65,20 @@ public sealed class KeptValueTests
         var desk = new ReplicatedGrainTester(typeof(Desk)).GetGrain<IDesk>("a");
         await desk.Change("nothing");
 
-        var refusal = await Assert.ThrowsAsync<OperationRejectedException>(() => desk.Change(change));
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => desk.Change(change));
 
-        Assert.StartsWith("The value at Desk/a", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains(problem, refusal.Message, StringComparison.Ordinal);
+        Assert.StartsWith($"The state of Desk/a cannot be kept: {problem}", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(2, await desk.Change("nothing"));
     }
 
     [Theory]
-    [InlineData("setter with a body")]
     [InlineData("shared record")]
     [InlineData("shared read-only list")]
     [InlineData("ordinal comparer")]
-    [InlineData("ignored member")]
+    [InlineData("sorted names")]
     [InlineData("array as a list")]
-    public async Task What_json_keeps_is_accepted(string change)
+    [InlineData("subclass of the state")]
+    public async Task What_can_be_kept_is_accepted(string change)
     {
         var desk = new ReplicatedGrainTester(typeof(Desk)).GetGrain<IDesk>("a");
 
@@ -89,41 +90,84 @@ public sealed class KeptValueTests
     {
         var desk = new ReplicatedGrainTester(typeof(Desk)).GetGrain<IDesk>("a");
 
-        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => desk.Take(new Mixed().WithExtra()));
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => desk.Change("\U0001F600"[..1]));
 
-        Assert.StartsWith("An argument cannot be kept: Mixed._extra", refusal.Message, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "An argument cannot be kept: String is not valid Unicode",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
         Assert.False(refusal.MayHaveExecuted);
         Assert.Equal(0, await desk.Count());
     }
 
-    [Theory]
-    [InlineData("result", "The result could not be read again")]
-    [InlineData("argument", "An argument cannot be kept")]
-    [InlineData("key", "The key of a grain is not valid Unicode")]
-    public async Task A_value_that_is_lost_between_grains_fails_the_transaction_although_it_is_caught(
-        string what,
-        string problem
-    )
+    [Fact]
+    public async Task A_nested_call_whose_result_cannot_be_kept_has_changed_nothing()
     {
         var grains = new ReplicatedGrainTester(typeof(Desk));
 
-        var refusal = await Assert.ThrowsAsync<OperationRejectedException>(() =>
-            grains.GetGrain<IDesk>("a").TryOther(what)
+        Assert.StartsWith(
+            "The result cannot be kept",
+            await grains.GetGrain<IDesk>("a").TryOther(),
+            StringComparison.Ordinal
         );
-
-        Assert.StartsWith(problem, refusal.Message, StringComparison.Ordinal);
-        Assert.Equal((0, 0), (await grains.GetGrain<IDesk>("a").Count(), await grains.GetGrain<IDesk>("b").Count()));
+        Assert.Equal(0, await grains.GetGrain<IDesk>("b").Count());
     }
 
-    public interface IDesk : IReplicatedGrain
+    [Fact]
+    public void An_object_that_contains_itself_is_refused()
+    {
+        var child = new Order();
+        child.Parent = child;
+
+        var refusal = Assert.Throws<OperationRejectedException>(() =>
+            ValueWriter.ToElement(Codecs.Of(typeof(Order)), child, "It")
+        );
+
+        Assert.Contains("keep the parent's key instead", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_local_time_is_refused() =>
+        Assert.StartsWith(
+            "It cannot be kept: DateTime is a local time",
+            Assert
+                .Throws<OperationRejectedException>(() =>
+                    ValueWriter.ToElement(Codecs.Of(typeof(DateTime)), DateTime.UnixEpoch.ToLocalTime(), "It")
+                )
+                .Message,
+            StringComparison.Ordinal
+        );
+
+    [Fact]
+    public void A_member_that_was_not_stored_has_its_default()
+    {
+        Assert.Equal(new Limit(1, Tries: 3), Read<Limit>("""{"cents":1}"""));
+        Assert.Equal(new Range(1, To: 3), Read<Range>("""{"from":1}"""));
+        Assert.Equal(
+            (100, 3, 7),
+            Read<Purse>("""{"0":100}""") is var purse ? (purse.Cents, purse.Limit, purse.Cache) : default
+        );
+    }
+
+    private static T Read<T>(string json) => (T)Reader.ReadAll(Codecs.Of(typeof(T)), JsonElement.Parse(json), "It")!;
+
+    private static void Keeps<T>(T value, string json)
+    {
+        Assert.Equal(json, Write(value));
+        Assert.Equal(json, Write(Read<T>(json)));
+
+        static string Write(T value) =>
+            Encoding.UTF8.GetString(ValueWriter.ToBytes(Codecs.Of(typeof(T)), value, "It", new()).Span);
+    }
+
+    public interface IDesk : IReplicatedGrain, IGrainWithStringKey
     {
         Task<int> Change(string change);
 
-        Task Take(Mixed mixed);
+        Task<string> Spoil();
 
-        Task<Outcome> Pay();
-
-        Task TryOther(string what);
+        Task<string> TryOther();
 
         [ReadOnly]
         Task<int> Count();
@@ -131,87 +175,48 @@ public sealed class KeptValueTests
 
     public sealed class Desk : ReplicatedGrain<Drawer>, IDesk
     {
+        public List<string>? Alias { get; set; }
+
         public Task<int> Change(string change)
         {
-            switch (change)
+            var label = new Label("a", new List<string> { "b" });
+            _ = change switch
             {
-                case "private field":
-                    State.Mixed.WithExtra();
-                    break;
-                case "skipped default":
-                    State.Tries = 0;
-                    break;
-                case "shared object":
-                    State.Orders.Add(State.Last = new());
-                    break;
-                case "shared list":
-                    State.View = State.Tags;
-                    break;
-                case "comparer":
-                    State.Names = new(StringComparer.OrdinalIgnoreCase);
-                    break;
-                case "half a character":
-                    State.Tags.Add("\U0001F600"[..1]);
-                    break;
-                case "subclass of the state":
-                    State = new BigDrawer();
-                    break;
-                case "subclass of a list":
-                    State.Tags = new CountedList();
-                    break;
-                case "parameter with another name":
-                    State.Payout = new("DE02");
-                    break;
-                case "setter that needs a later member":
-                    (State.Limit, State.Cents) = (50, -20);
-                    break;
-                case "setter with a body":
-                    State.Mixed.Plain = 7;
-                    break;
-                case "shared record":
-                    State.Labels = [.. Enumerable.Repeat(new Label("a", ["b"]), 2)];
-                    break;
-                case "shared read-only list":
-                    State.Labels = [new("a", new List<string> { "b" })];
-                    State.Labels = State.Labels.Add(State.Labels[0] with { Name = "c" });
-                    break;
-                case "ordinal comparer":
-                    State.Names = new(StringComparer.Ordinal) { "a" };
-                    break;
-                case "ignored member":
-                    State.Cache = 7;
-                    break;
-                case "array as a list":
-                    State.View = "a b".Split(' ');
-                    break;
-            }
-
+                "shared object" => State.Orders = [State.Last = new()],
+                "shared list" => State.View = State.Tags,
+                "field that holds a part of the state" => Alias = State.Tags,
+                "elements that have become equal" => State.Marks.Last().Number = 1,
+                "view" => State.View = State.Tags.AsReadOnly(),
+                "comparer" => State.Names = new(StringComparer.OrdinalIgnoreCase),
+                "half a character" => State.Tags = ["\U0001F600"[..1]],
+                "subclass of a list" => State.Tags = new ContractTests.CountedList(),
+                "set as a collection" => State.Any = new HashSet<string>(),
+                "shared record" => State.Labels = [label, label],
+                "shared read-only list" => State.Labels = [label, label with { Name = "c" }],
+                "ordinal comparer" => State.Names = new(StringComparer.Ordinal) { "a" },
+                "sorted names" => State.Sorted = new() { "b", "A" },
+                "array as a list" => State.View = "a b".Split(' '),
+                "subclass of the state" => State = new BigDrawer(),
+                _ => (object?)null,
+            };
             return Task.FromResult(++State.Calls);
         }
 
-        public Task Take(Mixed mixed) => Change("nothing");
-
-        public Task<Outcome> Pay()
+        public Task<string> Spoil()
         {
             State.Calls++;
-            return Task.FromResult(Outcome.Ok());
+            return Task.FromResult("\U0001F600"[..1]);
         }
 
-        public async Task TryOther(string what)
+        public async Task<string> TryOther()
         {
-            State.Calls++;
             try
             {
-                if (what == "result")
-                    await GrainFactory.GetGrain<IDesk>("b").Pay();
-                else if (what == "argument")
-                    await GrainFactory.GetGrain<IDesk>("b").Take(new Mixed().WithExtra());
-                else
-                    await GrainFactory.GetGrain<IDesk>("\U0001F600"[..1]).Change("nothing");
+                return await GrainFactory.GetGrain<IDesk>("b").Spoil();
             }
-            catch (OperationRejectedException)
+            catch (OperationRejectedException refusal)
             {
-                State.Calls++;
+                return refusal.Message;
             }
         }
 
@@ -222,14 +227,6 @@ public sealed class KeptValueTests
     {
         public int Calls { get; set; }
 
-        public Mixed Mixed { get; set; } = new();
-
-        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-        public int Tries { get; set; } = 2;
-
-        [JsonIgnore]
-        public int Cache { get; set; }
-
         public Order? Last { get; set; }
 
         public List<Order> Orders { get; set; } = [];
@@ -238,108 +235,68 @@ public sealed class KeptValueTests
 
         public List<string> Tags { get; set; } = [];
 
+        public ICollection<string> Any { get; set; } = [];
+
         public HashSet<string> Names { get; set; } = [];
 
+        public HashSet<Mark> Marks { get; } = [new() { Number = 1 }, new() { Number = 2 }];
+
+        public SortedSet<string>? Sorted { get; set; }
+
         public ImmutableList<Label> Labels { get; set; } = [];
+    }
 
-        public Iban? Payout { get; set; }
-
-        public long Cents
-        {
-            get;
-            set => field = value >= -Limit ? value : throw new ArgumentException("Overdrawn.");
-        }
-
-        public long Limit { get; set; }
+    public sealed record Mark
+    {
+        public int Number { get; set; }
     }
 
     public sealed class BigDrawer : Drawer;
 
-    public sealed class CountedList : List<string>;
-
     public sealed class Order
     {
-        public bool IsPaid { get; set; }
+        public Order? Parent { get; set; }
     }
 
-    public sealed record Label(string Name, IReadOnlyList<string> Tags);
+    public sealed record Label(string Name, IReadOnlyList<string>? Tags);
 
-    /// <summary>
-    /// Only its values can show that a field is lost, because a setter with a body may fill any field.
-    /// </summary>
-    [GenerateSerializer]
-    public sealed class Mixed
+    public sealed record Limit(long Cents, int Tries = 3);
+
+    public readonly record struct Range(int From, int To = 3);
+
+    public class Purse
     {
         [Id(0)]
-        private int _plain;
-
-        [Id(1)]
-        private int _extra;
-
-        public int Plain
-        {
-            get => _plain;
-            set => _plain = value;
-        }
-
-        public Mixed WithExtra()
-        {
-            _extra = checked(_extra + 1);
-            return this;
-        }
-    }
-
-    public sealed class Iban(string text)
-    {
-        public string Value { get; init; } = text.Trim();
-    }
-
-    [GenerateSerializer]
-    public sealed class Outcome
-    {
-        private Outcome() { }
-
-        [Id(0)]
-        public bool IsOk { get; init; }
-
-        public static Outcome Ok() => new() { IsOk = true };
-    }
-
-    public sealed class Holder<T>
-    {
-        public T? Value { get; set; }
-    }
-
-    public sealed class PrivateField
-    {
         private long _cents;
 
         public long Cents => _cents;
 
-        public void Add(long cents) => _cents += cents;
-    }
+        public List<string> Items { get; } = [];
 
-    public sealed class PrivateList
-    {
-        private readonly List<string> _items = [];
-
-        public IReadOnlyList<string> Items => _items;
-    }
-
-    public sealed class Internal
-    {
-        internal long Cents { get; set; }
-    }
-
-    public sealed class PrivateSetter
-    {
-        private long _cents;
-
-        public long Cents
+        /// <summary>It would double again if loading ran the setter.</summary>
+        public long Doubled
         {
-            get => _cents;
-            private set => _cents = value;
+            get;
+            private set => field = 2 * value;
         }
+
+        public int Limit { get; init; } = 3;
+
+        [JsonIgnore]
+        public int Cache { get; set; } = 7;
+
+        public Purse Add(long cents)
+        {
+            Doubled = _cents += cents;
+            Items.Add($"{cents}");
+            return this;
+        }
+    }
+
+    public sealed class BigPurse : Purse
+    {
+        [Id(0)]
+        public int Extra { get; set; }
     }
 
     public readonly struct Money(long cents)
@@ -347,8 +304,10 @@ public sealed class KeptValueTests
         public long Cents => cents;
     }
 
-    [JsonDerivedType(typeof(Shipped))]
-    public record Step;
+    public abstract record Step;
 
-    public sealed record Shipped : Step;
+    public sealed record Shipped(string Carrier) : Step;
+
+    [Alias("gone")]
+    public sealed record Lost : Step;
 }

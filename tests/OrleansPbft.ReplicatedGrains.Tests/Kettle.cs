@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-public interface INamed : IReplicatedGrain
+public interface INamed : IReplicatedGrain, IGrainWithStringKey
 {
     [ReadOnly]
     Task<string> Name();
@@ -29,7 +29,7 @@ public sealed class KettleState
     public bool HasBoiled { get; set; }
 }
 
-public sealed class Kettle : ReplicatedGrain<KettleState>, IKettle
+public sealed class Kettle : ReplicatedGrain<KettleState>, IKettle, IRemindable
 {
     public Task<string> Name() => Task.FromResult(Key);
 
@@ -39,20 +39,16 @@ public sealed class Kettle : ReplicatedGrain<KettleState>, IKettle
         return State.Litres > 10 ? throw new OperationRejectedException("Too full.") : Task.FromResult(State.Litres);
     }
 
-    public Task Boil()
-    {
-        SetReminder("boiled", TimeSpan.FromMilliseconds(200));
-        return Task.CompletedTask;
-    }
+    public Task Boil() => RegisterOrUpdateReminder("boiled", TimeSpan.FromMilliseconds(200), Timeout.InfiniteTimeSpan);
 
     public Task<int> Litres() => Task.FromResult(State.Litres);
 
     public Task<bool> HasBoiled() => Task.FromResult(State.HasBoiled);
 
-    protected override ValueTask OnReminder(string reminder)
+    public Task ReceiveReminder(string reminderName, TickStatus status)
     {
         State.HasBoiled = true;
-        return default;
+        return Task.CompletedTask;
     }
 }
 
@@ -67,7 +63,7 @@ public sealed class Cook : Grain, ICook
     public Task<int> Look() => GrainFactory.GetGrain<IKettle>("kitchen").Litres();
 }
 
-public interface IOven : IReplicatedGrain
+public interface IOven : IReplicatedGrain, IGrainWithStringKey
 {
     Task<int> Bake(CancellationToken cancellationToken);
 }
@@ -86,7 +82,7 @@ public sealed class Oven(Action<CancellationToken> hold) : ReplicatedGrain<OvenS
     }
 }
 
-public interface IOdd : IReplicatedGrain
+public interface IOdd : IReplicatedGrain, IGrainWithStringKey
 {
     Task Count();
 }

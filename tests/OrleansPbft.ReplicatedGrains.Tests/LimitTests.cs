@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -19,6 +20,7 @@ public sealed class LimitTests
     [InlineData(nameof(IWild.Replace), "The call took memory for more than 16777216 elements, so it was stopped.")]
     [InlineData(nameof(IWild.Join), "The call took memory for more than 16777216 elements, so it was stopped.")]
     [InlineData(nameof(IWild.InsertOften), "The call took memory for more than 16777216 elements, so it was stopped.")]
+    [InlineData(nameof(IWild.Wrap), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.Search), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.Broadcast), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(
@@ -31,7 +33,7 @@ public sealed class LimitTests
     [InlineData(nameof(IWild.FailInBackground), "Nobody waits for this.")]
     [InlineData(
         nameof(IWild.CutEmoji),
-        "The value at Wild/a cannot be kept: it has two equal names, perhaps because a surrogate pair in them was cut."
+        "The state of Wild/a cannot be kept: WildState.counts has a key that is not valid Unicode, perhaps because a surrogate pair was cut."
     )]
     [InlineData(
         nameof(IWild.Stack),
@@ -45,11 +47,11 @@ public sealed class LimitTests
     [InlineData(nameof(IWild.Parse), "Wild.Parse failed with FormatException.")]
     public void It_ends_as_an_error(string method, string error)
     {
-        var refusal = Assert.Throws<OperationRejectedException>(() =>
+        var refusal = Assert.Throws<PbftOperationException>(() =>
             _grains.Run(new(nameof(Wild), "a", method, []), isReadOnly: false)
         );
 
-        Assert.Equal(error, refusal.Message);
+        Assert.StartsWith(error, refusal.Message, StringComparison.Ordinal);
     }
 
     /// <summary>Queries over queries take stack when they run. As many as a call may make must fit.</summary>
@@ -64,8 +66,8 @@ public sealed class LimitTests
         await wild.Grow(5_000_000);
         Assert.Equal(5_000_000, await wild.Size());
 
-        var refusal = await Assert.ThrowsAsync<OperationRejectedException>(() => wild.Grow(4_000_000));
-        Assert.Equal("The value at Wild/a takes more than 8388608 bytes.", refusal.Message);
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => wild.Grow(4_000_000));
+        Assert.Equal("The state of Wild/a takes more than 8388608 bytes.", refusal.Message);
         Assert.Equal(5_000_000, await wild.Size());
     }
 
@@ -75,14 +77,17 @@ public sealed class LimitTests
         await _grains.GetGrain<IWild>("a").Grow(5_000_000);
         await _grains.GetGrain<IWild>("b").Grow(5_000_000);
 
-        var refusal = await Assert.ThrowsAsync<OperationRejectedException>(() =>
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
             _grains.GetGrain<IWild>("a").GrowWith("b")
         );
-        Assert.Equal("The call took more than 5000000 steps, so it was stopped.", refusal.Message);
+        Assert.Matches(
+            @"^The call took more than 5000000 steps, so it was stopped\. 4\d{6} of them went into reading and writing states",
+            refusal.Message
+        );
     }
 }
 
-public interface IWild : IReplicatedGrain
+public interface IWild : IReplicatedGrain, IGrainWithStringKey
 {
     [Orleans.Concurrency.ReadOnly]
     Task Spin();
@@ -108,6 +113,8 @@ public interface IWild : IReplicatedGrain
     Task InsertOften();
 
     Task Search();
+
+    Task Wrap();
 
     Task Broadcast();
 
@@ -148,6 +155,7 @@ public sealed class WildState
     public Dictionary<string, int> Counts { get; set; } = [];
 }
 
+[Orleans.Concurrency.Reentrant]
 public sealed class Wild : ReplicatedGrain<WildState>, IWild
 {
     public Task Spin()
@@ -204,6 +212,14 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
     public Task Join() => Task.FromResult(string.Join(new string(',', 100_000), new string[100_000]));
 
     public Task InsertOften() => Task.FromResult(new System.Text.StringBuilder().Insert(0, "ab", int.MaxValue).Length);
+
+    public Task Wrap()
+    {
+        IList<int> list = [1];
+        for (var i = 0; i < 1000; i++)
+            list = list.AsReadOnly();
+        return Task.CompletedTask;
+    }
 
     public Task Search()
     {

@@ -15,7 +15,7 @@ public sealed class OffsetTests
     [InlineData("""{"2030-12-31T00:00:00":null}""")]
     public void Grains_and_services_refuse_it(string times)
     {
-        Assert.Equal(Refusal, Assert.Throws<OperationRejectedException>(() => Echo(times)).Message);
+        Assert.Equal(Refusal, Assert.Throws<Client.PbftOperationException>(() => Echo(times)).Message);
         Assert.Equal(
             Refusal,
             Assert
@@ -42,7 +42,7 @@ public sealed class OffsetTests
             .Replace("\\u002B", "+", StringComparison.Ordinal);
 }
 
-public interface IDiary : IReplicatedGrain
+public interface IDiary : IReplicatedGrain, IGrainWithStringKey
 {
     Task<Dictionary<DateTimeOffset, DateTimeOffset?>> Echo(Dictionary<DateTimeOffset, DateTimeOffset?> times);
 }

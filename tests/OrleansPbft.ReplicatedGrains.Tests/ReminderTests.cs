@@ -1,4 +1,4 @@
-using OrleansPbft.Core;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -43,9 +43,26 @@ public sealed class ReminderTests
         await _grains.GetGrain<IEgg>("broken").Boil(1, 0);
         await Egg.Boil(2, 0);
 
-        var failure = await Assert.ThrowsAsync<OperationRejectedException>(() => RungAfterAsync(5));
+        var failure = await Assert.ThrowsAsync<PbftOperationException>(() => RungAfterAsync(5));
         Assert.Equal("The egg broke.", failure.Message);
         Assert.Equal((1, 0), (await RungAfterAsync(0), await _grains.GetGrain<IEgg>("broken").Rung()));
+    }
+
+    [Fact]
+    public async Task A_reminder_that_fails_comes_again_after_growing_pauses_until_it_succeeds()
+    {
+        var broken = _grains.GetGrain<IEgg>("broken");
+        await broken.Boil(0, 0);
+
+        var failed = new List<int>();
+        for (var second = 0; second < 40; second++, _grains.Time += TimeSpan.FromSeconds(1))
+        {
+            if (Record.Exception(_grains.RunReminders) is not null)
+                failed.Add(second);
+        }
+
+        Assert.Equal([0, 1, 3, 7], failed);
+        Assert.Equal(1, await broken.Rung());
     }
 
     private async Task<int> RungAfterAsync(int seconds)
@@ -56,7 +73,7 @@ public sealed class ReminderTests
     }
 }
 
-public interface IEgg : IReplicatedGrain
+public interface IEgg : IReplicatedGrain, IGrainWithStringKey
 {
     Task Boil(int seconds, int period);
 
@@ -71,27 +88,26 @@ public sealed class EggState
     public int Rung { get; set; }
 }
 
-public sealed class Egg : ReplicatedGrain<EggState>, IEgg
+public sealed class Egg : ReplicatedGrain<EggState>, IEgg, IRemindable
 {
-    public Task Boil(int seconds, int period)
-    {
-        SetReminder("boiled", TimeSpan.FromSeconds(seconds), period > 0 ? TimeSpan.FromSeconds(period) : null);
-        return Task.CompletedTask;
-    }
+    public Task Boil(int seconds, int period) =>
+        RegisterOrUpdateReminder(
+            "boiled",
+            TimeSpan.FromSeconds(seconds),
+            period > 0 ? TimeSpan.FromSeconds(period) : Timeout.InfiniteTimeSpan
+        );
 
-    public Task TakeOut()
-    {
-        CancelReminder("boiled");
-        return Task.CompletedTask;
-    }
+    public async Task TakeOut() => await UnregisterReminder((await GetReminders()).Single());
 
     public Task<int> Rung() => Task.FromResult(State.Rung);
 
-    protected override ValueTask OnReminder(string reminder)
+    public Task ReceiveReminder(string reminderName, TickStatus status)
     {
         State.Rung++;
         if (Key == "loud")
             throw new InvalidOperationException(new('x', 200_000));
-        return Key == "broken" ? throw new InvalidOperationException("The egg broke.") : default;
+        return Key == "broken" && status.CurrentTickTime < status.FirstTickTime.AddSeconds(10)
+            ? throw new InvalidOperationException("The egg broke.")
+            : Task.CompletedTask;
     }
 }

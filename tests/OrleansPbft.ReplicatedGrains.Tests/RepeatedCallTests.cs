@@ -1,6 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Core;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -36,7 +36,7 @@ public sealed class RepeatedCallTests
     {
         Deposit(10, "a");
 
-        var refusal = Assert.Throws<OperationRejectedException>(() => Deposit(11, "a"));
+        var refusal = Assert.Throws<PbftOperationException>(() => Deposit(11, "a"));
         Assert.StartsWith(
             "This client has given the id a to another call, which has executed.",
             refusal.Message,
@@ -49,7 +49,7 @@ public sealed class RepeatedCallTests
     [Fact]
     public async Task A_failed_call_can_be_made_again()
     {
-        Assert.Throws<OperationRejectedException>(() => Call("Transfer", "t", "bob", 5));
+        Assert.Throws<PbftOperationException>(() => Call("Transfer", "t", "bob", 5));
         Deposit(5, null);
         Call("Transfer", "t", "bob", 5);
 

@@ -27,7 +27,8 @@ public sealed class SharedRequestTests
     {
         var state = new ReplicatedState(new() { Cluster = new(4) }, default, _service);
         var size = Call(nameof(Wild), nameof(IWild.Size));
-        const string Stopped = "Rejected: The call took more than 5000000 steps, so it was stopped.";
+        const string Stopped =
+            "Rejected: The call took more than 5000000 steps, so it was stopped. 0 of them went into reading and writing states, arguments and results.";
 
         Assert.Equal(["0", "ResultTooLarge: ", "ResultTooLarge: "], Read(state, out _, size, Spin, size));
         Assert.Equal([Stopped, "ResultTooLarge: "], Read(state, out _, Spin, size));
@@ -70,17 +71,13 @@ public sealed class SharedRequestTests
         Assert.Equal(("1", Instant.Never), (Apply(Call(nameof(Egg), nameof(IEgg.Rung)), at: Second), _clock.Next.Due));
     }
 
-    /// <summary>Otherwise it would stay the first one for ever, and no other reminder would come.</summary>
+    /// <summary>Any client may ask for reminders.</summary>
     [Fact]
-    public void The_failure_of_a_reminder_fits_into_a_result()
+    public void The_failure_of_a_reminder_is_not_in_the_answer()
     {
         Apply(Boil with { Key = "loud" }, at: 0);
 
-        Assert.StartsWith(
-            """{"next":null,"problem":"xxx""",
-            Apply(GrainCall.Remind, at: Second),
-            StringComparison.Ordinal
-        );
+        Assert.Equal("""{"next":2000000}""", Apply(GrainCall.Remind, at: Second));
     }
 
     private static GrainCall Call(string grain, string method, params int[] args) =>

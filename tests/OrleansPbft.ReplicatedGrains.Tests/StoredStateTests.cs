@@ -7,27 +7,25 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>A new version of a grain is accepted only if it can read all that the old one stored.</summary>
 public sealed class StoredStateTests
 {
-    private const string Stored = """{"cents":9007199254740993,"colour":"Green","lines":[{"text":"a"}]}""";
+    private const string Stored = """{"state":{"cents":9007199254740993,"colour":"Green","lines":[{"text":"a"}]}}""";
 
     [Theory]
     [InlineData(typeof(Purse<long, Colour, Line>))]
     [InlineData(typeof(Purse<decimal, Colour, Line>))]
     [InlineData(typeof(Purse<long?, MoreColours, LineWithDefault>))]
-    [InlineData(typeof(Purse<long, Colour, AliasedLine>))]
+    [InlineData(typeof(Purse<ulong, Colour, AliasedLine>))]
+    [InlineData(typeof(Purse<long, Colour, ShoutedLine>))]
+    [InlineData(typeof(Purse<long, Colour, NumberedLine>))]
     public void A_change_that_keeps_every_value_is_accepted(Type state) => Assert.Empty(FindLosses(state));
 
     [Theory]
     [InlineData(typeof(Purse<int, Colour, Line>), "$.cents")]
     [InlineData(typeof(Purse<string, Colour, Line>), "$.cents")]
-    [InlineData(typeof(Purse<double, Colour, Line>), "the stored value of $.cents would be lost or changed")]
+    [InlineData(typeof(Purse<double, Colour, Line>), "$.cents would be changed by the type Double")]
     [InlineData(typeof(Purse<long, OtherColours, Line>), "$.colour")]
     [InlineData(typeof(Purse<long, Colour, RenamedLine>), "'text'")]
     [InlineData(typeof(Purse<long, Colour, ComputedLine>), "'text'")]
     [InlineData(typeof(Purse<long, Colour, IgnoredLine>), "'text'")]
-    [InlineData(
-        typeof(Purse<long, Colour, ShoutedLine>),
-        "the stored value of $.lines[].text would be lost or changed"
-    )]
     [InlineData(typeof(Purse<long, Colour, LineWithoutDefault>), "'memo'")]
     public void A_change_that_would_lose_a_value_is_refused_with_the_name_of_the_property(Type state, string name)
     {
@@ -43,7 +41,7 @@ public sealed class StoredStateTests
         var none = new GrainClasses([], new ServiceCollection().BuildServiceProvider());
         var old = new ReplicatedGrainService(none);
         old.Values.PutJson("Box/alice", Encoding.UTF8.GetBytes(Stored));
-        new Reminders(old.Values).Set(new("Clock", "hall", "ring", Due: 1, Period: 0));
+        new Reminders(old.Values).Set(new("Clock", "hall", "ring", Due: 1, First: 1, Period: 0));
 
         Assert.Equal(
             [
@@ -54,14 +52,24 @@ public sealed class StoredStateTests
         );
     }
 
-    private static IReadOnlyList<string> FindLosses(Type state)
+    [Theory]
+    [InlineData("""{"$fields":{"wins":1}}""", "its fields cannot be read: $ has no member 'wins'")]
+    [InlineData("""{"other":{}}""", "its class no longer has the state 'other'")]
+    public void Fields_and_named_states_cannot_be_removed(string stored, string problem) =>
+        Assert.StartsWith(
+            $"Box/alice: {problem}",
+            Assert.Single(FindLosses(typeof(Purse<long, Colour, Line>), stored)),
+            StringComparison.Ordinal
+        );
+
+    private static IReadOnlyList<string> FindLosses(Type state, string stored = Stored)
     {
         var classes = new GrainClasses(
             [typeof(ContractTests.Grain<>).MakeGenericType(state)],
             new ServiceCollection().BuildServiceProvider()
         );
         var old = new ReplicatedGrainService(classes);
-        old.Values.PutJson("Box/alice", Encoding.UTF8.GetBytes(Stored));
+        old.Values.PutJson("Box/alice", Encoding.UTF8.GetBytes(stored));
         return StoredStateCheck.FindLosses(classes, old.State);
     }
 
@@ -98,6 +106,12 @@ public sealed class StoredStateTests
     public sealed record AliasedLine([property: JsonPropertyName("text")] string Words);
 
     public sealed record RenamedLine(string Words = "");
+
+    public sealed class NumberedLine
+    {
+        [Id(0)]
+        public string? Text { get; set; }
+    }
 
     public sealed class ComputedLine
     {

@@ -64,15 +64,11 @@ public sealed class TransactionTests
 
     [Theory]
     [InlineData(typeof(Unreplicated), "Unreplicated implements an IReplicatedGrain, but would run on one silo alone.")]
-    [InlineData(typeof(HalfReplicated), "HalfReplicated implements IOld, whose methods would run on one silo alone.")]
-    [InlineData(typeof(Filtered), "Filtered is its own IIncomingGrainCallFilter")]
-    [InlineData(typeof(Injected), "Injected asks for an IGrainFactory, whose calls would leave the transaction.")]
-    [InlineData(typeof(Joining), "IJoining.Add has [Transaction]")]
-    [InlineData(typeof(Activated), "Activated.OnActivateAsync would never be called")]
     [InlineData(
-        typeof(Numbered),
-        "Numbered is an IGrainWithIntegerKey, but the key of a replicated grain is a string."
+        typeof(HalfReplicated),
+        "HalfReplicated implements IOld, whose methods the replicas would not execute."
     )]
+    [InlineData(typeof(Filtered), "Filtered is its own IIncomingGrainCallFilter")]
     public async Task A_grain_that_would_not_do_what_it_seems_to_stops_the_start(Type grain, string problem)
     {
         var failure = await Assert.ThrowsAsync<OptionsValidationException>(() => HostTests.StartAsync(grain));
@@ -81,10 +77,10 @@ public sealed class TransactionTests
     }
 
     [Theory]
-    [InlineData("changes its state", "A [ReadOnly] method of Till changed its state.")]
-    [InlineData("clears its state", "A [ReadOnly] method of Till changed its state.")]
+    [InlineData("changes its state", "Till.Read is [ReadOnly], but changed its state.")]
+    [InlineData("clears its state", "Till.Read is [ReadOnly], so it cannot clear a state.")]
     [InlineData("calls a writer", "Till.Read is [ReadOnly], so it cannot call Till.Add")]
-    [InlineData("cancels a reminder", "Till.Read is [ReadOnly], so it cannot change a reminder.")]
+    [InlineData("sets a reminder", "Till.Read is [ReadOnly], so it cannot change a reminder.")]
     public async Task A_read_only_method_that_writes_fails_alone_and_inside_a_transaction(string how, string problem)
     {
         var grains = Tester();
@@ -96,7 +92,7 @@ public sealed class TransactionTests
         foreach (var call in calls)
             Assert.StartsWith(
                 problem,
-                (await Assert.ThrowsAsync<OperationRejectedException>(call)).Message,
+                (await Assert.ThrowsAsync<PbftOperationException>(call)).Message,
                 StringComparison.Ordinal
             );
         Assert.Equal((0, 5, 0), (await a.Read(""), await b.Read(""), await grains.GetGrain<ITill>("fees").Read("")));
@@ -118,15 +114,15 @@ public sealed class TransactionTests
     {
         var till = Tester().GetGrain<ITill>("a");
 
-        var nested = await Assert.ThrowsAsync<OperationRejectedException>(() => till.Escape("names a nested call"));
-        var read = await Assert.ThrowsAsync<OperationRejectedException>(() => till.WithCallId("a").Read(""));
+        var nested = await Assert.ThrowsAsync<PbftOperationException>(() => till.Escape("names a nested call"));
+        var read = await Assert.ThrowsAsync<PbftOperationException>(() => till.WithCallId("a").Read(""));
 
         Assert.StartsWith(
             "A call between replicated grains cannot have an id.",
             nested.Message,
             StringComparison.Ordinal
         );
-        Assert.StartsWith("A call id is for calls that change something.", read.Message, StringComparison.Ordinal);
+        Assert.StartsWith("A call id is for calls that change a grain.", read.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -148,7 +144,7 @@ public sealed class TransactionTests
             silo.ConfigureLogging(logging => logging.AddProvider(log))
         );
 
-        await Assert.ThrowsAsync<PbftOperationException>(() =>
+        await Assert.ThrowsAsync<FormatException>(() =>
             silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ITill>("a").Escape("has a bug")
         );
 
@@ -191,7 +187,7 @@ public sealed class TransactionTests
             types.InterfaceImplementations.Add(typeof(Kettle))
         );
 
-    public interface ITill : IReplicatedGrain
+    public interface ITill : IReplicatedGrain, IGrainWithStringKey
     {
         Task<int> Add(int cents);
 
@@ -210,8 +206,11 @@ public sealed class TransactionTests
 
     /// <summary>Reaches Orleans by a way that no check of its constructor can see.</summary>
     [Trusted]
-    public sealed class Till(IServiceProvider services) : ReplicatedGrain<TillState>, ITill
+    [Reentrant]
+    public sealed class Till(IServiceProvider services) : ReplicatedGrain<TillState>, ITill, IRemindable
     {
+        public Task ReceiveReminder(string reminderName, TickStatus status) => Task.CompletedTask;
+
         public Task<int> Add(int cents) => Task.FromResult(State.Cents += cents);
 
         public async Task Escape(string how)
@@ -250,11 +249,11 @@ public sealed class TransactionTests
                 State.Cents--;
             if (how == "calls a writer")
                 await GrainFactory.GetGrain<ITill>("fees").Add(1);
-            if (how == "cancels a reminder")
-                CancelReminder("a");
+            if (how == "sets a reminder")
+                await RegisterOrUpdateReminder("a", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
             if (how != "clears its state")
                 return State.Cents;
-            ClearState();
+            await ClearStateAsync();
             return 0;
         }
     }
@@ -280,7 +279,7 @@ public sealed class TransactionTests
         public Task<int> Look() => GrainFactory.GetGrain<IKettle>("kitchen").Litres();
     }
 
-    public interface IEmpty : IReplicatedGrain;
+    public interface IEmpty : IReplicatedGrain, IGrainWithStringKey;
 
     public interface IOld : IGrainWithStringKey
     {
@@ -288,14 +287,6 @@ public sealed class TransactionTests
     }
 
     public interface IHalfReplicated : IOld, IReplicatedGrain;
-
-    public interface INumbered : IReplicatedGrain, IGrainWithIntegerKey;
-
-    public interface IJoining : IReplicatedGrain
-    {
-        [Transaction(TransactionOption.Join)]
-        Task Add();
-    }
 
     public sealed class Unreplicated : Grain, IEmpty;
 
@@ -308,21 +299,4 @@ public sealed class TransactionTests
     {
         public Task Invoke(IIncomingGrainCallContext context) => Task.CompletedTask;
     }
-
-    public sealed class Injected(IGrainFactory grains) : ReplicatedGrain, IEmpty
-    {
-        public IGrainFactory Grains => grains;
-    }
-
-    public sealed class Joining : ReplicatedGrain, IJoining
-    {
-        public Task Add() => Task.CompletedTask;
-    }
-
-    public sealed class Activated : ReplicatedGrain, IEmpty
-    {
-        public Task OnActivateAsync() => Task.FromResult(Key);
-    }
-
-    public sealed class Numbered : ReplicatedGrain, INumbered;
 }

@@ -84,7 +84,7 @@ public sealed class AllowListTests : IDisposable
 
     private static string? Describe(IMemberDefinition member, RuntimeLibrary runtime)
     {
-        if (ListedMembers.Find(member) is not { AllowsGrains: true } entry || entry.Has("hash"))
+        if (ListedMembers.Find(member) is not { AllowsGrains: true } entry || (entry.Has("hash") && !entry.Has("use")))
             return null;
         var plan = member is MethodDefinition method
             ? CallPlan.Of(CallOf(method), method, entry, constraint: null, runtime)

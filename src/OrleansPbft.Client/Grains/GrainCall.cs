@@ -27,7 +27,7 @@ internal sealed record GrainCall(string Grain, string Key, string Call, JsonElem
     /// Reads from the first bytes of an operation which grain it calls, such as <c>Account/alice.Deposit</c>. Null if
     /// it calls none.
     /// </summary>
-    public static string? NameIn(ReadOnlySpan<byte> operation)
+    public static string? NameIn(ReadOnlySpan<byte> operation, bool withKey = true)
     {
         if (operation is [>= 0x80, ..])
             operation = operation[1..]; // which service it is for
@@ -51,7 +51,7 @@ internal sealed record GrainCall(string Grain, string Key, string Call, JsonElem
             return null;
         }
 
-        return texts[0]!.Length == 0 ? texts[2] : $"{texts[0]}/{texts[1]}.{texts[2]}";
+        return texts[0]!.Length == 0 ? texts[2] : $"{texts[0]}{(withKey ? "/" + texts[1] : "")}.{texts[2]}";
     }
 
     /// <summary>
@@ -59,6 +59,44 @@ internal sealed record GrainCall(string Grain, string Key, string Call, JsonElem
     /// </summary>
     public static GrainCall Describe { get; } = new("", "", nameof(Describe), []);
 
-    /// <summary>Runs the reminder that is due, and says when the next one is: a <see cref="ReminderAnswer"/>.</summary>
+    /// <summary>Runs the reminders and one-way calls that are due: a <see cref="ReminderAnswer"/>.</summary>
     public static GrainCall Remind { get; } = new("", "", nameof(Remind), []);
+
+    /// <summary>Asks for the caller's own <see cref="ClientInfo"/>, which is null if it has no name.</summary>
+    public static GrainCall WhoAmI { get; } = new("", "", nameof(WhoAmI), []);
+
+    /// <summary>Asks for a <see cref="KeyPage"/>.</summary>
+    public static GrainCall ListKeys(string grain, string? after, int limit) =>
+        With(nameof(ListKeys), grain, after, limit);
+
+    /// <summary>Asks whether anything is stored for a grain.</summary>
+    public static GrainCall Exists(string grain, string key) => With(nameof(Exists), grain, key);
+
+    /// <summary>Asks for an object with a grain's fields and states; null if it does not exist.</summary>
+    public static GrainCall GetState(string grain, string key) => With(nameof(GetState), grain, key);
+
+    /// <summary>Asks for an <see cref="EventPage"/>: of one grain, or of all if the key is null.</summary>
+    public static GrainCall ReadEvents(string grain, string? key, EventPosition? after) =>
+        With(nameof(ReadEvents), grain, key, after);
+
+    /// <summary>Asks for the <see cref="EventPosition"/> of the newest event of a grain type.</summary>
+    public static GrainCall LatestEvent(string grain) => With(nameof(LatestEvent), grain);
+
+    /// <summary>Asks for the <see cref="ClientInfo"/> of some clients after an id; none after the last.</summary>
+    public static GrainCall ListClients(string after) => With(nameof(ListClients), after);
+
+    /// <summary>Replaces the name and the roles of a client.</summary>
+    public static GrainCall SetRoles(string client, string name, string[] roles) =>
+        With(nameof(SetRoles), client, name, roles);
+
+    /// <summary>Takes the name and all roles from a client.</summary>
+    public static GrainCall RemoveRoles(string client) => With(nameof(RemoveRoles), client);
+
+    private static GrainCall With(string call, params object?[] args) =>
+        new(
+            "",
+            "",
+            call,
+            Array.ConvertAll(args, static one => JsonSerializer.SerializeToElement(one, GrainClient.Json))
+        );
 }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OrleansPbft.Services;
 
@@ -11,13 +12,19 @@ internal interface IGrainCaller
 
 /// <summary>What <see cref="GrainCall.Remind"/> answers.</summary>
 /// <param name="Next">When the next reminder is due, in microseconds of agreed time; null if there is none.</param>
-/// <param name="Problem">Why the grain failed that was reminded; null if it did not.</param>
-internal sealed record ReminderAnswer(long? Next, string? Problem);
+internal sealed record ReminderAnswer(long? Next);
 
 /// <summary>Has the cluster carry them out.</summary>
 internal sealed class GrainClient(IPbftClient client) : IGrainCaller
 {
+    /// <summary>Ends the message of a refusal, if <see cref="ExceptionDetails"/> follow as JSON.</summary>
+    public const char DetailsSeparator = '\0';
+
     private const int DescribeAttempts = 5;
+    private const int WatchAttempts = 60;
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     private readonly ServiceClient<GrainCall, JsonElement> _service = client.For<GrainCall, JsonElement>(
         GrainCall.Service
@@ -45,17 +52,100 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
         }
     }
 
-    /// <summary>Has the cluster run the reminder that is due, if one is.</summary>
+    /// <summary>Has the cluster run the reminders and one-way calls that are due.</summary>
     public async Task<ReminderAnswer> RemindAsync(CancellationToken cancellationToken) =>
         (await _service.SubmitAsync(GrainCall.Remind, cancellationToken)).Value.Deserialize<ReminderAnswer>(Json)!;
 
+    /// <summary>Splits the reason of a refusal.</summary>
+    public static (string Message, string? Details) SplitDetails(string reason) =>
+        reason.Split(DetailsSeparator, 2) is [var message, var details] ? (message, details) : (reason, null);
+
     /// <summary>Makes a call.</summary>
-    public Task<Answer<JsonElement>> AskAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken) =>
-        isReadOnly ? _service.QueryAsync(call, cancellationToken) : _service.SubmitAsync(call, cancellationToken);
+    public async Task<Answer<JsonElement>> AskAsync(
+        GrainCall call,
+        bool isReadOnly,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            return await (
+                isReadOnly
+                    ? _service.QueryAsync(call, cancellationToken)
+                    : _service.SubmitAsync(call, cancellationToken)
+            );
+        }
+        catch (PbftOperationException refusal) when (SplitDetails(refusal.Message) is (var message, { } details))
+        {
+            throw new PbftOperationException(refusal.Status, message)
+            {
+                Details = JsonSerializer.Deserialize<ExceptionDetails>(details, Json),
+            };
+        }
+    }
+
+    /// <summary>Makes a read-only call that names no grain.</summary>
+    public async Task<T> ReadAsync<T>(GrainCall call, CancellationToken cancellationToken) =>
+        (await AskAsync(call, isReadOnly: true, cancellationToken)).Value.Deserialize<T>(Json)!;
+
+    /// <summary>Lists all clients that have a name, in the order of their ids.</summary>
+    public async Task<IReadOnlyList<ClientInfo>> ListClientsAsync(CancellationToken cancellationToken)
+    {
+        List<ClientInfo> all = [];
+        while (
+            await ReadAsync<ClientInfo[]>(
+                GrainCall.ListClients(all is [.., var last] ? last.Id : ""),
+                cancellationToken
+            )
+                is [_, ..] page
+        )
+            all.AddRange(page);
+        return all;
+    }
+
+    /// <summary>
+    /// Reads pages of events without end. Each page is an answer that f + 1 or more replicas gave. A page may be empty.
+    /// </summary>
+    /// <exception cref="PbftEventsExpiredException">The next events are no longer kept.</exception>
+    public async IAsyncEnumerable<EventPage> WatchAsync(
+        string grain,
+        string? key,
+        EventPosition? after,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        while (true)
+        {
+            var page = await ReadPatientlyAsync(GrainCall.ReadEvents(grain, key, after), cancellationToken);
+            yield return page.IsExpired ? throw new PbftEventsExpiredException(grain, page.Position) : page;
+            after = page.Position;
+            if (!page.HasMore)
+                await Task.Delay(PollInterval, cancellationToken);
+        }
+    }
 
     async Task<JsonElement> IGrainCaller.CallAsync(
         GrainCall call,
         bool isReadOnly,
         CancellationToken cancellationToken
     ) => (await AskAsync(call, isReadOnly, cancellationToken)).Value;
+
+    /// <summary>Outlasts a restart or a view change. The last failure goes to the caller.</summary>
+    private async Task<EventPage> ReadPatientlyAsync(GrainCall call, CancellationToken cancellationToken)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return await ReadAsync<EventPage>(call, cancellationToken);
+            }
+            catch (PbftException failure)
+                when (attempt < WatchAttempts
+                    && failure is not (PbftOperationException or PbftNotListedException or PbftFaultyClusterException)
+                )
+            {
+                await Task.Delay(RetryInterval, cancellationToken);
+            }
+        }
+    }
 }

@@ -2,9 +2,10 @@ namespace OrleansPbft.Client;
 
 /// <summary>What others need to know of a replicated grain to call it.</summary>
 /// <param name="Name">Its name.</param>
+/// <param name="KeyType">String, Int64 or Guid, and <c>+String</c> after it for a compound key.</param>
 /// <param name="Methods">What it can do.</param>
-/// <param name="Types">The type of its state, and the members of all records and enums that it uses.</param>
-internal sealed record GrainContract(string Name, MethodContract[] Methods, string[] Types);
+/// <param name="Types">The types of its states, and the members of all records and enums that it uses.</param>
+internal sealed record GrainContract(string Name, string KeyType, MethodContract[] Methods, string[] Types);
 
 /// <summary>One method of a grain.</summary>
 /// <param name="Name">Its name.</param>
@@ -14,9 +15,10 @@ internal sealed record GrainContract(string Name, MethodContract[] Methods, stri
 internal sealed record MethodContract(string Name, ParameterContract[] Parameters, string Result, bool IsReadOnly)
 {
     public override string ToString() =>
-        $"{Name}({string.Join(", ", Parameters.Select(static one => $"{one.Type} {one.Name}"))}){(Result.Length > 0 ? ": " + Result : "")}";
+        $"{Name.Split('(')[0]}({string.Join(", ", Parameters.Select(static one => $"{one.Type} {one.Name}"))}){(Result.Length > 0 ? ": " + Result : "")}";
 }
 
 /// <param name="Name">The name of an argument.</param>
 /// <param name="Type">Its type.</param>
-internal sealed record ParameterContract(string Name, string Type);
+/// <param name="IsOptional">True if a call may leave it out.</param>
+internal sealed record ParameterContract(string Name, string Type, bool IsOptional);

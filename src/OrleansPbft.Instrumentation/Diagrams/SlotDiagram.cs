@@ -174,8 +174,8 @@ internal sealed class SlotDiagram
             _ => $"{Batch.Requests} requests, the first of {client}{Called}",
         };
 
-    /// <summary>The grain that the first request calls, behind a colon; empty for other requests.</summary>
-    private string Called => GrainCall.NameIn(Batch!.Operation) is { } name ? $": {name}" : "";
+    /// <summary>The method that the first request calls, behind a colon; empty for other requests. Keys are not for everybody to see.</summary>
+    private string Called => GrainCall.NameIn(Batch!.Operation, withKey: false) is { } name ? $": {name}" : "";
 
     private static string? SampledTraceOf(string? traceParent) =>
         traceParent is { Length: 55 } && (traceParent[^1] - '0') % 2 == 1 ? traceParent[3..35] : null;

@@ -20,6 +20,12 @@ public static class Costs
     private const int PairsPerStep = 256;
     private const int StepsPerNestedQuery = 1000;
 
+    /// <summary>Before a read-only wrapper is made. Each wrapper around a wrapper slows down every use, and takes stack.</summary>
+    public static void Wrap(object? collection) =>
+        GrainMeter.Charge(
+            collection?.GetType().Namespace == "System.Collections.ObjectModel" ? GrainMeter.MaxSteps / 200 : 0
+        );
+
     /// <summary>Reads a sequence. If its size is unknown, each element is a step.</summary>
     public static IEnumerable<T>? Scan<T>(IEnumerable<T>? source)
     {

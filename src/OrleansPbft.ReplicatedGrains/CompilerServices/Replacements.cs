@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text;
 using Microsoft.Extensions.Options;
@@ -35,6 +36,10 @@ public static class Replacements
         IFormatProvider? provider,
         ref StringBuilder.AppendInterpolatedStringHandler handler
     ) => AppendLine(builder);
+
+    /// <summary>Replaces <see cref="MemberInfo.Name"/>. The classes of grain references are numbered in each process.</summary>
+    public static string TypeName(MemberInfo member) =>
+        (member is Type type && GrainMeter.IsReplicated ? TypeNames.Visible(type) : member).Name;
 
     /// <summary>Replaces <see cref="DateTime.ToUniversalTime"/>.</summary>
     public static DateTime ToUniversalTime(DateTime time) => ArgumentFilters.Utc(time).ToUniversalTime();

@@ -17,8 +17,7 @@ internal sealed class LimitedJson : IBufferWriter<byte>
     public const int MaxDepth = 32;
     private const int MinRoom = 256;
 
-    // One that nobody uses, and that never grew. So where a value is stopped does not depend on what was written
-    // before: a grain's getters count as steps.
+    // One that nobody uses, and that never grew. So where a value is stopped does not depend on what was written before.
     [ThreadStatic]
     private static LimitedJson? _spare;
 
@@ -31,22 +30,15 @@ internal sealed class LimitedJson : IBufferWriter<byte>
     private string What => _name.What + _name.Key;
 
     /// <exception cref="OperationRejectedException">
-    /// It is too large, or it must be kept and would not be read back as the same.
+    /// It is too large, or would not be read back as the same.
     /// </exception>
-    public static ReadOnlyMemory<byte> Write<T>(
-        T value,
-        JsonSerializerOptions options,
-        string what,
-        string key = "",
-        bool isKept = true
-    )
+    public static ReadOnlyMemory<byte> Write<T>(T value, JsonSerializerOptions options, string what, string key)
     {
         var output = _spare ?? new();
         (_spare, output._name) = (null, (what, key)); // a getter may write other JSON meanwhile
         JsonSerializer.Serialize(output._writer, value, options);
         var json = output._written.WrittenMemory;
-        if (isKept)
-            RoundTrip.Require(value, json.Span, options, what, key);
+        RoundTrip.Require(value, json.Span, options, what, key);
         if (output._written.Capacity > MinRoom)
             return json;
         json = json.ToArray();

@@ -112,10 +112,23 @@ internal sealed class OrderedStore
     /// <summary>Ends the transaction and takes back its changes.</summary>
     public void Rollback()
     {
-        while (_undo.TryPop(out var change))
-            Become(change.Entry, change.ValueBefore, change.VersionBefore);
-        Revision = _revisionBefore;
+        RollbackTo(new(0, _revisionBefore));
         _inTransaction = false;
+    }
+
+    /// <summary>Marks the current point of the transaction.</summary>
+    public Savepoint Save() => new(_undo.Count, Revision);
+
+    /// <summary>Takes back what the transaction has changed since a savepoint. The transaction goes on.</summary>
+    public void RollbackTo(Savepoint savepoint)
+    {
+        while (_undo.Count > savepoint.Changes)
+        {
+            var change = _undo.Pop();
+            Become(change.Entry, change.ValueBefore, change.VersionBefore);
+        }
+
+        Revision = savepoint.Revision;
     }
 
     /// <summary>
@@ -252,3 +265,8 @@ internal sealed class OrderedStore
         public byte[] Create(ReadOnlySpan<byte> alternate) => alternate.ToArray();
     }
 }
+
+/// <summary>A point in a transaction of an <see cref="OrderedStore"/>.</summary>
+/// <param name="Changes">How many changes the transaction had made.</param>
+/// <param name="Revision">The store's revision.</param>
+internal readonly record struct Savepoint(int Changes, long Revision);

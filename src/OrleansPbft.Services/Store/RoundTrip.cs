@@ -81,7 +81,7 @@ internal sealed class RoundTrip
     /// by.
     /// </summary>
     /// <remarks><c>[JsonIgnore]</c> and <c>[NonSerialized]</c> say that a member need not.</remarks>
-    public static IEnumerable<(FieldInfo Field, string Name)> FieldsOf(Type type)
+    private static IEnumerable<(FieldInfo Field, string Name)> FieldsOf(Type type)
     {
         const BindingFlags Own =
             BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
@@ -103,7 +103,7 @@ internal sealed class RoundTrip
     }
 
     /// <summary>True for a type that is part of .NET.</summary>
-    public static bool IsOfRuntime(Type type) =>
+    private static bool IsOfRuntime(Type type) =>
         type.Assembly.GetName().Name!.StartsWith("System.", StringComparison.Ordinal);
 
     private Loss? Compare(object? value, object? copy, Type declared, int depth)

@@ -16,11 +16,9 @@ internal static class ServiceJson
     /// </summary>
     public static JsonSerializerOptions Stored { get; } = Create(new() { Modifiers = { RemoveComputed } });
 
-    /// <summary>
-    /// Writes like <see cref="Stored"/>, but also a new state whose members are still null. It is only for comparing
-    /// states.
-    /// </summary>
-    public static JsonSerializerOptions Compared { get; } = new(Stored) { RespectNullableAnnotations = false };
+    /// <summary>For single numbers and dates in the values of grains, which may also be infinite or NaN.</summary>
+    public static JsonSerializerOptions Scalars { get; } =
+        new(Messages) { NumberHandling = JsonNumberHandling.AllowNamedFloatingPointLiterals };
 
     private static JsonSerializerOptions Create(DefaultJsonTypeInfoResolver resolver)
     {

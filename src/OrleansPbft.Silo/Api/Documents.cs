@@ -195,5 +195,7 @@ internal static class AgreedExtensions
 [JsonSerializable(typeof(HealthDocument))]
 [JsonSerializable(typeof(GrainCall))]
 [JsonSerializable(typeof(GrainContract[]))]
+[JsonSerializable(typeof(GrainOperationTrace[]))]
+[JsonSerializable(typeof(KeyPage))]
 [JsonSerializable(typeof(Links.LinkStatus[]))]
 internal sealed partial class ApiJson : JsonSerializerContext;

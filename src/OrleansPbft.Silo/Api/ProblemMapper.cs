@@ -33,7 +33,14 @@ internal sealed class ProblemMapper : IExceptionHandler
             case PbftException failure:
                 if (failure is PbftBusyException busy)
                     context.Response.Headers.RetryAfter = SecondsOf(busy.RetryAfter);
-                await WriteAsync(context, StatusOf(failure), failure.Code, failure.Message, failure.MayHaveExecuted);
+                await WriteAsync(
+                    context,
+                    StatusOf(failure),
+                    failure.Code,
+                    failure.Message,
+                    failure.MayHaveExecuted,
+                    (failure as PbftOperationException)?.Details
+                );
                 return true;
             case OrleansException or TimeoutException:
                 var detail =
@@ -57,15 +64,17 @@ internal sealed class ProblemMapper : IExceptionHandler
         int status,
         string code,
         string detail,
-        bool? mayHaveExecuted = null
+        bool? mayHaveExecuted = null,
+        ExceptionDetails? thrown = null
     )
     {
+        var problem = Describe(status, code, detail, mayHaveExecuted);
+        if (thrown is not null)
+            (problem.Extensions["exception"], problem.Extensions["fields"]) = (thrown.ClassName, thrown.Fields);
         context.Response.StatusCode = status;
         await context
             .RequestServices.GetRequiredService<IProblemDetailsService>()
-            .TryWriteAsync(
-                new() { HttpContext = context, ProblemDetails = Describe(status, code, detail, mayHaveExecuted) }
-            );
+            .TryWriteAsync(new() { HttpContext = context, ProblemDetails = problem });
     }
 
     /// <summary>Answers with one problem.</summary>

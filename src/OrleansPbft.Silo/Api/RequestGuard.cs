@@ -48,10 +48,25 @@ internal static class RequestGuard
         }
 
         // Clients at the client port sign their own requests, so they need not be operators.
-        return isOrdered && !caller.IsOperator ? RefuseAsync(context, caller.HasWrongToken) : next(context);
+        return isOrdered && !caller.IsOperator
+            ? RefuseAsync(context, caller.HasWrongToken, "change something")
+            : next(context);
     }
 
-    private static Task RefuseAsync(HttpContext context, bool hasWrongToken)
+    /// <summary>An endpoint filter for reads that only operators may make.</summary>
+    public static async ValueTask<object?> RequireOperatorAsync(
+        EndpointFilterInvocationContext invocation,
+        EndpointFilterDelegate next
+    )
+    {
+        var caller = Caller.Of(invocation.HttpContext);
+        if (caller.IsOperator)
+            return await next(invocation);
+        await RefuseAsync(invocation.HttpContext, caller.HasWrongToken, "read grains");
+        return Results.Empty;
+    }
+
+    private static Task RefuseAsync(HttpContext context, bool hasWrongToken, string action)
     {
         if (context.RequestServices.GetRequiredService<OperatorAccess>().Token.Length == 0)
         {
@@ -59,7 +74,7 @@ internal static class RequestGuard
                 context,
                 StatusCodes.Status403Forbidden,
                 "no-token",
-                "Only the operator may change something at this silo. No token is set, so the operator must be on its machine. To do it from elsewhere, set Pbft:Http:Token."
+                $"Only the operator may {action} at this silo. No token is set, so the operator must be on its machine. To do it from elsewhere, set Pbft:Http:Token."
             );
         }
 
@@ -70,7 +85,7 @@ internal static class RequestGuard
             hasWrongToken ? "token-wrong" : "token-required",
             hasWrongToken
                 ? "This is not the silo's token."
-                : "To change something at this silo, send its token (Pbft:Http:Token) in the header: Authorization: Bearer and the token."
+                : $"To {action} at this silo, send its token (Pbft:Http:Token) in the header: Authorization: Bearer and the token."
         );
     }
 }

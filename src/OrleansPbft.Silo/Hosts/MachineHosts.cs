@@ -18,6 +18,7 @@ internal sealed class MachineHosts : IDisposable
     private readonly ImmutableArray<ReplicaHost> _replicas; // in the order of _hosted, as are the leaders
     private readonly ImmutableArray<LeaderHost> _leaders;
     private readonly ImmutableArray<ReplicaId> _hosted;
+    private readonly Dictionary<ReplicaId, IStateMachine[]> _services;
 
     public MachineHosts(
         PbftCluster cluster,
@@ -41,8 +42,8 @@ internal sealed class MachineHosts : IDisposable
         var leaders = ImmutableArray.CreateBuilder<LeaderHost>(cluster.Hosted.Length);
         var opening = clock.Now;
         peers = new LocalPeers(id => Replica(id.Index), peers);
-        var created = cluster.Hosted.ToDictionary(static id => id, _ => services.Create(cluster, provider));
-        journals.Open(cluster, new ApplicationProgram(provider, created[cluster.Hosted[0]]));
+        _services = cluster.Hosted.ToDictionary(static id => id, _ => services.Create(cluster, provider));
+        journals.Open(cluster, new ApplicationProgram(provider, _services[cluster.Hosted[0]]));
         foreach (var id in cluster.Hosted)
         {
             var keys = new ReplicaKeys(
@@ -53,7 +54,7 @@ internal sealed class MachineHosts : IDisposable
             if (keys.Sessions is { } sessions)
                 _sessions.Add(sessions);
             var faults = mayFail ? new FaultSwitch(id, new PeerSink(id, peers), time) : null;
-            var state = new ReplicatedState(cluster.Options, cluster.Id, created[id]);
+            var state = new ReplicatedState(cluster.Options, cluster.Id, _services[id]);
             var machine = new Replica(id, cluster.Options, state);
             var journal = journals.Recover(id, machine);
             // Not for what was executed again: that was logged the first time.
@@ -123,6 +124,13 @@ internal sealed class MachineHosts : IDisposable
     /// <summary>Gets the host of the leader beside replica <paramref name="id"/>.</summary>
     /// <exception cref="ArgumentOutOfRangeException">This process has no such replica.</exception>
     public LeaderHost Leader(long id) => _leaders[IndexOf(id)];
+
+    /// <summary>Reads a service of the replica that has executed the most.</summary>
+    public TResult Inspect<TService, TResult>(Func<TService, TResult> read)
+    {
+        var replica = _replicas.MaxBy(static one => one.Gauges.LastExecuted)!;
+        return replica.Inspect(() => read(_services[replica.Id].OfType<TService>().Single()));
+    }
 
     /// <summary>Erases all session keys.</summary>
     public void Dispose()

@@ -132,6 +132,13 @@ internal sealed class ReplicaHost : MachineHost
         }
     }
 
+    /// <summary>Reads a service's state between two steps of the machine.</summary>
+    public T Inspect<T>(Func<T> read)
+    {
+        lock (_loop.Stepping)
+            return read();
+    }
+
     /// <summary>Called when the replica has recovered, and its journal says so.</summary>
     public required Action OnVoting { get; init; }
 

@@ -21,6 +21,9 @@ internal static class GrainsService
     {
         services.TryAddSingleton(static provider => new GrainClasses(TypesIn(provider), provider));
         services.TryAddSingleton<ReminderClock>();
+        services.TryAddSingleton<GrainMonitor>();
+        // Before Orleans' own, which would fail on a constructor whose states have no storage provider.
+        services.Insert(0, ServiceDescriptor.Singleton<IConfigureGrainTypeComponents, GrainForwarder.Activator>());
         services.TryAddSingleton(static provider =>
         {
             var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
@@ -48,8 +51,5 @@ internal static class GrainsService
     public static IEnumerable<Type> TypesIn(IServiceProvider provider) =>
         provider
             .GetRequiredService<IOptions<TypeManifestOptions>>()
-            .Value.InterfaceImplementations.Where(static type =>
-                !type.IsAbstract
-                && (type.IsSubclassOf(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain)))
-            );
+            .Value.InterfaceImplementations.Where(GrainClassCheck.IsGrain);
 }

@@ -1,3 +1,4 @@
+using Orleans.Transactions;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
 
@@ -9,18 +10,11 @@ namespace OrleansPbft.Silo.Replicated;
 /// </summary>
 internal sealed class TransactionBoundary : IOutgoingGrainCallFilter
 {
-    // Found by name, so that an application without Orleans' transactions does not get their package.
-    private readonly Func<object?>? _currentTransaction = Type.GetType(
-            "Orleans.Transactions.TransactionContext, Orleans.Transactions"
-        )
-        ?.GetMethod("GetTransactionInfo")!
-        .CreateDelegate<Func<object?>>();
-
     public Task Invoke(IOutgoingGrainCallContext context)
     {
         if (ExecutionScope.Current is { } scope)
             throw scope.Refuse($"{NameOf(context)} through Orleans");
-        if (_currentTransaction?.Invoke() is null || !WritesToReplicas(context))
+        if (TransactionContext.GetTransactionInfo() is null || !WritesToReplicas(context))
             return context.Invoke();
         throw new NotSupportedException(
             $"{NameOf(context)} was called inside an Orleans transaction, whose abort could not take it back. The call was not sent. "

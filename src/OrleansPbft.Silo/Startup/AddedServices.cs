@@ -3,7 +3,6 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
-using OrleansPbft.Silo.Hosts;
 using OrleansPbft.Silo.Replicated;
 
 namespace OrleansPbft.Silo;
@@ -27,7 +26,8 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
             provider.GetRequiredService<ReminderClock>()
         )
         {
-            OnReminderFailed = provider.GetRequiredService<FailureLog>().Report,
+            RoleAuthority = provider.GetRequiredService<PbftCluster>().RoleAuthority,
+            Observer = provider.GetRequiredService<GrainMonitor>(),
         }
     );
 
@@ -61,23 +61,11 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
                 ),
         ];
 
-    /// <summary>Says why the replicated grains cannot run; null if they can.</summary>
-    public string? FindProblem(bool runsGrains)
-    {
-        try
-        {
-            // Orleans would run it, whatever the replicas do.
-            foreach (var type in GrainsService.TypesIn(services))
-                GrainRules.RequireReplicated(type);
-            if (runsGrains)
-                services.GetRequiredService<GrainClasses>();
-            return null;
-        }
-        catch (NotSupportedException problem)
-        {
-            return problem.Message;
-        }
-    }
+    /// <summary>Lists why the replicated grains cannot run. Orleans would run some of them whatever the replicas do.</summary>
+    public IEnumerable<string> FindProblems() =>
+        GrainClassCheck
+            .Run(GrainsService.TypesIn(services), services.GetService<IServiceProviderIsKeyedService>())
+            .Problems.Select(static one => one.Problem);
 
     /// <summary>
     /// Runs all of them, unless the configuration chooses. An application of grains alone needs no key-value store.

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 
@@ -48,8 +47,7 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
             offset == TimeSpan.Zero || options.FaultInjection.Enabled,
             $"FaultInjection:ClockOffset ({offset}) is a fault on purpose, so it needs FaultInjection:Enabled to be true."
         );
-        if (services.FindProblem(runsGrains: chosen.Contains(GrainCall.Service)) is { } problem)
-            problems.Add(problem);
+        problems.AddRange(services.FindProblems());
         return problems.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(problems);
 
         void Require(bool holds, string sentence)

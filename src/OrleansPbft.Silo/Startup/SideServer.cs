@@ -4,6 +4,7 @@ using OrleansPbft.Instrumentation;
 using OrleansPbft.Links;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Silo.Api;
+using OrleansPbft.Silo.Replicated;
 using OrleansPbft.Silo.Silos;
 
 namespace OrleansPbft.Silo;
@@ -23,6 +24,7 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         typeof(ProtocolHistory),
         typeof(ClusterJournals),
         typeof(GrainClasses),
+        typeof(GrainMonitor),
         typeof(TimeProvider),
         typeof(ILoggerFactory),
     ];

@@ -23,6 +23,11 @@ export function read(path) {
   return exchange('GET', path, undefined, null);
 }
 
+/** Reads a document that only the operator may, with the token if this tab has one. It never asks the user. */
+export function readAsOperator(path) {
+  return exchange('GET', path, undefined, sessionStorage.getItem(tokenKey));
+}
+
 /** Reads a document that not every silo has; null if this one does not. */
 export async function readIfAny(path) {
   try {
@@ -52,6 +57,11 @@ export async function change(method, path, body) {
   }
 }
 
+/** A balance above 2^53 would be shown rounded. JSON.stringify writes raw JSON as it came. */
+function keepLargeIntegers(key, value, context) {
+  return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER && JSON.rawJSON ? JSON.rawJSON(context.source) : value;
+}
+
 async function exchange(method, path, body, token) {
   const headers = { Accept: 'application/json' };
   if (body !== undefined) headers['Content-Type'] = 'application/json';
@@ -65,7 +75,7 @@ async function exchange(method, path, body, token) {
 
   let document = null;
   try {
-    document = await response.json();
+    document = JSON.parse(await response.text(), keepLargeIntegers);
   } catch {
     if (response.ok) throw new ApiError(response.status, 'no-json', `The silo's answer to ${path} is not JSON.`);
   }

@@ -7,6 +7,7 @@ import { ask } from './dialog.js';
 import { byId, setAttribute, setText, show } from './dom.js';
 import { EventLog } from './events.js';
 import { list } from './format.js';
+import { GrainsPanel } from './grains.js';
 import { HealthView } from './health.js';
 import { follow } from './live.js';
 import { ProtocolPanel } from './protocol.js';
@@ -23,7 +24,16 @@ const cluster = new ClusterView();
 const live = new LiveView();
 const replicas = new ReplicaNames();
 const protocol = new ProtocolPanel((layout) => replicas.place(layout));
-const traces = new TraceStrip((trace) => protocol.show(trace));
+const grains = new GrainsPanel({
+  pick: (sequence) => {
+    traces.pick(`n${sequence}`);
+    byId('protocol').focus();
+  },
+});
+const traces = new TraceStrip((trace) => {
+  protocol.show(trace);
+  grains.showTrace(trace);
+});
 const events = new EventLog();
 const health = new HealthView(() => {
   if (lastStatus !== null) cluster.update(lastStatus, health.links);
@@ -61,6 +71,7 @@ function showStatus(status) {
   replicas.update(status);
   health.update(status);
   store.update(status.service);
+  grains.update(status.service);
 }
 
 function showState(state) {

@@ -5,7 +5,7 @@ import { ApiError, change, read } from './api.js';
 import { byId, el, replace, setAttribute, show } from './dom.js';
 import { list } from './format.js';
 
-const builtIn = ['KeyValueStore', 'Counter', 'Clients']; // they do not take JSON
+const builtIn = ['KeyValueStore', 'Counter', 'Clients', 'Grains']; // they do not take JSON, or have a panel of their own
 const waiting = 'Waiting until f + 1 replicas give the same answer.';
 
 export class StoreForm {
@@ -21,7 +21,6 @@ export class StoreForm {
     this.command = byId('command');
     byId('kv-form').addEventListener('submit', (event) => this.#ask(event, (began) => this.#useStore(event.submitter?.value ?? 'put', began)));
     byId('command-form').addEventListener('submit', (event) => this.#ask(event, (began) => this.#submit(began)));
-    this.service.addEventListener('change', () => this.#suggest());
   }
 
   /** Shows the forms for which the cluster has a service. */
@@ -33,11 +32,6 @@ export class StoreForm {
     show(byId('kv-form'), names.includes('KeyValueStore'));
     show(byId('command-form'), own.length > 0);
     replace(this.service, ...own.map((name) => el('option', {}, name)));
-    this.#suggest();
-  }
-
-  #suggest() {
-    this.command.placeholder = this.service.value === 'Grains' ? '{"grain":"Account","key":"alice","call":"Deposit","args":[100]}' : 'as JSON';
   }
 
   async #ask(event, ask) {

@@ -30,22 +30,6 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
     }
 
     [Fact]
-    public async Task A_service_of_ones_own_takes_commands_instead_of_keys()
-    {
-        await using var bank = ProgramProcess.Start("Bank", ["--urls", "http://127.0.0.1:0"]);
-        await using var page = await browser.OpenAsync(new((await bank.LineAsync("  dashboard")).Split(' ')[^1]));
-
-        await page
-            .Page.GetByLabel("Command")
-            .FillAsync("""{"grain":"Account","key":"carol","call":"Deposit","args":[42]}""");
-        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Submit" }).ClickAsync();
-
-        await Expect(page.Answer.Locator("strong")).ToHaveTextAsync("Answer: 42");
-        await Expect(page.Page.GetByLabel("Key", new() { Exact = true })).ToBeHiddenAsync();
-        Assert.Empty(page.Complaints);
-    }
-
-    [Fact]
     public async Task The_page_sends_requests_only_to_its_own_silo()
     {
         await using var page = await browser.OpenAsync(Silo.Address);

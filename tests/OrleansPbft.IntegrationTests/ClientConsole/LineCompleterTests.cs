@@ -76,8 +76,8 @@ public sealed class LineCompleterTests
             context.Seen.Replicas = 4;
             context.Seen.Grains =
             [
-                new("Account", [new("Balance", [], "", true), new("Deposit", [], "", false)], []),
-                new("Lot", [new("Bid", [], "", false)], []),
+                new("Account", "String", [new("Balance", [], "", true), new("Deposit", [], "", false)], []),
+                new("Lot", "String", [new("Bid", [], "", false)], []),
             ];
             Completer = new(ConsoleProgram.CreateRoot(context), CommandPrompt.Words);
         }

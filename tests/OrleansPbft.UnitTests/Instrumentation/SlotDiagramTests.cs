@@ -206,10 +206,10 @@ public sealed class SlotDiagramTests
     }
 
     [Theory]
-    [InlineData("""{"grain":"Account","key":"alice","call":"Deposit","args":[100]}""", ": Account/alice.Deposit")]
+    [InlineData("""{"grain":"Account","key":"alice","call":"Deposit","args":[100]}""", ": Account.Deposit")]
     [InlineData(
         "\u0081" + """{"grain":"Account","key":"alice","call":"Deposit","args":["cut off""",
-        ": Account/alice.Deposit"
+        ": Account.Deposit"
     )]
     [InlineData("""{"grain":"","key":"","call":"Remind","args":[]}""", ": Remind")]
     [InlineData("""{"grain":"Account","key":"cut off""", "")]

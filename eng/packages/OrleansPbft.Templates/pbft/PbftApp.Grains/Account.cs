@@ -1,43 +1,61 @@
+using Microsoft.AspNetCore.Authorization;
 using Orleans.Concurrency;
 using OrleansPbft.ReplicatedGrains;
 
 namespace PbftApp.Grains;
 
-/// <summary>What others can ask of an account.</summary>
-public interface IAccount : IReplicatedGrain
+/// <summary>An account. It belongs to the client whose name is its key.</summary>
+public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 {
-    /// <summary>Pays in, and returns the balance.</summary>
-    ValueTask<long> Deposit(long cents);
+    /// <summary>Pays cash in, and returns the balance.</summary>
+    [Authorize(Roles = "teller")]
+    Task<long> Deposit(long cents);
 
-    /// <summary>Pays to another account. Either both change or none.</summary>
-    ValueTask Transfer(string to, long cents);
+    /// <summary>Pays to another account. Either both change or none. Only the owner can.</summary>
+    Task Transfer(IAccount to, long cents);
 
-    /// <summary>Returns the balance. To read needs no order.</summary>
+    /// <summary>The other half of a transfer.</summary>
+    [GrainsOnly(typeof(IAccount))]
+    Task Receive(long cents);
+
+    /// <summary>Returns the balance to the owner. To read needs no order.</summary>
     [ReadOnly]
-    ValueTask<long> Balance();
-}
-
-/// <summary>What the replicas remember of an account.</summary>
-public sealed class AccountState
-{
-    public long Cents { get; set; }
+    Task<long> Balance();
 }
 
 /// <summary>
-/// An account. All replicas execute the same calls in the same order, so they must compute the same: use only the
-/// arguments, State, and what the base class offers.
+/// All replicas execute the same calls in the same order. They store the fields after each call, and a call that throws
+/// changes nothing.
 /// </summary>
-public sealed class Account : ReplicatedGrain<AccountState>, IAccount
+public sealed class Account : ReplicatedGrain, IAccount
 {
-    public ValueTask<long> Deposit(long cents) => new(State.Cents += cents);
+    private long _cents;
 
-    public async ValueTask Transfer(string to, long cents)
+    public Task<long> Deposit(long cents) => Task.FromResult(Add(cents));
+
+    public Task Transfer(IAccount to, long cents)
     {
-        if (cents < 0 || cents > State.Cents)
+        RequireOwner();
+        if (cents > _cents)
             throw new InvalidOperationException($"{Key} cannot pay {cents} cents.");
-        State.Cents -= cents;
-        await GrainFactory.GetGrain<IAccount>(to).Deposit(cents);
+        _cents -= cents;
+        return to.Receive(cents);
     }
 
-    public ValueTask<long> Balance() => new(State.Cents);
+    public Task Receive(long cents) => Task.FromResult(Add(cents));
+
+    public Task<long> Balance()
+    {
+        RequireOwner();
+        return Task.FromResult(_cents);
+    }
+
+    private long Add(long cents) =>
+        cents > 0 ? _cents = checked(_cents + cents) : throw new ArgumentException("An amount is at least one cent.");
+
+    private void RequireOwner()
+    {
+        if (CallerName != Key)
+            throw new UnauthorizedAccessException($"Only {Key} can use this account.");
+    }
 }

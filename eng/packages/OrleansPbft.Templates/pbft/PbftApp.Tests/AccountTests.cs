@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 using PbftApp.Grains;
 
@@ -16,18 +15,40 @@ public class AccountTests
     [Fact]
     public async Task A_transfer_changes_both_accounts()
     {
-        await Alice.Deposit(100);
-        await Alice.Transfer("bob", 30);
+        await GiveAliceAsync(100);
+        await Alice.Transfer(Bob, 30);
 
-        Assert.Equal((70, 30), (await Alice.Balance(), await Bob.Balance()));
+        Assert.Equal(70, await Alice.Balance());
+        _grains.SignInAs("bob");
+        Assert.Equal(30, await Bob.Balance());
     }
 
     [Fact]
-    public async Task Nobody_pays_more_than_they_have_or_less_than_nothing()
+    public async Task Nobody_pays_more_than_they_have_or_less_than_a_cent()
     {
-        await Assert.ThrowsAsync<OperationRejectedException>(() => Alice.Transfer("bob", 1).AsTask());
-        await Assert.ThrowsAsync<OperationRejectedException>(() => Alice.Transfer("bob", -1).AsTask());
+        await GiveAliceAsync(100);
 
-        Assert.Equal((0, 0), (await Alice.Balance(), await Bob.Balance()));
+        await Assert.ThrowsAsync<InvalidOperationException>(() => Alice.Transfer(Bob, 101));
+        await Assert.ThrowsAsync<ArgumentException>(() => Alice.Transfer(Bob, -1));
+        Assert.Equal(100, await Alice.Balance());
+    }
+
+    [Fact]
+    public async Task Nobody_takes_or_invents_money()
+    {
+        await GiveAliceAsync(100);
+        _grains.SignInAs("bob");
+
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Alice.Transfer(Bob, 1));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Bob.Deposit(1));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Bob.Receive(1));
+        Assert.Equal(0, await Bob.Balance());
+    }
+
+    private async Task GiveAliceAsync(long cents)
+    {
+        _grains.SignInAs("tess", "teller");
+        await Alice.Deposit(cents);
+        _grains.SignInAs("alice");
     }
 }

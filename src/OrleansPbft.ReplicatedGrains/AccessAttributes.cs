@@ -1,0 +1,45 @@
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Lets only other replicated grains call a method, or all methods of a class or interface. Every replica checks this.
+/// Any other caller gets an <see cref="UnauthorizedAccessException"/>.
+/// </summary>
+/// <param name="callers">The interfaces of the grains that may call. Without any, all grains may.</param>
+[AttributeUsage(AttributeTargets.Method | AttributeTargets.Class | AttributeTargets.Interface)]
+public sealed class GrainsOnlyAttribute(params Type[] callers) : Attribute
+{
+    /// <summary>The interfaces of the grains that may call; empty for all.</summary>
+    public IReadOnlyList<Type> Callers { get; } = callers;
+}
+
+/// <summary>What clients can read of a grain type without calling a method.</summary>
+[Flags]
+public enum GrainData
+{
+    /// <summary>Nothing.</summary>
+    None = 0,
+
+    /// <summary>The keys of the grains that exist.</summary>
+    Keys = 1,
+
+    /// <summary>The fields and states of each grain, as JSON.</summary>
+    State = 2,
+
+    /// <summary>The events that the grains publish.</summary>
+    Events = 4,
+}
+
+/// <summary>
+/// Lets clients read the keys, states or events of all grains of a class. Without it, no client can. The operator of a
+/// replica can always read everything.
+/// </summary>
+/// <param name="data">What they may read.</param>
+[AttributeUsage(AttributeTargets.Class, AllowMultiple = true)]
+public sealed class AllowReadAttribute(GrainData data) : Attribute
+{
+    /// <summary>What they may read.</summary>
+    public GrainData Data { get; } = data;
+
+    /// <summary>Roles, separated by commas, of which the client needs one. Null lets every client read.</summary>
+    public string? Roles { get; set; }
+}

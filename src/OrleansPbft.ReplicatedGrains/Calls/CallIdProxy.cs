@@ -1,0 +1,48 @@
+using System.Reflection;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Sends an id with a call through Orleans. It is in the request context only while that call is sent, so later calls
+/// do not inherit it.
+/// </summary>
+internal class CallIdProxy : DispatchProxy
+{
+    private const string Entry = "OrleansPbft.CallId";
+
+    private string _id = "";
+
+    /// <summary>Orleans' reference.</summary>
+    public object Grain { get; private set; } = null!;
+
+    public static TGrain Create<TGrain>(TGrain grain, string id)
+        where TGrain : class
+    {
+        var proxy = Create<TGrain, CallIdProxy>();
+        var own = (CallIdProxy)(object)proxy;
+        (own.Grain, own._id) = (grain is CallIdProxy named ? named.Grain : grain, id);
+        return proxy;
+    }
+
+    /// <summary>Gets the id of the call that has arrived; null if it has none.</summary>
+    public static string? Take()
+    {
+        var id = RequestContext.Get(Entry) as string;
+        if (id is not null)
+            RequestContext.Remove(Entry); // or it would travel on with the silo's messages
+        return id;
+    }
+
+    protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
+    {
+        RequestContext.Set(Entry, _id);
+        try
+        {
+            return targetMethod!.Invoke(Grain, BindingFlags.DoNotWrapExceptions, binder: null, args, culture: null);
+        }
+        finally
+        {
+            RequestContext.Remove(Entry);
+        }
+    }
+}

@@ -1,0 +1,53 @@
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Makes references whose calls a client signs and sends to the replicas.</summary>
+internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
+{
+    private readonly GrainClient _client = new(client);
+
+    /// <summary>True if the client's key may change between two calls.</summary>
+    public bool HasTransientKey => client is ITransientKeyClient;
+
+    /// <summary>Sends a call, and turns the answer into the grain's result or exception.</summary>
+    public static async Task<object?> SendAsync(
+        IGrainCaller caller,
+        ValueReader reader,
+        GrainPath grain,
+        GrainMethod method,
+        object?[] arguments,
+        string? callId
+    )
+    {
+        GrainCall call;
+        try
+        {
+            call = method.CreateCall(grain, arguments, callId);
+        }
+        catch (OperationRejectedException refusal) when (ExecutionScope.Current is null)
+        {
+            throw new PbftOperationException(OperationStatus.Rejected, refusal.Message);
+        }
+
+        var token = arguments is [.., CancellationToken last] ? last : CancellationToken.None;
+        return method.ReadResult(
+            await GrainFailure
+                .RethrowAsync(caller.CallAsync(call, method.IsReadOnly, token), reader)
+                .ConfigureAwait(false),
+            reader
+        );
+    }
+
+    public override object CreateReference(Type contract, GrainPath grain) =>
+        GrainProxy.Create(this, GrainInterface.Of(contract), grain);
+
+    public override Task<object?> InvokeAsync(
+        GrainPath grain,
+        GrainMethod method,
+        object?[] arguments,
+        string? callId
+    ) => SendAsync(_client, Reader, grain, method, arguments, callId);
+}

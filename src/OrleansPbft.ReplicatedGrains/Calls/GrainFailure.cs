@@ -1,0 +1,134 @@
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Carries an exception to the caller: its type, its message and the fields that the application declared. It has no
+/// stack and no inner exception, because those differ between replicas.
+/// </summary>
+internal static class GrainFailure
+{
+    private const int MaxMessageChars = 4000;
+
+    private static readonly ConditionalWeakTable<Type, FieldsCodec> Fields = [];
+    private static readonly ConstructorInfo Initialize = typeof(Exception).GetConstructor([
+        typeof(string),
+        typeof(Exception),
+    ])!;
+    private static readonly ConstructorInfo InitializeArgument = typeof(ArgumentException).GetConstructor([
+        typeof(string),
+        typeof(string),
+        typeof(Exception),
+    ])!;
+
+    /// <summary>Makes an exception of the same type and with the same fields, but with this message.</summary>
+    /// <returns>The copy, whose inner exception is the original. A plain refusal if a field cannot be kept.</returns>
+    public static Exception Copy(Exception original, string message, ValueReader reader) =>
+        Describe(original) is { } details
+            ? Create(original.GetType(), details, message, original, reader)
+            : new OperationRejectedException(message, original);
+
+    /// <summary>Makes the answer of a replica to a call that ended with this exception, whose message they all share.</summary>
+    /// <param name="failure">The exception.</param>
+    /// <param name="note">Follows its message.</param>
+    public static OperationRejectedException ToRejection(Exception failure, string note)
+    {
+        try
+        {
+            var message = Shorten(failure.Message).Replace(GrainClient.DetailsSeparator, ' ') + note;
+            if (Describe(failure) is { } details)
+                message += GrainClient.DetailsSeparator + JsonSerializer.Serialize(details, GrainClient.Json);
+            var cause = failure;
+            while (cause.InnerException is { } inner)
+                cause = inner;
+            return cause == failure ? new(message) : new(message, cause);
+        }
+        // The exception's own code has failed.
+        catch (Exception another)
+            when (another is not ResultTooLargeException && !ReplicatedState.IsOfThisMachine(another))
+        {
+            return new($"The call failed with {failure.GetType().Name}.", another);
+        }
+    }
+
+    /// <summary>Cuts a message. The result is valid Unicode, whatever the message was.</summary>
+    public static string Shorten(string message, int chars = MaxMessageChars) =>
+        Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(message[..Math.Min(message.Length, chars)]));
+
+    /// <summary>Awaits a call, and throws the grain's own exception if this program has its type.</summary>
+    public static async Task<T> RethrowAsync<T>(Task<T> call, ValueReader reader)
+    {
+        try
+        {
+            return await call.ConfigureAwait(false);
+        }
+        catch (PbftOperationException refusal) when (Rebuild(refusal, reader) is { } typed)
+        {
+            throw typed;
+        }
+    }
+
+    // f + 1 replicas have named the type, so the name comes from the application's own code.
+    private static Exception? Rebuild(PbftOperationException refusal, ValueReader reader) =>
+        refusal.Details is { } details
+        && Type.GetType(details.Type) is { IsAbstract: false } type
+        && type.IsAssignableTo(typeof(Exception))
+            ? Create(type, details, refusal.Message, refusal, reader)
+            : null;
+
+    private static Exception Create(
+        Type type,
+        ExceptionDetails details,
+        string message,
+        Exception inner,
+        ValueReader reader
+    )
+    {
+        var exception = (Exception)RuntimeHelpers.GetUninitializedObject(type);
+        // Its message ends with the name of the parameter, which it appends again.
+        if (
+            exception is ArgumentException
+            && message.Split(" (Parameter '") is [var text, [.. var parameter, '\'', ')']]
+        )
+            InitializeArgument.Invoke(exception, [text, parameter, inner]);
+        else
+            Initialize.Invoke(exception, [message, inner]);
+        var fields = FieldsOf(type);
+        fields.Members.Assign(exception, (object?[])reader.ReadAll(fields, details.Fields, "The exception")!);
+        return exception;
+    }
+
+    private static ExceptionDetails? Describe(Exception failure)
+    {
+        var type = failure.GetType();
+        // The message of these is made of the state of their class in .NET, which is not kept.
+        if (
+            failure is OperationRejectedException or AggregateException or TypeInitializationException
+            || type.IsGenericType
+        )
+            return null;
+        var fields = FieldsOf(type);
+        return Codecs.Walk("", fields).Any(static one => one.Codec.Problem is not null)
+            ? null
+            : new(
+                $"{type.FullName}, {type.Assembly.GetName().Name}",
+                ValueWriter.ToElement(fields, failure, "The exception")
+            );
+    }
+
+    private static FieldsCodec FieldsOf(Type type) =>
+        Fields.GetValue(type, static type =>
+            new(
+                type,
+                new(
+                    Member.Of(type, TypeNames.IsOfPlatform).Where(static one => !one.IsIgnored),
+                    Codecs.For(type.Assembly)
+                )
+            )
+        );
+}

@@ -1,0 +1,48 @@
+using System.Reflection;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// A reference to a replicated grain. It hands each call of the interface to the factory that made it. It is an
+/// <see cref="IGrainBase"/> because that is how Orleans' <c>GetPrimaryKey</c> and <c>AsReference</c> find its id.
+/// </summary>
+internal class GrainProxy : DispatchProxy, IGrainBase
+{
+    private GrainFactoryBase _factory = null!;
+    private GrainInterface _contract = null!;
+    private string? _callId;
+
+    public GrainPath Path { get; private set; }
+
+    IGrainContext IGrainBase.GrainContext =>
+        field ??= new ReplicatedGrainContext(_factory, _contract, Path, activation: null);
+
+    public static GrainProxy Create(GrainFactoryBase factory, GrainInterface contract, GrainPath path)
+    {
+        var proxy = (GrainProxy)Create(contract.Type, typeof(GrainProxy));
+        (proxy._factory, proxy._contract, proxy.Path) = (factory, contract, path);
+        return proxy;
+    }
+
+    /// <summary>The same grain, with an id for its call.</summary>
+    public GrainProxy With(string callId)
+    {
+        if (_factory is ClientGrainFactory { HasTransientKey: true })
+            throw new NotSupportedException(ITransientKeyClient.NoCallIds);
+        var copy = (GrainProxy)MemberwiseClone();
+        copy._callId = callId;
+        return copy;
+    }
+
+    public override bool Equals(object? obj) => obj is GrainProxy other && other.Path == Path;
+
+    public override int GetHashCode() => Path.GetHashCode();
+
+    public override string ToString() => Path.ToString();
+
+    protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
+    {
+        var method = GrainMethod.Of(targetMethod!);
+        return method.Answer.ToCaller(_factory.InvokeAsync(Path, method, args ?? [], _callId));
+    }
+}

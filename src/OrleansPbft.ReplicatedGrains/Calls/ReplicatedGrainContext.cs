@@ -1,0 +1,78 @@
+using Orleans.CodeGeneration;
+using Orleans.Serialization.Invocation;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// What Orleans' extension methods need of a replicated grain or a reference to one: its id, a reference that can be
+/// cast, and deactivation. Nothing else of an Orleans activation exists at a replica.
+/// </summary>
+internal sealed class ReplicatedGrainContext(
+    GrainFactoryBase factory,
+    GrainInterface contract,
+    GrainPath path,
+    GrainActivation? activation
+) : IGrainContext, IGrainReferenceRuntime
+{
+    public GrainId GrainId { get; } = GrainId.Create(GrainType.Create(path.Name), contract.ToIdSpan(path.Key));
+
+    public GrainReference GrainReference => field ??= new Reference(GrainId, this);
+
+    public object? GrainInstance => activation?.Instance;
+
+    public ActivationId ActivationId => throw Unsupported();
+
+    public GrainAddress Address => throw Unsupported();
+
+    public IServiceProvider ActivationServices => throw Unsupported();
+
+    public IGrainLifecycle ObservableLifecycle => throw Unsupported();
+
+    public IWorkItemScheduler Scheduler => throw Unsupported();
+
+    public Task Deactivated => throw Unsupported();
+
+    public object Cast(IAddressable grain, Type interfaceType) => factory.CreateReference(interfaceType, path);
+
+    public void Deactivate(DeactivationReason deactivationReason, CancellationToken cancellationToken = default) =>
+        (activation ?? throw Unsupported()).Deactivate();
+
+    public bool Equals(IGrainContext? other) => ReferenceEquals(this, other);
+
+    public object? GetTarget() => GrainInstance;
+
+    public object? GetComponent(Type componentType) => null;
+
+    public void SetComponent<TComponent>(TComponent? value)
+        where TComponent : class => throw Unsupported();
+
+    public void ReceiveMessage(object message) => throw Unsupported();
+
+    public void Activate(Dictionary<string, object>? requestContext, CancellationToken cancellationToken = default) =>
+        throw Unsupported();
+
+    public void Rehydrate(IRehydrationContext context) => throw Unsupported();
+
+    public void Migrate(Dictionary<string, object>? requestContext, CancellationToken cancellationToken = default) =>
+        throw Unsupported();
+
+    public ValueTask<T?> InvokeMethodAsync<T>(
+        GrainReference reference,
+        IInvokable request,
+        InvokeMethodOptions options
+    ) => throw Unsupported();
+
+    public ValueTask InvokeMethodAsync(GrainReference reference, IInvokable request, InvokeMethodOptions options) =>
+        throw Unsupported();
+
+    public void InvokeMethod(GrainReference reference, IInvokable request, InvokeMethodOptions options) =>
+        throw Unsupported();
+
+    private NotSupportedException Unsupported() =>
+        new(
+            $"{path} is a replicated grain, which has no activation in Orleans' runtime. See docs/guides/from-orleans.md."
+        );
+
+    private sealed class Reference(GrainId id, IGrainReferenceRuntime runtime)
+        : GrainReference(new(id.Type, default, 0, runtime, InvokeMethodOptions.None, null!, null!, null!), id.Key);
+}

@@ -1,0 +1,162 @@
+using System.Reflection;
+using Orleans.Concurrency;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A class of replicated grains. It must have passed <see cref="GrainClassCheck.FindBasicProblems"/>.</summary>
+internal sealed class GrainClass
+{
+    private readonly Dictionary<string, (GrainMethod Method, AccessRule Rule)> _byName = new(StringComparer.Ordinal);
+    private readonly AllowReadAttribute[] _readers;
+
+    public GrainClass(Type type)
+    {
+        Type = type;
+        Interface = GrainInterface.Of(GrainInterface.LeavesOf(type)[0]);
+        Codecs = Codecs.For(type.Assembly);
+        Constructor = GrainConstructor.Of(type, Codecs)!;
+        var fields = Member
+            .Of(type, IsOurs)
+            .Where(static one => !one.IsIgnored && !GrainConstructor.IsInfrastructure(one.Field.FieldType))
+            .ToLookup(one => Constructor.IsInjected(one.Field.FieldType));
+        Fields = new(type, new(fields[false], Codecs));
+        ServiceFields = [.. fields[true]];
+        Facets = [.. DefaultStateOf(type), .. Constructor.Facets];
+        HasActivation = type.GetInterfaceMap(typeof(IGrainBase))
+            .TargetMethods.Any(static one =>
+                one.Name.EndsWith(nameof(IGrainBase.OnActivateAsync), StringComparison.Ordinal)
+                && !IsOurs(one.DeclaringType!)
+            );
+        IsReentrant = AncestorsOf(type)
+            .Any(static one => !IsOurs(one) && one.IsDefined(typeof(ReentrantAttribute), inherit: false));
+        var mapped = GrainInterface
+            .AllOf(type)
+            .Select(type.GetInterfaceMap)
+            .SelectMany(static map => map.InterfaceMethods.Zip(map.TargetMethods))
+            .ToArray();
+        var declarations = mapped.ToLookup(static one => one.Second, static one => one.First);
+        Methods =
+        [
+            .. mapped
+                .Where(static one =>
+                    one.First is { IsPublic: true, IsStatic: false } && GrainMethod.FindProblem(one.First) is null
+                )
+                .Select(one =>
+                    (
+                        Method: GrainMethod.Of(one.First),
+                        Rule: new AccessRule(type, one.Second, [.. declarations[one.Second]])
+                    )
+                )
+                .OrderBy(static one => one.Method.Name, StringComparer.Ordinal),
+        ];
+        foreach (var one in Methods)
+            _byName.TryAdd(one.Method.Name, one);
+        foreach (var one in Methods)
+            _byName.TryAdd(one.Method.Signature, one); // for a caller that knows more overloads
+        _readers = [.. type.GetCustomAttributes<AllowReadAttribute>(inherit: true)];
+    }
+
+    public Type Type { get; }
+
+    /// <summary>The interface that extends all its others.</summary>
+    public GrainInterface Interface { get; }
+
+    /// <summary>What calls it in a <see cref="GrainCall"/>, and begins the keys of its grains' records.</summary>
+    public string Name => Interface.Name;
+
+    /// <summary>Those of the class's assembly.</summary>
+    public Codecs Codecs { get; }
+
+    public GrainConstructor Constructor { get; }
+
+    /// <summary>The fields that are stored.</summary>
+    public FieldsCodec Fields { get; }
+
+    /// <summary>The fields that are not stored because they hold what was injected.</summary>
+    public Member[] ServiceFields { get; }
+
+    /// <summary>Its states and collections.</summary>
+    public GrainFacet[] Facets { get; }
+
+    /// <summary>True if it has code that must run before the first call.</summary>
+    public bool HasActivation { get; }
+
+    public bool IsReentrant { get; }
+
+    /// <summary>The methods by name, each with who may call it.</summary>
+    public (GrainMethod Method, AccessRule Rule)[] Methods { get; }
+
+    /// <summary>False if nothing stops an endless loop in its code, because the build did not change that.</summary>
+    public bool IsCounted =>
+        Type
+            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+            .Any(static one => one.Key == "OrleansPbft.Counted");
+
+    /// <summary>All types that it stores, takes or returns, each with the path that leads to it.</summary>
+    public IEnumerable<(string Path, Codec Codec)> Values =>
+        Facets
+            .Select(facet => (Path: $"{Name}.{facet.Name}", facet.Codec))
+            .Concat(Fields.Children.Select(one => (Path: Name + one.Step, one.Codec)))
+            .Concat(Methods.SelectMany(one => one.Method.ValuesIn(Name)))
+            .SelectMany(static root => Codecs.Walk(root.Path, root.Codec));
+
+    /// <summary>What callers need to know.</summary>
+    public GrainContract Contract =>
+        new(
+            Name,
+            Interface.KeyType,
+            [.. Methods.Select(static one => one.Method.Contract)],
+            [
+                .. Values
+                    .Select(static one => one.Codec.Shape)
+                    .Append(Fields.Shape)
+                    .OfType<string>()
+                    .Concat(
+                        Facets.Select(static facet =>
+                            $"{facet.Name} {(facet.IsCollection ? "has" : "is")} {TypeNames.Describe(facet.Codec.Type)}"
+                        )
+                    )
+                    .Distinct(StringComparer.Ordinal)
+                    .Order(StringComparer.Ordinal),
+            ]
+        );
+
+    public (GrainMethod Method, AccessRule Rule)? Find(string method) =>
+        _byName.TryGetValue(method, out var found) ? found : null;
+
+    /// <exception cref="OperationRejectedException">There is no such method.</exception>
+    public (GrainMethod Method, AccessRule Rule) Get(string method)
+    {
+        if (Find(method) is { } found)
+            return found;
+        var overloads = string.Join(
+            " or ",
+            Methods.Where(one => one.Method.Info.Name == method).Select(static one => one.Method.Name)
+        );
+        throw new OperationRejectedException(
+            $"The grain {Name} has no method {method}.{(overloads.Length > 0 ? $" Call {overloads}." : "")}"
+        );
+    }
+
+    /// <summary>True if <see cref="AllowReadAttribute"/> lets a client with these roles read this.</summary>
+    public bool AllowsRead(GrainData data, IReadOnlyList<string> roles) =>
+        _readers.Any(one =>
+            one.Data.HasFlag(data) && (one.Roles is null || AccessRule.Split(one.Roles).Intersect(roles).Any())
+        );
+
+    private static bool IsOurs(Type type) =>
+        type == typeof(object) || type.Assembly == typeof(ReplicatedGrain).Assembly;
+
+    private static IEnumerable<Type> AncestorsOf(Type? type)
+    {
+        for (; type is not null; type = type.BaseType)
+            yield return type;
+    }
+
+    private IEnumerable<GrainFacet> DefaultStateOf(Type type) =>
+        AncestorsOf(type)
+            .Where(static one => one.IsGenericType && one.GetGenericTypeDefinition() == typeof(ReplicatedGrain<>))
+            .Select(one => GrainFacet.OfState(GrainFacet.DefaultState, one.GenericTypeArguments[0], Codecs));
+}

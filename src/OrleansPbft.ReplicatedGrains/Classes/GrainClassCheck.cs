@@ -1,0 +1,150 @@
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Finds what Orleans accepts, and what would fail or silently mean something else in a replicated grain. The build
+/// and the silo run the same check, and report all problems at once.
+/// </summary>
+internal static class GrainClassCheck
+{
+    private const BindingFlags AnyInstance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
+
+    /// <summary>True for a class that is meant as a replicated grain, by its base class or its interface.</summary>
+    public static bool IsGrain(Type type) =>
+        type is { IsClass: true, IsAbstract: false }
+        && !type.IsAssignableTo(typeof(GrainReference))
+        && (type.IsAssignableTo(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain)));
+
+    /// <summary>Checks the classes of an assembly. The build calls this by its name.</summary>
+    public static IReadOnlyList<(Type Type, string Problem)> FindProblems(Assembly assembly) =>
+        Run(assembly.GetTypes().Where(IsGrain), container: null).Problems;
+
+    /// <param name="types">The classes.</param>
+    /// <param name="container">Knows which services there are; null if that is not known yet.</param>
+    public static (List<GrainClass> Classes, List<(Type Type, string Problem)> Problems) Run(
+        IEnumerable<Type> types,
+        IServiceProviderIsKeyedService? container
+    )
+    {
+        List<GrainClass> classes = [];
+        List<(Type Type, string Problem)> problems = [];
+        foreach (var type in types)
+        {
+            var basic = FindBasicProblems(type).ToArray();
+            problems.AddRange(
+                basic.Concat(FindUnreplicated(type)).Concat(FindIgnored(type)).Select(problem => (type, problem))
+            );
+            if (basic.Length > 0)
+                continue;
+            var grain = new GrainClass(type);
+            if (classes.Find(other => other.Name == grain.Name) is { } namesake)
+                problems.Add(
+                    (
+                        type,
+                        $"{namesake.Type.Name} and {type.Name} are both the grain {grain.Name}. Give each an interface of its own, with another name or [Alias]."
+                    )
+                );
+            classes.Add(grain);
+            problems.AddRange(
+                FindProblems(grain, container).Distinct(StringComparer.Ordinal).Select(problem => (type, problem))
+            );
+        }
+
+        return (classes, problems);
+    }
+
+    /// <summary>Finds what keeps a class from being described at all.</summary>
+    public static IEnumerable<string> FindBasicProblems(Type type)
+    {
+        if (!type.IsAssignableTo(typeof(ReplicatedGrain)))
+            yield return $"{type.Name} implements an {nameof(IReplicatedGrain)}, but would run on one silo alone. Derive it from ReplicatedGrain or ReplicatedGrain<TState>.";
+        if (type.ContainsGenericParameters)
+            yield return $"{TypeNames.Describe(type)} is generic, which a replicated grain cannot be. Make it abstract, and derive a class for each type argument.";
+        if (GrainInterface.LeavesOf(type).Length is not 1 and var count)
+            yield return $"{type.Name} must implement one interface that is an {nameof(IReplicatedGrain)}, not {count}. That interface may extend others.";
+        if (type.GetConstructors().Length != 1)
+            yield return $"{type.Name} must have exactly one public constructor.";
+    }
+
+    private static IEnumerable<string> FindUnreplicated(Type type) =>
+        type.GetInterfaces()
+            .Where(static one => one.IsAssignableTo(typeof(IAddressable)) && one != typeof(IRemindable))
+            .SelectMany(static one => one.GetInterfaces().Append(one))
+            .Distinct()
+            .Where(static one =>
+                one != typeof(IRemindable)
+                && !one.IsAssignableTo(typeof(IReplicatedGrain))
+                && one.GetMethods(AnyInstance).Length > 0
+            )
+            .Select(plain =>
+                $"{type.Name} implements {plain.Name}, whose methods the replicas would not execute. Let {plain.Name} extend {nameof(IReplicatedGrain)}, or remove it."
+            );
+
+    /// <summary>Finds code that Orleans would call, and replicas never do.</summary>
+    private static IEnumerable<string> FindIgnored(Type type)
+    {
+        if (type.IsAssignableTo(typeof(IIncomingGrainCallFilter)))
+            yield return $"{type.Name} is its own {nameof(IIncomingGrainCallFilter)}, which replicas do not run. Use [Authorize] and [GrainsOnly], or check Caller in its methods.";
+        var methods = Array.FindAll(type.GetMethods(AnyInstance), static one => one.DeclaringType != typeof(Grain));
+        if (
+            methods.Any(static one => one.Name.EndsWith(nameof(IGrainBase.OnDeactivateAsync), StringComparison.Ordinal))
+        )
+            yield return $"{type.Name}.OnDeactivateAsync would never be called. Remove it: fields and states are stored after each call.";
+        if (
+            methods.Any(static one =>
+                one.Name == nameof(IGrainBase.OnActivateAsync)
+                && one.GetBaseDefinition() == one
+                && one.DeclaringType != typeof(ReplicatedGrain)
+            )
+        )
+            yield return $"{type.Name}.OnActivateAsync would never be called. Declare it as: public override Task OnActivateAsync(CancellationToken cancellationToken).";
+    }
+
+    private static IEnumerable<string> FindProblems(GrainClass grain, IServiceProviderIsKeyedService? container)
+    {
+        var methods = GrainInterface
+            .AllOf(grain.Type)
+            .SelectMany(static one => one.GetMethods())
+            .Where(static one => !one.IsStatic);
+        string?[] problems =
+        [
+            grain.Interface.Problem,
+            grain.Fields.Problem is { } clash ? $"{grain.Type.Name} {clash}" : null,
+            .. methods.Select(GrainMethod.FindProblem),
+            .. GrainInterface
+                .AllOf(grain.Type)
+                .Where(one =>
+                    one.IsDefined(typeof(GrainsOnlyAttribute))
+                    && !methods.Any(method => one.IsAssignableTo(method.DeclaringType))
+                )
+                .Select(static one =>
+                    $"{one.Name} has [GrainsOnly], but no method for it to protect. Put the attribute on the class, or on the interface with the methods."
+                ),
+            .. Repeated(grain.Methods.Select(static one => one.Method.Name))
+                .Select(name => $"{grain.Name} has two methods {name}. Give one of them an [Alias]."),
+            .. Repeated(grain.Facets.Select(static one => one.Name))
+                .Select(name => $"{grain.Name} has two states or collections '{name}'. Give one of them another name."),
+            .. grain
+                .Methods.Where(static one => one.Rule.Problem is not null)
+                .Select(one => $"{grain.Name}.{one.Method.Name} {one.Rule.Problem}"),
+            .. grain
+                .Facets.Where(static one => one.Problem is not null)
+                .Select(one => $"{grain.Name}.{one.Name} {one.Problem}"),
+            .. grain
+                .Values.Where(static one => one.Codec.Problem is not null)
+                .Select(static one => $"{one.Path} {one.Codec.Problem}"),
+            .. (container is null ? [] : grain.Constructor.FindMissing(container)).Select(one =>
+                $"{grain.Type.Name} asks for a {TypeNames.Describe(one.ParameterType)}, which is not registered. Add it to the services of the silo or the tester."
+            ),
+        ];
+        return problems.OfType<string>();
+    }
+
+    private static IEnumerable<string> Repeated(IEnumerable<string> names) =>
+        names
+            .CountBy(static name => name, StringComparer.Ordinal)
+            .Where(static one => one.Value > 1)
+            .Select(static one => one.Key);
+}

@@ -1,0 +1,69 @@
+using System.Collections.Frozen;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>All classes of replicated grains in a silo.</summary>
+internal sealed class GrainClasses
+{
+    private readonly FrozenDictionary<string, GrainClass> _byName;
+    private readonly ILookup<string, GrainClass> _byBaseInterface;
+
+    /// <param name="types">The classes.</param>
+    /// <param name="services">Give them what their constructors ask for.</param>
+    /// <exception cref="NotSupportedException">Some cannot work. The message has a line for each problem.</exception>
+    public GrainClasses(IEnumerable<Type> types, IServiceProvider services)
+    {
+        var (classes, problems) = GrainClassCheck.Run(types, services.GetService<IServiceProviderIsKeyedService>());
+        if (problems.Count > 0)
+            throw new NotSupportedException(string.Join('\n', problems.Select(static one => one.Problem)));
+        All = [.. classes.OrderBy(static one => one.Name, StringComparer.Ordinal)];
+        Services = services;
+        Contracts = Array.ConvertAll(All, static one => one.Contract);
+        _byName = All.ToFrozenDictionary(static one => one.Name, StringComparer.Ordinal);
+        _byBaseInterface = All.SelectMany(static one =>
+                GrainInterface.AllOf(one.Type).Select(contract => (GrainInterface.Of(contract).Name, Class: one))
+            )
+            .ToLookup(static one => one.Name, static one => one.Class, StringComparer.Ordinal);
+    }
+
+    /// <summary>The classes, by name.</summary>
+    public GrainClass[] All { get; }
+
+    /// <summary>The container of the services that grains inject.</summary>
+    public IServiceProvider Services { get; }
+
+    /// <summary>What callers may call.</summary>
+    public GrainContract[] Contracts { get; }
+
+    /// <summary>The grains of which <see cref="GrainClass.IsCounted"/> is false.</summary>
+    public string[] Uncounted => [.. All.Where(static one => !one.IsCounted).Select(static one => one.Name)];
+
+    /// <summary>Finds a class by the name of its interface, or of a base interface that no other class has.</summary>
+    public GrainClass? Find(string name) =>
+        _byName.GetValueOrDefault(name) ?? (_byBaseInterface[name].ToArray() is [var only] ? only : null);
+
+    /// <inheritdoc cref="Find"/>
+    /// <exception cref="OperationRejectedException">There is none.</exception>
+    public GrainClass Get(string name) =>
+        Find(name)
+        ?? throw new OperationRejectedException(
+            _byBaseInterface.Contains(name)
+                ? $"Several grains are a {name}. Use the interface of one of them: {string.Join(", ", _byBaseInterface[name].Select(static one => one.Interface.Type.Name))}."
+                : $"There is no grain {name}."
+        );
+
+    /// <summary>Finds the class of a grain, and gives its name and key their one spelling.</summary>
+    /// <param name="grain">The grain as a caller named it.</param>
+    /// <param name="contract">An interface that the class must have.</param>
+    /// <exception cref="OperationRejectedException">There is no such grain.</exception>
+    public (GrainClass Class, GrainPath Path) Resolve(GrainPath grain, Type? contract = null)
+    {
+        var found = Get(grain.Name);
+        return contract is null || found.Interface.Type.IsAssignableTo(contract)
+            ? (found, new(found.Name, found.Interface.Normalize(grain.Key)))
+            : throw new OperationRejectedException($"The grain {found.Name} is no {contract.Name}.");
+    }
+}

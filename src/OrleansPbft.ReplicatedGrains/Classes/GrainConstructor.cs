@@ -1,0 +1,86 @@
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Makes the objects of a grain class, with what its constructor asks for.</summary>
+internal sealed class GrainConstructor
+{
+    private static readonly Type[] Infrastructure =
+    [
+        typeof(IGrainFactory),
+        typeof(IGrainContext),
+        typeof(TimeProvider),
+        typeof(ILogger),
+    ];
+
+    private readonly ConstructorInvoker _invoker;
+    private readonly (ParameterInfo Parameter, GrainFacet? Facet, object? Key)[] _parameters;
+
+    private GrainConstructor(ConstructorInfo constructor, Codecs codecs)
+    {
+        _invoker = ConstructorInvoker.Create(constructor);
+        _parameters = Array.ConvertAll(constructor.GetParameters(), one =>
+            (one, GrainFacet.Of(one, codecs), one.GetCustomAttribute<FromKeyedServicesAttribute>()?.Key)
+        );
+    }
+
+    /// <summary>The states and collections that it asks for.</summary>
+    public IEnumerable<GrainFacet> Facets => _parameters.Select(static one => one.Facet).OfType<GrainFacet>();
+
+    /// <summary>Gets the constructor of a class; null unless it has exactly one that is public.</summary>
+    public static GrainConstructor? Of(Type type, Codecs codecs) =>
+        type.GetConstructors() is [var only] ? new(only, codecs) : null;
+
+    /// <summary>True for a type whose objects are never state, wherever they come from.</summary>
+    public static bool IsInfrastructure(Type type) => Infrastructure.Any(type.IsAssignableTo);
+
+    /// <summary>True if a field of this type is taken to hold an argument of the constructor, and so is not stored.</summary>
+    public bool IsInjected(Type field) =>
+        !field.IsValueType && field != typeof(string) && _parameters.Any(one => one.Parameter.ParameterType == field);
+
+    /// <summary>Lists the parameters for which the container has nothing.</summary>
+    public IEnumerable<ParameterInfo> FindMissing(IServiceProviderIsKeyedService container) =>
+        _parameters
+            .Where(one =>
+                one is { Facet: null, Parameter.HasDefaultValue: false }
+                && !IsInfrastructure(one.Parameter.ParameterType)
+            )
+            .Where(one =>
+                !(
+                    one.Key is null
+                        ? container.IsService(one.Parameter.ParameterType)
+                        : container.IsKeyedService(one.Parameter.ParameterType, one.Key)
+                )
+            )
+            .Select(static one => one.Parameter);
+
+    /// <summary>Gets the arguments for one grain.</summary>
+    public object?[] Resolve(GrainActivation activation) =>
+        Array.ConvertAll(_parameters, one =>
+            one.Facet is null ? Resolve(activation, one.Parameter, one.Key) : activation.Facet(one.Facet.Name)
+        );
+
+    public ReplicatedGrain Invoke(object?[] arguments) => (ReplicatedGrain)_invoker.Invoke(arguments.AsSpan());
+
+    private static object? Resolve(GrainActivation activation, ParameterInfo parameter, object? key)
+    {
+        var type = parameter.ParameterType;
+        if (type == typeof(IGrainFactory))
+            return activation.Transaction;
+        if (type == typeof(IGrainContext))
+            return activation.Context;
+        if (type == typeof(TimeProvider))
+            return GrainEnvironment.Time();
+        var services = activation.Transaction.Services;
+        return (key is null ? services.GetService(type) : services.GetKeyedService(type, key))
+            ?? (
+                type == typeof(ILogger) ? NullLogger.Instance
+                : type.IsAssignableTo(typeof(ILogger))
+                    ? Activator.CreateInstance(typeof(NullLogger<>).MakeGenericType(type.GenericTypeArguments))
+                : parameter.DefaultValue
+            );
+    }
+}

@@ -1,0 +1,135 @@
+using System.Globalization;
+using System.Runtime.CompilerServices;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The interface of a replicated grain: its name, and how its keys are spelled.</summary>
+internal sealed class GrainInterface
+{
+    private const int MaxKeyChars = 1024;
+
+    private static readonly ConditionalWeakTable<Type, GrainInterface> Known = [];
+
+    private static readonly (Type Marker, string Name)[] KeyTypes =
+    [
+        (typeof(IGrainWithStringKey), nameof(String)),
+        (typeof(IGrainWithIntegerKey), nameof(Int64)),
+        (typeof(IGrainWithGuidKey), nameof(Guid)),
+        (typeof(IGrainWithIntegerCompoundKey), "Int64+String"),
+        (typeof(IGrainWithGuidCompoundKey), "Guid+String"),
+    ];
+
+    private GrainInterface(Type type)
+    {
+        Type = type;
+        Name = TypeNames.AliasOf(type) ?? (type.Name is ['I', >= 'A' and <= 'Z', ..] ? type.Name[1..] : type.Name);
+        var keys = Array.FindAll(KeyTypes, one => type.IsAssignableTo(one.Marker));
+        KeyType = keys is [var first, ..] ? first.Name : nameof(String);
+        Problem =
+            keys.Length > 1
+                ? $"{type.Name} has {keys.Length} kinds of keys. Let it extend only one of {string.Join(" and ", keys.Select(static one => one.Marker.Name))}."
+            : Name.Length == 0 || Name.AsSpan().ContainsAny("/~")
+                ? $"The grain '{Name}' must have a name without / and ~. Give {type.Name} another [Alias]."
+            : type.IsGenericType
+                ? $"{TypeNames.Describe(type)} is generic, which the interface of a replicated grain cannot be. Derive an interface for each type argument."
+            : null;
+    }
+
+    public Type Type { get; }
+
+    /// <summary>Its alias, or its name without the I.</summary>
+    public string Name { get; }
+
+    /// <summary>String, Int64 or Guid, and <c>+String</c> after it for a compound key.</summary>
+    public string KeyType { get; }
+
+    /// <summary>Why it cannot be the interface of a class; null if it can.</summary>
+    public string? Problem { get; }
+
+    private bool IsInteger => KeyType.StartsWith(nameof(Int64), StringComparison.Ordinal);
+
+    /// <exception cref="OperationRejectedException">It is no interface of a replicated grain.</exception>
+    public static GrainInterface Of(Type type) =>
+        type.IsInterface && type.IsAssignableTo(typeof(IReplicatedGrain))
+            ? Known.GetValue(type, static type => new(type))
+            : throw new OperationRejectedException(
+                $"{type.Name} is no replicated grain. Use an interface that extends {nameof(IReplicatedGrain)}."
+            );
+
+    /// <summary>The interfaces of a class that extend <see cref="IReplicatedGrain"/>.</summary>
+    public static Type[] AllOf(Type type) =>
+        Array.FindAll(type.GetInterfaces(), static one =>
+            one != typeof(IReplicatedGrain) && one.IsAssignableTo(typeof(IReplicatedGrain))
+        );
+
+    /// <summary>Those of <see cref="AllOf"/> that no other one extends.</summary>
+    public static Type[] LeavesOf(Type type)
+    {
+        var all = AllOf(type);
+        return Array.FindAll(all, one => !all.Any(other => other != one && one.IsAssignableFrom(other)));
+    }
+
+    /// <summary>Joins the parts of a key. As in Orleans, a blank extension is none.</summary>
+    public static string Spell(object key, string? extension = null) =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"{key}{(string.IsNullOrWhiteSpace(extension) ? "" : "+" + extension)}"
+        );
+
+    /// <summary>Gives a key its one spelling, so that all callers reach the same grain.</summary>
+    /// <exception cref="OperationRejectedException">It is no key of this grain.</exception>
+    public string Normalize(string key)
+    {
+        if (key.Length > MaxKeyChars)
+            throw new OperationRejectedException($"The key of a grain has at most {MaxKeyChars} characters.");
+        ServiceState.RequireUnicode(key, "The key of a grain");
+        if (KeyType == nameof(String))
+            return key;
+        var (primary, extension) = Split(key);
+        return Spell(primary, extension);
+    }
+
+    /// <summary>The key as Orleans spells it.</summary>
+    public IdSpan ToIdSpan(string key) =>
+        KeyType == nameof(String)
+            ? IdSpan.Create(key)
+            : Split(key) switch
+            {
+                (long number, var extension) => GrainIdKeyExtensions.CreateIntegerKey(number, extension),
+                var (guid, extension) => GrainIdKeyExtensions.CreateGuidKey((Guid)guid, extension),
+            };
+
+    /// <summary>The grain with a key that Orleans has spelled.</summary>
+    public GrainPath PathOf(IdSpan key)
+    {
+        var id = GrainId.Create(GrainType.Create(Name), key);
+        string? extension;
+        return new(
+            Name,
+            KeyType == nameof(String) ? key.ToString() ?? ""
+                : IsInteger ? Spell(id.GetIntegerKey(out extension), extension)
+                : Spell(id.GetGuidKey(out extension), extension)
+        );
+    }
+
+    private (object Primary, string? Extension) Split(string key)
+    {
+        var parts = KeyType.Contains('+', StringComparison.Ordinal) ? key.Split('+', 2) : [key];
+        object? primary = IsInteger
+            ? long.TryParse(parts[0], NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
+                ? number
+                : null
+            : Guid.TryParse(parts[0], out var guid)
+                ? guid
+                : null;
+        return (
+            primary
+                ?? throw new OperationRejectedException(
+                    $"The key of a grain {Name} is of the type {KeyType}, which '{key}' is not."
+                ),
+            parts.ElementAtOrDefault(1)
+        );
+    }
+}

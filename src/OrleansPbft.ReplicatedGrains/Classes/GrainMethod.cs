@@ -1,0 +1,184 @@
+using System.Collections.Concurrent;
+using System.Reflection;
+using System.Text.Json;
+using Orleans.Concurrency;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>One method of a replicated grain's interface.</summary>
+internal sealed class GrainMethod
+{
+    private static readonly ConcurrentDictionary<MethodInfo, GrainMethod> Known = new();
+    private static readonly JsonElement NoResult = JsonElement.Parse("null");
+
+    private readonly MethodInvoker _invoker;
+    private readonly ParameterInfo[] _parameters; // a cancellation token stays with the caller
+    private readonly Codec[] _arguments;
+    private readonly Codec? _result;
+    private readonly bool[] _isNeverNull;
+    private readonly bool _takesToken;
+
+    private GrainMethod(MethodInfo method)
+    {
+        var (parameters, owner) = (method.GetParameters(), method.DeclaringType!);
+        Info = method;
+        Codecs = Codecs.For(owner.Assembly);
+        Answer = GrainAnswer.Of(method.ReturnType)!;
+        _invoker = MethodInvoker.Create(method);
+        _takesToken = parameters is [.., var last] && last.ParameterType == typeof(CancellationToken);
+        _parameters = _takesToken ? parameters[..^1] : parameters;
+        _arguments = Array.ConvertAll(_parameters, one => Codecs.Of(one.ParameterType));
+        _result = Answer.Result is { } result ? Codecs.Of(result) : null;
+        _isNeverNull = Array.ConvertAll(_parameters, static one =>
+            new NullabilityInfoContext().Create(one).WriteState == NullabilityState.NotNull
+        );
+        Signature =
+            $"{method.Name}({string.Join(',', _parameters.Select(static one => TypeNames.Describe(one.ParameterType)))})";
+        var namesakes = owner
+            .GetInterfaces()
+            .Append(owner)
+            .SelectMany(static one => one.GetMethods())
+            .Count(one => one.Name == method.Name);
+        Name = TypeNames.AliasOf(method) ?? (namesakes > 1 ? Signature : method.Name);
+        IsReadOnly = method.IsDefined(typeof(ReadOnlyAttribute));
+        IsOneWay = method.IsDefined(typeof(OneWayAttribute));
+        Interleaves = method.IsDefined(typeof(AlwaysInterleaveAttribute));
+        Transaction = method.GetCustomAttribute<TransactionAttribute>()?.Requirement ?? TransactionOption.CreateOrJoin;
+    }
+
+    public MethodInfo Info { get; }
+
+    /// <summary>What calls it in a <see cref="GrainCall"/>: its alias, its name, or for an overload its <see cref="Signature"/>.</summary>
+    public string Name { get; }
+
+    /// <summary>Its name with the types of its parameters, such as <c>Enter(PlayerInfo)</c>.</summary>
+    public string Signature { get; }
+
+    /// <summary>How it answers.</summary>
+    public GrainAnswer Answer { get; }
+
+    /// <summary>Those of the interface's assembly, which callers have too.</summary>
+    public Codecs Codecs { get; }
+
+    /// <summary>True if it must change nothing.</summary>
+    public bool IsReadOnly { get; }
+
+    /// <summary>True if another grain's call runs later, in a transaction of its own.</summary>
+    public bool IsOneWay { get; }
+
+    /// <summary>True if it may run while another call of the same grain waits.</summary>
+    public bool Interleaves { get; }
+
+    public TransactionOption Transaction { get; }
+
+    /// <summary>What callers need to know.</summary>
+    public MethodContract Contract =>
+        new(
+            Name,
+            [
+                .. _parameters.Select(static one => new ParameterContract(
+                    one.Name!,
+                    TypeNames.Describe(one.ParameterType),
+                    one.HasDefaultValue
+                )),
+            ],
+            _result is null ? "" : TypeNames.Describe(_result.Type),
+            IsReadOnly
+        );
+
+    /// <summary>Gets a method's description, which is made once.</summary>
+    /// <exception cref="NotSupportedException">It has a <see cref="FindProblem">problem</see>.</exception>
+    public static GrainMethod Of(MethodInfo method) =>
+        Known.GetOrAdd(method, static method =>
+            FindProblem(method) is { } problem ? throw new NotSupportedException(problem) : new(method)
+        );
+
+    /// <summary>Says why a replicated grain cannot have such a method; null if it can.</summary>
+    public static string? FindProblem(MethodInfo method)
+    {
+        var name = $"{method.DeclaringType!.Name}.{method.Name}";
+        if (method.IsGenericMethod)
+            return $"{name} is generic, which a method of a replicated grain cannot be. Write one for each type argument.";
+        if (GrainAnswer.Of(method.ReturnType) is not { } answer)
+        {
+            var remedy =
+                method.ReturnType.Name == typeof(IAsyncEnumerable<>).Name
+                    ? "Return pages, or call Publish."
+                    : "Let it return a Task or ValueTask.";
+            return $"{name} returns {TypeNames.Describe(method.ReturnType)}. {remedy}";
+        }
+
+        return
+            method.IsDefined(typeof(OneWayAttribute))
+            && (answer.Result is not null || method.IsDefined(typeof(ReadOnlyAttribute)))
+            ? $"{name} is [OneWay], so it cannot have a result or be [ReadOnly]."
+            : null;
+    }
+
+    /// <summary>The codecs of its arguments and its result, each with its place for a message.</summary>
+    public IEnumerable<(string Path, Codec Codec)> ValuesIn(string grain) =>
+        _parameters
+            .Select(one => $"{grain}.{Info.Name}({one.Name})")
+            .Zip(_arguments)
+            .Concat(_result is null ? [] : [($"The result of {grain}.{Info.Name}", _result)]);
+
+    /// <summary>Writes a call of this method.</summary>
+    /// <exception cref="OperationRejectedException">The key, the id or an argument would arrive as something else.</exception>
+    public GrainCall CreateCall(GrainPath grain, ReadOnlySpan<object?> arguments, string? id)
+    {
+        ServiceState.RequireUnicode(grain.Key, "The key of a grain");
+        ServiceState.RequireUnicode(id ?? "", "The id of a call");
+        var written = new JsonElement[_arguments.Length];
+        for (var i = 0; i < written.Length; i++)
+            written[i] = ValueWriter.ToElement(_arguments[i], arguments[i], "An argument");
+        return new(grain.Name, grain.Key, Name, written, id);
+    }
+
+    /// <summary>Reads the arguments of a call. Optional ones may be left out.</summary>
+    /// <exception cref="OperationRejectedException">They are not those of this method.</exception>
+    public object?[] ReadArguments(JsonElement[] arguments, ValueReader reader)
+    {
+        if (
+            arguments.Length > _parameters.Length
+            || (arguments.Length < _parameters.Length && !_parameters[arguments.Length].HasDefaultValue)
+        )
+            throw new OperationRejectedException($"The method is {Contract}, not {arguments.Length} arguments.");
+        var values = new object?[_parameters.Length + (_takesToken ? 1 : 0)];
+        for (var i = 0; i < _parameters.Length; i++)
+        {
+            try
+            {
+                values[i] =
+                    i < arguments.Length
+                        ? reader.Read(_arguments[i], arguments[i], step: "")
+                        : _parameters[i].DefaultValue;
+                if (values[i] is null && _isNeverNull[i] && i < arguments.Length)
+                    throw new CodecException("is null.");
+            }
+            catch (CodecException mismatch)
+            {
+                throw new OperationRejectedException(
+                    $"The method is {Contract}, and {_parameters[i].Name}{mismatch.Path} {mismatch.Message}"
+                );
+            }
+        }
+
+        if (_takesToken)
+            values[^1] = CancellationToken.None;
+        return values;
+    }
+
+    /// <summary>Runs the method.</summary>
+    public Task Invoke(object grain, object?[] arguments) => Answer.ToTask(_invoker.Invoke(grain, arguments.AsSpan())!);
+
+    /// <summary>Writes the result of a task that is done.</summary>
+    public JsonElement WriteResult(Task done) =>
+        _result is null ? NoResult : ValueWriter.ToElement(_result, Answer.ResultOf(done), "The result");
+
+    /// <summary>Reads a result.</summary>
+    public object? ReadResult(JsonElement answer, ValueReader reader) =>
+        _result is null ? null : reader.ReadAll(_result, answer, "The result");
+}

@@ -1,0 +1,29 @@
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Which grain, such as <c>Account/alice</c>.</summary>
+/// <param name="Name">The name of its interface.</param>
+/// <param name="Key">Its key, as <see cref="GrainInterface.Normalize"/> spells it.</param>
+internal readonly record struct GrainPath(string Name, string Key)
+{
+    /// <summary>Begins the keys of what belongs to the grain. It has the length, because a key can have any character.</summary>
+    public string Prefix => FormattableString.Invariant($"{Name}/{Key.Length}/{Key}/");
+
+    /// <summary>The grain behind a reference of ours or of Orleans, or a grain itself.</summary>
+    public static GrainPath Of(IAddressable grain)
+    {
+        if (grain is CallIdProxy named)
+            return Of((IAddressable)named.Grain);
+        if (grain is GrainProxy proxy)
+            return proxy.Path;
+        if (grain is ReplicatedGrain instance)
+            return instance.Activation.Path;
+        return GrainInterface.LeavesOf(grain.GetType()) is [var contract] && grain is GrainReference reference
+            ? GrainInterface.Of(contract).PathOf(reference.GrainId.Key)
+            : throw new CodecException("is no reference to a replicated grain. Get one from GetGrain.");
+    }
+
+    /// <summary>Reads what <see cref="ToString"/> wrote; null if it is something else.</summary>
+    public static GrainPath? Parse(string text) => text.Split('/', 2) is [var name, var key] ? new(name, key) : null;
+
+    public override string ToString() => $"{Name}/{Key}";
+}

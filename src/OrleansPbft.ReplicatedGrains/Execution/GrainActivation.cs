@@ -1,0 +1,178 @@
+using System.Text.Json;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// One grain while a call of it runs. It is loaded from the replicated state when the call begins, and saved when it
+/// ends, so no result can depend on what a replica has in memory.
+/// </summary>
+internal sealed class GrainActivation
+{
+    [ThreadStatic]
+    private static GrainActivation? _constructing;
+
+    private readonly IGrainStorage[] _facets;
+    private readonly object?[] _injected; // the constructor's arguments
+    private bool _isReading;
+    private bool _isDeactivated;
+    private bool _isDeleted;
+    private bool _isClosed;
+
+    /// <summary>Loads a grain: runs its constructor, and gives its fields their stored values.</summary>
+    public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath path)
+    {
+        (Transaction, Class, Path) = (transaction, grain, path);
+        Record = new(transaction.State.FindJson(path.ToString()));
+        Exists = Record.Members.Count > 0;
+        _facets = Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
+        _injected = grain.Constructor.Resolve(this);
+        Instance = Construct();
+        if (Record.Find(GrainRecord.Fields) is { } json)
+            grain.Fields.Members.Assign(
+                Instance,
+                (object?[])transaction.Reader.ReadAll(grain.Fields, JsonElement.Parse(json.Span), What)!
+            );
+        else
+            NeedsActivation = grain.HasActivation;
+    }
+
+    public GrainTransaction Transaction { get; }
+
+    public GrainClass Class { get; }
+
+    public GrainPath Path { get; }
+
+    public GrainRecord Record { get; }
+
+    public ReplicatedGrain Instance { get; }
+
+    /// <summary>True if it had a record when it was loaded.</summary>
+    public bool Exists { get; }
+
+    /// <summary>True if its <c>OnActivateAsync</c> must run first.</summary>
+    public bool NeedsActivation { get; }
+
+    /// <summary>True if a call that changed its objects was rolled back. Those changes cannot be, so it must fail too.</summary>
+    public bool IsDoomed { get; set; }
+
+    /// <summary>False for code that was left running after the call, or runs on another thread.</summary>
+    public bool IsOpen => !_isClosed && Transaction.IsOpen;
+
+    public IGrainContext Context => field ??= new ReplicatedGrainContext(Transaction, Class.Interface, Path, this);
+
+    private string What => $"The state of {Path}";
+
+    private bool HasFields => Class.HasActivation || Class.Fields.Members.Members.Length > 0;
+
+    /// <summary>Gives a new <see cref="ReplicatedGrain"/> its activation, so that its constructor can use that.</summary>
+    public static GrainActivation? TakeConstructing() => Interlocked.Exchange(ref _constructing, null);
+
+    public GrainActivation RequireOpen() => IsOpen ? this : throw GrainTransaction.IsOver();
+
+    /// <exception cref="OperationRejectedException">The constructor runs, or the call is over.</exception>
+    public GrainActivation RequireLoaded() =>
+        Instance is null
+            ? throw new OperationRejectedException(
+                $"The constructor of {Class.Type.Name} uses the grain's state, but it runs for each call. Move that to OnActivateAsync."
+            )
+            : RequireOpen();
+
+    /// <exception cref="OperationRejectedException">The running method is read-only.</exception>
+    public void RequireWriter(string change) => RequireLoaded().Transaction.RequireWriter(change);
+
+    public IGrainStorage Facet(string name) => _facets[Array.FindIndex(Class.Facets, one => one.Name == name)];
+
+    public void Deactivate()
+    {
+        RequireWriter("deactivate its grain");
+        _isDeactivated = true;
+    }
+
+    public void Delete()
+    {
+        RequireWriter("delete its grain");
+        _isDeactivated = _isDeleted = true;
+    }
+
+    /// <summary>Runs a read-only method.</summary>
+    /// <returns>False if it has changed an object of the grain.</returns>
+    public bool TryRead(Action read)
+    {
+        if (_isReading)
+        {
+            read(); // the outer one checks
+            return true;
+        }
+
+        var loaded = _facets.SelectMany(static facet => facet.Loaded);
+        var fields = HasFields ? WriteFields(new()) : default;
+        foreach (var value in loaded)
+            value.Mark();
+        _isReading = true;
+        try
+        {
+            read();
+        }
+        finally
+        {
+            _isReading = false;
+        }
+
+        return (!HasFields || WriteFields(new()).Span.SequenceEqual(fields.Span))
+            && !loaded.Any(static value => value.HasChanged());
+    }
+
+    /// <summary>Writes the grain to the replicated state.</summary>
+    /// <exception cref="OperationRejectedException">Something is too large, or would be lost.</exception>
+    public void Save()
+    {
+        if (
+            Array.Find(Class.ServiceFields, member =>
+                member.Field.GetValue(Instance) is { } held
+                && !_injected.Contains(held, ReferenceEqualityComparer.Instance)
+            ) is
+            { } other
+        )
+        {
+            throw new OperationRejectedException(
+                $"{What} cannot be kept: {Class.Type.Name}.{other.Name} has the type of an injected service, so it is not stored, but it holds another object. Keep that in a state, or mark the field [NonSerialized]."
+            );
+        }
+
+        var owners = new ObjectOwners();
+        if (_isDeactivated)
+            Record.Remove(GrainRecord.Fields);
+        else if (HasFields)
+            Record.Set(GrainRecord.Fields, WriteFields(owners));
+        foreach (var facet in _facets)
+        {
+            if (_isDeleted)
+                facet.Delete();
+            else
+                facet.Flush(owners);
+        }
+
+        foreach (var name in _isDeleted ? new Reminders(Transaction.State).NamesOf(Path).ToArray() : [])
+            Transaction.ChangeReminders(name.Length).Cancel(Path, name);
+        Record.Save(Transaction.State, Path);
+    }
+
+    public void Close() => _isClosed = true;
+
+    private ReplicatedGrain Construct()
+    {
+        _constructing = this;
+        try
+        {
+            return Class.Constructor.Invoke(_injected);
+        }
+        finally
+        {
+            _constructing = null;
+        }
+    }
+
+    private ReadOnlyMemory<byte> WriteFields(ObjectOwners owners) =>
+        ValueWriter.ToBytes(Class.Fields, Instance, What, owners);
+}

@@ -1,0 +1,42 @@
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>One ordered operation. It is one transaction, or several if it runs reminders.</summary>
+internal sealed class GrainOperation(OperationContext context)
+{
+    /// <summary>How much of an error a trace keeps.</summary>
+    public const int MaxTracedChars = 500;
+
+    private const int MaxTracedCalls = 100;
+
+    private int _positions;
+
+    public OperationContext Context => context;
+
+    /// <summary>Shared by all grains of the operation.</summary>
+    public Random Random => field ??= context.CreateRandom();
+
+    /// <summary>True if something may be due sooner than before.</summary>
+    public bool HasScheduled { get; set; }
+
+    /// <summary>The first calls, in the order in which they began. Only operators see them.</summary>
+    public List<GrainCallTrace> Calls { get; } = [];
+
+    /// <summary>The first call between grains that failed. Its caller may have ignored that.</summary>
+    public (string Call, Exception Failure)? NestedFailure { get; set; }
+
+    /// <summary>Gives an event or a one-way call its place in the order.</summary>
+    public EventPosition NextPosition() => new(context.Sequence.Value, context.Position, _positions++);
+
+    /// <summary>Notes that a call begins; returns null if there are too many.</summary>
+    public GrainCallTrace? Trace(GrainPath grain, string method, int depth)
+    {
+        if (Calls.Count == MaxTracedCalls)
+            return null;
+        Calls.Add(new(grain.Name, grain.Key, method, depth));
+        return Calls[^1];
+    }
+}

@@ -1,0 +1,221 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Is told what the grains of a replica do, outside of their calls. It must not throw.</summary>
+internal interface IGrainServiceObserver
+{
+    /// <summary>An ordered operation that called grains has ended.</summary>
+    void OnEnded(GrainOperationTrace operation);
+
+    /// <summary>A reminder, a one-way call or a nested call has failed, and no client learns of it.</summary>
+    void OnFailed(string call, Exception failure);
+
+    /// <summary>A call has exhausted this machine's memory or stack, which halts the replica.</summary>
+    void OnHalting(string call, in OperationContext context, Exception failure);
+}
+
+/// <summary>The service that runs replicated grains. Each call from outside is one transaction.</summary>
+/// <param name="classes">The grains that exist.</param>
+/// <param name="clock">Is told when reminders are due; null if nobody waits for them.</param>
+internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
+    : StateMachine<GrainCall, JsonElement>,
+        ICountedService
+{
+    private const int MaxScheduledInOperation = 100;
+
+    private GrainOperation? _operation; // the current one
+    private bool? _hasRunScheduled; // null unless it asks for reminders
+
+    public override string Name => "ReplicatedGrains/2";
+
+    /// <summary>The clients that may give names and roles. They are part of the cluster's id.</summary>
+    public ImmutableArray<ClientId> RoleAuthority { get; init; } = [];
+
+    public IGrainServiceObserver? Observer { get; init; }
+
+    /// <summary>
+    /// How many steps the calls of the current request took. The same at every replica, because each request begins
+    /// anew.
+    /// </summary>
+    public int Steps { get; private set; }
+
+    public override bool Restore(StateTree state)
+    {
+        if (!base.Restore(state))
+            return false;
+        clock?.Follow(new Reminders(Values).First);
+        return true;
+    }
+
+    public void BeginRequest() => Steps = 0;
+
+    /// <summary>Reads keys, a state or events for this replica's operator, whom no access rule holds. Call it between requests.</summary>
+    /// <exception cref="OperationRejectedException">The call is malformed.</exception>
+    public JsonElement Inspect(GrainCall call)
+    {
+        using var culture = CommonCulture.Enter();
+        BeginRequest();
+        return Run(operation: null, caller: null, transaction =>
+            new SystemCalls(transaction, RoleAuthority).Run(call, isOrdered: false)
+        );
+    }
+
+    internal override void OnEnded(Exception? failure)
+    {
+        var operation = _operation!;
+        if (failure is null && _hasRunScheduled is { } hasRun)
+            clock?.Fired(new Reminders(Values).First, hasRun);
+        else if (failure is null && operation.HasScheduled)
+            clock?.Follow(new Reminders(Values).First);
+        if (operation.Calls is not [var first, ..])
+            return;
+        var context = operation.Context;
+        if (failure is null && _hasRunScheduled is null && operation.NestedFailure is var (call, caught))
+            Observer?.OnFailed($"The nested call {call}", caught);
+        if (failure is not null && ReplicatedState.IsOfThisMachine(failure))
+            Observer?.OnHalting(operation.Calls.FindLast(static one => one.Depth == 0)!.ToString(), context, failure);
+        if (failure is not null)
+            first.Error ??=
+                failure is ResultTooLargeException
+                    ? "The request had no room left for it."
+                    : GrainFailure.Shorten(
+                        GrainClient.SplitDetails(failure.Message).Message,
+                        GrainOperation.MaxTracedChars
+                    );
+        Observer?.OnEnded(
+            new(
+                context.Sequence.Value,
+                context.Position,
+                context.Timestamp.ToDateTimeOffset(),
+                $"{context.Client}",
+                operation.Calls
+            )
+        );
+    }
+
+    protected override JsonElement Apply(GrainCall command, ServiceState state, in OperationContext context)
+    {
+        var operation = _operation = new(context);
+        _hasRunScheduled = null;
+        if (command is { Grain: "", Call: nameof(GrainCall.Remind) })
+            return JsonSerializer.SerializeToElement(RunScheduled(operation), Json);
+        // An ordered result becomes part of the state, and this one differs while the silos are replaced.
+        if (command is { Grain: "", Call: nameof(GrainCall.Describe) })
+            throw new OperationRejectedException(
+                "The replicas did not agree in time on which grains there are. Try again."
+            );
+        return command.Id is null || IsReadOnly(command)
+            ? Execute(command, operation, context.Client)
+            : new IdempotencyStore(state, context).Once(command, () =>
+                Execute(command, operation, operation.Context.Client)
+            );
+    }
+
+    protected override JsonElement Query(GrainCall command, ServiceState state, ClientId client)
+    {
+        if (command is { Grain: "", Call: nameof(GrainCall.Describe) })
+            return JsonSerializer.SerializeToElement(classes.Contracts, Json);
+        return IsReadOnly(command)
+            ? Execute(command, operation: null, client)
+            : throw new OperationRejectedException("The call is not read-only.");
+    }
+
+    private bool IsReadOnly(GrainCall call) =>
+        call.Grain.Length == 0 || classes.Find(call.Grain)?.Find(call.Call)?.Method.IsReadOnly == true;
+
+    private JsonElement Execute(GrainCall call, GrainOperation? operation, ClientId caller) =>
+        Run(operation, caller, transaction => call.Id is not null && IsReadOnly(call)
+                ? throw new OperationRejectedException("A call id is for calls that change a grain. Call without one.")
+            : call.Grain.Length == 0
+                ? new SystemCalls(transaction, RoleAuthority).Run(call, isOrdered: operation is not null)
+            : transaction.Run(call));
+
+    /// <summary>Runs one transaction, with what the request has left of its steps.</summary>
+    /// <exception cref="OperationRejectedException">It failed. The message ends with the details of the exception.</exception>
+    private JsonElement Run(GrainOperation? operation, ClientId? caller, Func<GrainTransaction, JsonElement> run)
+    {
+        var count = new GrainCount(Steps);
+        using var transaction = new GrainTransaction(classes, Values, operation, caller, count);
+        try
+        {
+            var result = run(transaction);
+            ExecutionScope.Current?.ThrowIfEscaped();
+            return result;
+        }
+        catch (Exception failure)
+            when (failure is not ResultTooLargeException && !ReplicatedState.IsOfThisMachine(failure))
+        {
+            if (count.Problem is not null)
+                GrainMeter.Use(new()); // it can take no more steps, but its exception must still be written
+            throw GrainFailure.ToRejection(
+                failure,
+                note: count.Steps < GrainMeter.MaxSteps
+                    ? ""
+                    : $" {count.ValueSteps} of them went into reading and writing states, arguments and results."
+            );
+        }
+        finally
+        {
+            Steps += count.Steps;
+        }
+    }
+
+    /// <summary>Runs the reminders and one-way calls that are due, each as a transaction of its own.</summary>
+    private ReminderAnswer RunScheduled(GrainOperation operation)
+    {
+        var (scheduled, now) = (new Reminders(Values), operation.Context.Timestamp);
+        var done = 0;
+        for (; done < MaxScheduledInOperation && scheduled.First is { } work && work.Due <= now.Microseconds; done++)
+        {
+            var savepoint = Values.Save();
+            try
+            {
+                RunScheduled(operation, scheduled, work);
+            }
+            // It stays due, and is the first in the next operation, where it has all steps.
+            catch (ResultTooLargeException) when (done > 0)
+            {
+                Values.RollbackTo(savepoint);
+                break;
+            }
+        }
+
+        _hasRunScheduled = done > 0;
+        return new(scheduled.First?.Due);
+    }
+
+    /// <summary>Only the observer learns of a failure, because any client may ask for reminders.</summary>
+    private void RunScheduled(GrainOperation operation, Reminders scheduled, ScheduledWork work)
+    {
+        var (savepoint, now) = (Values.Save(), operation.Context.Timestamp);
+        scheduled.Remove(work);
+        if ((work as Reminder)?.AfterSuccess(now) is { } next)
+            scheduled.Set(next);
+        try
+        {
+            Run(
+                operation,
+                work is OneWayCall { Caller: { } caller } ? ClientDirectory.ParseId(caller) : null,
+                transaction => transaction.Run(work)
+            );
+        }
+        catch (OperationRejectedException failure)
+        {
+            Values.RollbackTo(savepoint);
+            scheduled.Remove(work);
+            if (work is Reminder reminder)
+                scheduled.Set(reminder.AfterFailure(now));
+            ExecutionScope.RunOutside(() =>
+                Observer?.OnFailed(
+                    $"The {(work is Reminder ? "reminder" : "one-way call")} {work.Path}.{work.Name}",
+                    failure
+                )
+            );
+        }
+    }
+}

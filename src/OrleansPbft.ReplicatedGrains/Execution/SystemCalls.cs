@@ -1,0 +1,144 @@
+using System.Buffers;
+using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Answers the calls that name no grain: keys, raw states, events and roles. <see cref="GrainCall"/> has their shapes.</summary>
+/// <param name="transaction">The state, and who asks. Nobody stands for this replica's operator, who may read everything.</param>
+/// <param name="authority">The clients that may give names and roles.</param>
+internal sealed class SystemCalls(GrainTransaction transaction, ImmutableArray<ClientId> authority)
+{
+    private readonly ClientDirectory _clients = new(transaction.State);
+
+    /// <exception cref="OperationRejectedException">There is no such call, or its arguments are wrong.</exception>
+    /// <exception cref="UnauthorizedAccessException">The caller may not make it.</exception>
+    public JsonElement Run(GrainCall call, bool isOrdered) =>
+        call.Call switch
+        {
+            nameof(GrainCall.ListKeys) => Write(
+                GrainRecord.ListKeys(
+                    transaction.State,
+                    Readable(call, GrainData.Keys),
+                    Argument<string?>(call, 1),
+                    Argument<int>(call, 2)
+                )
+            ),
+            nameof(GrainCall.Exists) => Write(
+                transaction.State.Contains(PathIn(call, Readable(call, GrainData.Keys)).ToString())
+            ),
+            nameof(GrainCall.GetState) => GetState(call, Readable(call, GrainData.State)),
+            nameof(GrainCall.ReadEvents) => Write(ReadEvents(call, Readable(call, GrainData.Events))),
+            nameof(GrainCall.LatestEvent) => Write(
+                new EventLog(transaction.State, Readable(call, GrainData.Events).Name).Latest
+            ),
+            nameof(GrainCall.WhoAmI) => Write(transaction.CallerInfo),
+            nameof(GrainCall.ListClients) => Write(Administered().List(Required<string>(call, 0))),
+            nameof(GrainCall.SetRoles) or nameof(GrainCall.RemoveRoles) => isOrdered
+                ? ChangeRoles(call)
+                : throw new OperationRejectedException($"{call.Call} is not read-only."),
+            _ => throw new OperationRejectedException("The call names no grain."),
+        };
+
+    private static JsonElement Write<T>(T value) => JsonSerializer.SerializeToElement(value, GrainClient.Json);
+
+    private static T? Argument<T>(GrainCall call, int index)
+    {
+        try
+        {
+            return index < call.Args.Length
+                ? call.Args[index].Deserialize<T>(GrainClient.Json)
+                : throw Malformed(call, index);
+        }
+        catch (Exception problem) when (problem is JsonException or InvalidOperationException)
+        {
+            throw Malformed(call, index); // its message may differ between runtimes
+        }
+    }
+
+    private static T Required<T>(GrainCall call, int index) => Argument<T>(call, index) ?? throw Malformed(call, index);
+
+    private static OperationRejectedException Malformed(GrainCall call, int index) =>
+        new($"Argument {index + 1} of {call.Call} is missing or malformed.");
+
+    private static GrainPath PathIn(GrainCall call, GrainClass grain) =>
+        new(grain.Name, grain.Interface.Normalize(Required<string>(call, 1)));
+
+    private GrainClass Readable(GrainCall call, GrainData data)
+    {
+        var grain = transaction.Classes.Get(Required<string>(call, 0));
+        return transaction.Caller is null || grain.AllowsRead(data, transaction.CallerInfo?.Roles ?? [])
+            ? grain
+            : throw new UnauthorizedAccessException(
+                $"The client {transaction.Caller} may not read the {data} of {grain.Name}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names."
+            );
+    }
+
+    private ClientDirectory Administered() =>
+        transaction.Caller is not { } caller || authority.Contains(caller)
+            ? _clients
+            : throw new UnauthorizedAccessException(
+                authority.IsEmpty
+                    ? "This cluster was founded without a role authority, so nobody can have roles. Found one with Pbft:RoleAuthority, or with 'keys init --role-authority'."
+                    : $"Only the role authority ({string.Join(", ", authority)}) may list and change roles, and the client {caller} is not it."
+            );
+
+    private JsonElement ChangeRoles(GrainCall call)
+    {
+        var clients = Administered();
+        var client = ClientDirectory.ParseId(Required<string>(call, 0))
+            ?? throw new OperationRejectedException("A client's id has 32 hexadecimal digits.");
+        if (call.Call == nameof(GrainCall.SetRoles))
+            clients.Set(client, Required<string>(call, 1), Required<string[]>(call, 2));
+        else
+            clients.Remove(client);
+        return Write(clients.Find(client));
+    }
+
+    private EventPage ReadEvents(GrainCall call, GrainClass grain) =>
+        new EventLog(transaction.State, grain.Name).Read(
+            Argument<string?>(call, 1) is null ? null : PathIn(call, grain).Key,
+            Argument<EventPosition?>(call, 2)
+        );
+
+    /// <summary>The grain's record with names in place of ids; null if it has none. A collection shows its size.</summary>
+    private JsonElement GetState(GrainCall call, GrainClass grain)
+    {
+        if (transaction.State.FindJson(PathIn(call, grain).ToString()) is not { } stored)
+            return Write<object?>(null);
+        var bytes = new ArrayBufferWriter<byte>();
+        using (var writer = new Utf8JsonWriter(bytes))
+        {
+            writer.WriteStartObject();
+            foreach (var (name, json) in new GrainRecord(stored).Members)
+            {
+                writer.WritePropertyName(name);
+                writer.WriteRawValue(WithNames(grain, name, json).Span, skipInputValidation: true);
+            }
+
+            writer.WriteEndObject();
+        }
+
+        return JsonElement.Parse(bytes.WrittenSpan);
+    }
+
+    private ReadOnlyMemory<byte> WithNames(GrainClass grain, string name, ReadOnlyMemory<byte> json)
+    {
+        var facet = Array.Find(grain.Facets, one => one.Name == name);
+        if (facet?.IsCollection == true)
+            return (byte[])[.. "{\"count\":"u8, .. json.Span, .. "}"u8];
+        var codec = facet?.Codec ?? grain.Fields;
+        var value = transaction.Reader.ReadAll(codec, JsonElement.Parse(json.Span), "The state");
+        if (facet is null)
+        {
+            var holder = RuntimeHelpers.GetUninitializedObject(grain.Type);
+            grain.Fields.Members.Assign(holder, (object?[])value!);
+            value = holder;
+        }
+
+        return ValueWriter.ToBytes(codec, value, "The state");
+    }
+}

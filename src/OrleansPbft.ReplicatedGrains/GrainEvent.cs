@@ -1,0 +1,45 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>An event that a replicated grain has published, as f + 1 or more replicas confirmed it.</summary>
+public sealed class GrainEvent
+{
+    private readonly GrainEventDocument _event;
+    private readonly ValueReader _reader;
+
+    internal GrainEvent(GrainEventDocument published, ValueReader reader) => (_event, _reader) = (published, reader);
+
+    /// <summary>Its place in the order. Keep it to resume after this event.</summary>
+    public EventPosition Position => _event.Position;
+
+    /// <summary>The agreed time of its transaction.</summary>
+    public DateTimeOffset Time => _event.Time;
+
+    /// <summary>The key of the grain that published it, as text.</summary>
+    public string Key => _event.Key;
+
+    /// <summary>The name or <c>[Alias]</c> of its class.</summary>
+    public string Name => _event.Name;
+
+    /// <summary>The event as JSON, with the names of its members.</summary>
+    public JsonElement Data => _event.Data;
+
+    /// <summary>Reads the event if it has the name of this class.</summary>
+    /// <exception cref="Core.OperationRejectedException">It has that name, but members that the class has no place for.</exception>
+    public bool TryGet<T>([NotNullWhen(true)] out T? value)
+    {
+        value =
+            Name == NameOf(typeof(T))
+                ? (T)_reader.ReadAll(Codecs.For(typeof(T).Assembly).Of(typeof(T)), Data, "The event")!
+                : default;
+        return Name == NameOf(typeof(T));
+    }
+
+    /// <summary>Position, key, name and data in one line.</summary>
+    public override string ToString() => $"{Position} {Key} {Name} {Data}";
+
+    internal static string NameOf(Type type) => TypeNames.AliasOf(type) ?? TypeNames.Describe(type);
+}

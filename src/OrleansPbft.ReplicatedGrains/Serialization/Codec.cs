@@ -1,0 +1,98 @@
+using System.Reflection;
+using System.Text.Json;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Writes and reads the values of one declared type as JSON (ADR 0040). Equal contents have equal bytes at every replica,
+/// and a value is kept or refused, never changed.
+/// </summary>
+internal abstract class Codec(Type type)
+{
+    /// <summary>The declared type.</summary>
+    public Type Type { get; } = type;
+
+    /// <summary>Why no value of the type can be kept, as the end of a sentence about it; null if they can.</summary>
+    public virtual string? Problem => null;
+
+    /// <summary>The codecs of its members or elements, each with the step of the path that leads there.</summary>
+    public virtual IEnumerable<(string Step, Codec Codec)> Children => [];
+
+    /// <summary>A line with all that decides how it is written; null if its name says that.</summary>
+    public virtual string? Shape => null;
+
+    /// <summary>The token that stands for each value, if that is a string or a number. Then it can name a member.</summary>
+    public virtual JsonValueKind Token => JsonValueKind.Undefined;
+
+    /// <summary>Writes a value that is not null.</summary>
+    /// <exception cref="CodecException">It would be read back as something else.</exception>
+    public abstract void Write(ValueWriter writer, object value);
+
+    /// <summary>Reads a value that is not null.</summary>
+    /// <exception cref="CodecException">It is no value of this type.</exception>
+    public abstract object Read(ValueReader reader, JsonElement json);
+
+    protected CodecException Mismatch() => new($"is no {TypeNames.Describe(Type)}.");
+
+    protected void Require(JsonElement json, JsonValueKind kind)
+    {
+        if (json.ValueKind != kind)
+            throw Mismatch();
+    }
+}
+
+/// <summary>Stands for a type whose values cannot be kept.</summary>
+internal sealed class UnsupportedCodec(Type type, string remedy) : Codec(type)
+{
+    public override string Problem => $"is of the type {TypeNames.Describe(Type)}, which cannot be kept. {remedy}";
+
+    public override void Write(ValueWriter writer, object value) => throw new CodecException(Problem);
+
+    public override object Read(ValueReader reader, JsonElement json) => throw new CodecException(Problem);
+}
+
+/// <summary>A value cannot be written or read. The text is the same at every replica.</summary>
+/// <param name="problem">The end of a sentence that begins with <see cref="Path"/>.</param>
+internal sealed class CodecException(string problem) : Exception(problem)
+{
+    /// <summary>Leads from the whole value to the part, such as <c>.orders[].price</c>.</summary>
+    public string Path { get; private set; } = "";
+
+    /// <summary>Notes a step on the way out. It returns false, so that it can be an exception filter.</summary>
+    public bool Prepend(string step)
+    {
+        Path = step + Path;
+        return false;
+    }
+}
+
+/// <summary>Names types for people and for other programs.</summary>
+internal static class TypeNames
+{
+    /// <summary>The type as people write it.</summary>
+    public static string Describe(Type type)
+    {
+        if (Nullable.GetUnderlyingType(type) is { } value)
+            return Describe(value) + "?";
+        if (type.IsArray)
+            return $"{Describe(type.GetElementType()!)}[{new string(',', type.GetArrayRank() - 1)}]";
+        var name = Visible(type).Name.Split('`')[0];
+        return type.IsGenericType ? $"{name}<{string.Join(", ", type.GetGenericArguments().Select(Describe))}>" : name;
+    }
+
+    /// <summary>The type, or for the class of a grain reference its interface.</summary>
+    public static Type Visible(Type type) =>
+        type.IsSubclassOf(typeof(GrainProxy)) ? GrainInterface.LeavesOf(type)[0] : type;
+
+    /// <summary>The <c>[Alias]</c> of a type or method; null if it has none.</summary>
+    public static string? AliasOf(MemberInfo member) =>
+        member.GetCustomAttributes(typeof(AliasAttribute), inherit: false) is [AliasAttribute alias, ..]
+            ? alias.Alias
+            : null;
+
+    /// <summary>True for a type that is part of .NET or Orleans.</summary>
+    public static bool IsOfPlatform(Type type) =>
+        type.Assembly.GetName().Name!.Split('.')[0] is "System" or "Orleans"
+        && type.Assembly.GetCustomAttributes(typeof(AssemblyCompanyAttribute), inherit: false)
+            is [AssemblyCompanyAttribute { Company: "Microsoft" or "Microsoft Corporation" }];
+}

@@ -1,0 +1,188 @@
+using System.Collections.Concurrent;
+using System.Collections.Immutable;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Chooses the codec of each type that the grains of one assembly use. Thread-safe.</summary>
+internal sealed class Codecs
+{
+    private static readonly ConditionalWeakTable<Assembly, Codecs> ByAssembly = [];
+
+    private static readonly Dictionary<Type, Codec> Scalars = new Codec[]
+    {
+        Number<byte>(),
+        Number<sbyte>(),
+        Number<short>(),
+        Number<ushort>(),
+        Number<int>(),
+        Number<uint>(),
+        Number<long>(),
+        Number<ulong>(),
+        Number<Int128>(),
+        Number<UInt128>(),
+        Number<decimal>(),
+        new JsonCodec<bool>(JsonValueKind.Undefined),
+        new JsonCodec<float>(JsonValueKind.Undefined),
+        new JsonCodec<double>(JsonValueKind.Undefined),
+        new JsonCodec<byte[]>(JsonValueKind.Undefined),
+        Text<Guid>(),
+        Text<TimeSpan>(),
+        Text<DateTimeOffset>(),
+        Text<DateOnly>(),
+        Text<TimeOnly>(),
+        Text<Uri>(),
+        new StringCodec(),
+        new CharCodec(),
+        new DateTimeCodec(),
+        new BigIntegerCodec(),
+        new ClientIdCodec(),
+    }.ToDictionary(static codec => codec.Type);
+
+    // Each declared collection, and what it is read back as.
+    private static readonly Dictionary<Type, Type> Collections = new (Type Created, Type[] Interfaces)[]
+    {
+        (
+            typeof(List<>),
+            [
+                typeof(IList<>),
+                typeof(ICollection<>),
+                typeof(IReadOnlyList<>),
+                typeof(IReadOnlyCollection<>),
+                typeof(IEnumerable<>),
+            ]
+        ),
+        (typeof(HashSet<>), [typeof(ISet<>), typeof(IReadOnlySet<>)]),
+        (typeof(Dictionary<,>), [typeof(IDictionary<,>), typeof(IReadOnlyDictionary<,>)]),
+        (typeof(SortedSet<>), []),
+        (typeof(SortedDictionary<,>), []),
+        (typeof(SortedList<,>), []),
+        (typeof(Queue<>), []),
+        (typeof(Stack<>), []),
+        (typeof(LinkedList<>), []),
+        (typeof(ImmutableArray<>), []),
+        (typeof(ImmutableList<>), []),
+    }
+        .SelectMany(static one => one.Interfaces.Append(one.Created).Select(declared => (declared, one.Created)))
+        .ToDictionary();
+
+    private readonly ConcurrentDictionary<Type, Codec> _codecs = new();
+    private readonly Assembly _assembly;
+
+    private Codecs(Assembly assembly) => _assembly = assembly;
+
+    /// <summary>Gets the codecs that also know the derived types which this assembly declares.</summary>
+    public static Codecs For(Assembly assembly) => ByAssembly.GetValue(assembly, static assembly => new(assembly));
+
+    /// <summary>Gets the codec of a type. If its values cannot be kept, <see cref="Codec.Problem"/> says why.</summary>
+    public Codec Of(Type type) => _codecs.GetOrAdd(type, static (type, codecs) => codecs.Create(type), this);
+
+    /// <summary>Lists a codec and all codecs below it, each once, with the path that first leads to it.</summary>
+    public static IEnumerable<(string Path, Codec Codec)> Walk(string path, Codec root)
+    {
+        const int MaxTypes = 10_000; // a generic type can have ever new ones as members
+        var seen = new HashSet<Codec> { root };
+        for (
+            var next = new Queue<(string, Codec)>([(path, root)]);
+            seen.Count < MaxTypes && next.TryDequeue(out var one);
+
+        )
+        {
+            yield return one;
+            foreach (var (step, child) in one.Item2.Children.Where(child => seen.Add(child.Codec)))
+                next.Enqueue((one.Item1 + step, child));
+        }
+    }
+
+    /// <summary>The classes whose objects can stand where <paramref name="type"/> is declared.</summary>
+    public IEnumerable<Type> DerivedFrom(Type type) =>
+        type.IsSealed || TypeNames.IsOfPlatform(type)
+            ? []
+            : type
+                .Assembly.GetTypes()
+                .Union(_assembly.GetTypes())
+                .Union(type.GetCustomAttributes<JsonDerivedTypeAttribute>().Select(static one => one.DerivedType))
+                .Where(one =>
+                    one != type
+                    && one is { IsAbstract: false, ContainsGenericParameters: false }
+                    && one.IsAssignableTo(type)
+                    && Of(one) is ObjectCodec
+                )
+                .OrderBy(static one => one.FullName, StringComparer.Ordinal);
+
+    private static JsonCodec<T> Number<T>() => new(JsonValueKind.Number);
+
+    private static JsonCodec<T> Text<T>() => new(JsonValueKind.String);
+
+    private Codec Create(Type type)
+    {
+        if (Scalars.TryGetValue(type, out var scalar))
+            return scalar;
+        if (type.IsEnum)
+            return new EnumCodec(type);
+        if (Nullable.GetUnderlyingType(type) is { } value)
+            return new NullableCodec(type, Of(value));
+        if (type.IsInterface && type.IsAssignableTo(typeof(IReplicatedGrain)))
+            return new ReferenceCodec(type);
+        if (type.IsArray && type.GetElementType() is { IsPointer: false } element)
+            return type.IsSZArray
+                ? Make(typeof(SequenceCodec<>), [element], type, type, this)
+                : Make(typeof(MultidimensionalArrayCodec<>), [element], type, this);
+        if (type.IsConstructedGenericType && Collections.TryGetValue(type.GetGenericTypeDefinition(), out var created))
+        {
+            var arguments = type.GenericTypeArguments;
+            return Make(
+                arguments.Length == 1 ? typeof(SequenceCodec<>) : typeof(DictionaryCodec<,>),
+                arguments,
+                type,
+                created.MakeGenericType(arguments),
+                this
+            );
+        }
+
+        return FindRemedy(type) is { } remedy ? new UnsupportedCodec(type, remedy) : new ObjectCodec(type, this);
+    }
+
+    private static Codec Make(Type codec, Type[] arguments, params object[] parameters) =>
+        (Codec)Activator.CreateInstance(codec.MakeGenericType(arguments), parameters)!;
+
+    /// <summary>Says what to use in place of a type whose fields are not its value; null if they are.</summary>
+    private static string? FindRemedy(Type type)
+    {
+        const string NotKept = "If it is a field that need not be kept, mark it [NonSerialized].";
+        if (type.IsAssignableTo(typeof(IGrainObserver)))
+            return "Call Publish, and let clients subscribe to the events.";
+        if (type.IsAssignableTo(typeof(IAddressable)))
+            return $"Only a reference to a replicated grain can. Declare it as an interface that extends {nameof(IReplicatedGrain)}.";
+        if (type.IsDefined(typeof(InlineArrayAttribute)) || type.IsDefined(typeof(UnsafeValueTypeAttribute)))
+            return "Use an array.";
+        if (type.Name == "IGrainTimer")
+            return "Use this.RegisterOrUpdateReminder.";
+        if (type.Name == "Stopwatch")
+            return "Keep a DateTimeOffset from Now.";
+        if (
+            type.IsPointer
+            || type.IsByRef
+            || type.IsByRefLike
+            || type.ContainsGenericParameters
+            || type.IsAssignableTo(typeof(Delegate))
+        )
+            return $"Use a plain value. {NotKept}";
+        if (
+            type.IsGenericType
+            && (type.IsAssignableTo(typeof(ITuple)) || type.GetGenericTypeDefinition() == typeof(KeyValuePair<,>))
+        )
+            return null;
+        var root = type;
+        while (root.BaseType is { } parent && parent != typeof(object) && parent != typeof(ValueType))
+            root = parent;
+        if (!TypeNames.IsOfPlatform(root))
+            return null;
+        return type.IsAssignableTo(typeof(System.Collections.IEnumerable))
+            ? "Use a List, a HashSet or a Dictionary, or a class that has one as a member."
+            : $"Use a number, a string, a date or a class of your own. {NotKept}";
+    }
+}

@@ -1,0 +1,273 @@
+using System.Collections.Immutable;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using OrleansPbft.ReplicatedGrains.CompilerServices;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A collection of .NET, which is nothing but its elements in their order.</summary>
+/// <param name="type">The declared type.</param>
+/// <param name="created">The type that it is read back as.</param>
+/// <typeparam name="TKey">What its comparer compares, if it has one.</typeparam>
+internal abstract class CollectionCodec<TKey>(Type type, Type created) : Codec(type)
+{
+    private readonly bool _isView =
+        type.IsInterface
+        && (
+            type.Name.StartsWith("IReadOnly", StringComparison.Ordinal)
+            || type.Name.StartsWith("IEnumerable", StringComparison.Ordinal)
+        );
+    private readonly PropertyInfo? _comparer = ComparerOf(created);
+
+    /// <summary>The order of a sorted collection. Strings are ordinal, as they are everywhere in a grain.</summary>
+    protected static IComparer<TKey> Order => OrdinalComparer<TKey>.Simplest;
+
+    /// <summary>Refuses a collection that would behave otherwise when it is read back.</summary>
+    protected void Check(ValueWriter writer, object value)
+    {
+        var actual = value.GetType();
+        var isPlain =
+            actual.IsArray || TypeNames.IsOfPlatform(actual) || actual.IsDefined(typeof(CompilerGeneratedAttribute));
+        if (actual != created && !(_isView ? isPlain : Type.IsInterface && actual.IsArray))
+            throw new CodecException(
+                $"is a {TypeNames.Describe(actual)}, and would be read back as a {TypeNames.Describe(created)}. Use that type."
+            );
+        if (
+            writer.IsStored
+            && (
+                value is System.Collections.IEnumerator
+                || actual.Namespace is "System.Linq" or "System.Collections.ObjectModel"
+                || actual.Name is "KeyCollection" or "ValueCollection"
+            )
+        )
+            throw new CodecException(
+                "is a query or a view of another collection, and would be read back as a copy. Compute it in a property, or keep ToList()."
+            );
+        // Whoever sends a message has not been through the build's check, and sorts by the culture.
+        if (
+            (actual == created ? _comparer : ComparerOf(actual))?.GetValue(value) is { } comparer
+            && !IsDefault(comparer, writer.IsStored)
+        )
+            throw new CodecException(
+                "has a comparer, which is not kept. Use the default comparer, and normalize the keys."
+            );
+        // Keys that were changed in place may have become equal.
+        writer.ReadingRunsCode |= _comparer is not null && typeof(TKey) != typeof(string) && !typeof(TKey).IsPrimitive;
+        if (value is not Array { Length: 0 } && actual.Namespace != typeof(ImmutableList).Namespace)
+            writer.Own(value, isWritable: !_isView);
+    }
+
+    protected static CodecException Duplicate() => new("has two equal keys.");
+
+    private static PropertyInfo? ComparerOf(Type type) =>
+        Array.Find(type.GetProperties(), static one => one.Name is "Comparer" or "KeyComparer");
+
+    private static bool IsDefault(object comparer, bool isStored) =>
+        comparer == EqualityComparer<TKey>.Default
+        || comparer == Order
+        || comparer == OrdinalComparer<TKey>.Instance
+        || (comparer == Comparer<TKey>.Default && (!isStored || typeof(TKey) != typeof(string)));
+}
+
+/// <summary>A list, a set, a queue or the like, as a JSON array.</summary>
+internal sealed class SequenceCodec<T>(Type type, Type created, Codecs codecs) : CollectionCodec<T>(type, created)
+{
+    private readonly Func<List<T>, IReadOnlyCollection<T>> _create = created.Name.Split('`')[0] switch
+    {
+        nameof(List<>) => static items => items,
+        nameof(HashSet<>) => static items => items.Aggregate(new HashSet<T>(), Added),
+        nameof(SortedSet<>) => static items => items.Aggregate(new SortedSet<T>(Order), Added),
+        nameof(Queue<>) => static items => new Queue<T>(items),
+        nameof(Stack<>) => static items => new Stack<T>(Enumerable.Reverse(items)),
+        nameof(LinkedList<>) => static items => new LinkedList<T>(items),
+        nameof(ImmutableArray) => static items => items.ToImmutableArray(),
+        nameof(ImmutableList) => static items => items.ToImmutableList(),
+        _ => static items => items.ToArray(),
+    };
+
+    private Codec Element => field ??= codecs.Of(typeof(T));
+
+    public override IEnumerable<(string Step, Codec Codec)> Children => [("[]", Element)];
+
+    public override void Write(ValueWriter writer, object value)
+    {
+        if (value is ImmutableArray<T> { IsDefault: true })
+            throw new CodecException("is an ImmutableArray that was never assigned. Initialize it with [].");
+        Check(writer, value);
+        writer.Json.WriteStartArray();
+        foreach (var element in (IEnumerable<T>)value)
+            writer.Write(Element, element, "[]");
+        writer.Json.WriteEndArray();
+    }
+
+    public override object Read(ValueReader reader, JsonElement json)
+    {
+        Require(json, JsonValueKind.Array);
+        var items = new List<T>(json.GetArrayLength());
+        foreach (var element in json.EnumerateArray())
+            items.Add((T)reader.Read(Element, element, "[]")!);
+        return _create(items);
+    }
+
+    private static TSet Added<TSet>(TSet set, T item)
+        where TSet : ISet<T> => set.Add(item) ? set : throw Duplicate();
+}
+
+/// <summary>A dictionary: a JSON object if its keys are strings or numbers, and otherwise an array of pairs.</summary>
+internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Codecs codecs)
+    : CollectionCodec<TKey>(type, created)
+    where TKey : notnull
+{
+    private readonly Func<IDictionary<TKey, TValue>> _create = created.Name.Split('`')[0] switch
+    {
+        nameof(SortedDictionary<,>) => static () => new SortedDictionary<TKey, TValue>(Order),
+        nameof(SortedList<,>) => static () => new SortedList<TKey, TValue>(Order),
+        _ => static () => new Dictionary<TKey, TValue>(),
+    };
+
+    private Codec Key => field ??= codecs.Of(typeof(TKey));
+
+    private Codec Value => field ??= codecs.Of(typeof(TValue));
+
+    private Codec Pair => field ??= codecs.Of(typeof(KeyValuePair<TKey, TValue>));
+
+    public override IEnumerable<(string Step, Codec Codec)> Children => [("[key]", Key), ("[]", Value)];
+
+    public override void Write(ValueWriter writer, object value)
+    {
+        Check(writer, value);
+        var entries = (IEnumerable<KeyValuePair<TKey, TValue>>)value;
+        if (Key.Token == JsonValueKind.Undefined)
+        {
+            writer.Json.WriteStartArray();
+            foreach (var entry in entries)
+                writer.Write(Pair, entry, "[]");
+            writer.Json.WriteEndArray();
+            return;
+        }
+
+        writer.Json.WriteStartObject();
+        foreach (var (key, element) in entries)
+        {
+            var name = NameOf(key);
+            writer.RequireRoom(name.Length);
+            writer.Json.WritePropertyName(name);
+            writer.Write(Value, element, "[]");
+        }
+
+        writer.Json.WriteEndObject();
+    }
+
+    public override object Read(ValueReader reader, JsonElement json)
+    {
+        var dictionary = _create();
+        foreach (var (key, value) in EntriesOf(reader, json))
+        {
+            if (key is null)
+                throw new CodecException("has a key that is null.");
+            if (!dictionary.TryAdd(key, value))
+                throw Duplicate();
+        }
+
+        return dictionary;
+    }
+
+    private IEnumerable<KeyValuePair<TKey, TValue>> EntriesOf(ValueReader reader, JsonElement json)
+    {
+        Require(json, Key.Token == JsonValueKind.Undefined ? JsonValueKind.Array : JsonValueKind.Object);
+        return Key.Token == JsonValueKind.Undefined
+            ? json.EnumerateArray().Select(pair => (KeyValuePair<TKey, TValue>)reader.Read(Pair, pair, "[]")!)
+            : json.EnumerateObject()
+                .Select(member =>
+                    KeyValuePair.Create(KeyOf(reader, member), (TValue)reader.Read(Value, member.Value, "[]")!)
+                );
+    }
+
+    private string NameOf(TKey key)
+    {
+        if (key is not string name)
+            return JsonElement.Parse(ValueWriter.ToBytes(Key, key, "A key").Span).ToString();
+        return Services.ServiceState.IsUnicode(name)
+            ? name
+            : throw new CodecException(
+                "has a key that is not valid Unicode, perhaps because a surrogate pair was cut."
+            );
+    }
+
+    private TKey KeyOf(ValueReader reader, JsonProperty member)
+    {
+        var name = ValueReader.Text(member, static member => member.Name);
+        if (name is TKey text)
+            return text;
+        try
+        {
+            return (TKey)
+                reader.Read(
+                    Key,
+                    Key.Token == JsonValueKind.String
+                        ? JsonSerializer.SerializeToElement(name)
+                        : JsonElement.Parse(name),
+                    "[key]"
+                )!;
+        }
+        catch (JsonException)
+        {
+            throw new CodecException("has a key that is no number.");
+        }
+    }
+}
+
+/// <summary>An array with several dimensions: <c>[[2,3],[1,2,3,4,5,6]]</c> has its lengths, and its elements by rows.</summary>
+internal sealed class MultidimensionalArrayCodec<T>(Type type, Codecs codecs) : Codec(type)
+{
+    private Codec Lengths => field ??= codecs.Of(typeof(List<int>));
+
+    private Codec Elements => field ??= codecs.Of(typeof(List<T>));
+
+    public override IEnumerable<(string Step, Codec Codec)> Children => [("", Elements)];
+
+    public override void Write(ValueWriter writer, object value)
+    {
+        var array = (Array)value;
+        writer.Own(array);
+        writer.RequireRoom(array.Length);
+        writer.Json.WriteStartArray();
+        writer.Write(Lengths, Enumerable.Range(0, array.Rank).Select(array.GetLength).ToList(), "");
+        writer.Write(Elements, array.Cast<T>().ToList(), "");
+        writer.Json.WriteEndArray();
+    }
+
+    public override object Read(ValueReader reader, JsonElement json)
+    {
+        Require(json, JsonValueKind.Array);
+        if (
+            json.GetArrayLength() != 2
+            || reader.Read(Lengths, json[0], "") is not List<int> lengths
+            || reader.Read(Elements, json[1], "") is not List<T> elements
+            || lengths.Count != Type.GetArrayRank()
+            || lengths.Exists(static length => length < 0)
+            || lengths.Aggregate(1.0, static (product, length) => product * length) != elements.Count
+            || lengths.Aggregate(1.0, static (product, length) => product * Math.Max(1, length))
+                > GrainMeter.MaxElements
+        )
+        {
+            throw Mismatch();
+        }
+
+        var array = Array.CreateInstanceFromArrayType(Type, [.. lengths]);
+        var indices = new int[lengths.Count];
+        foreach (var element in elements)
+        {
+            array.SetValue(element, indices);
+            for (
+                var dimension = indices.Length - 1;
+                dimension >= 0 && ++indices[dimension] == lengths[dimension];
+                dimension--
+            )
+                indices[dimension] = 0;
+        }
+
+        return array;
+    }
+}

@@ -1,0 +1,165 @@
+using System.Globalization;
+using System.Reflection;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>An instance field, with what its declaration says. A field that the compiler made speaks for its property.</summary>
+/// <param name="Field">The field.</param>
+/// <param name="Declared">The name of its property or parameter, in camel case and without underscores in front.</param>
+/// <param name="Name">Its name in messages.</param>
+/// <param name="StoredName">Its name in states: its <c>[Id]</c>, or else its name.</param>
+/// <param name="IsIgnored">True if its declaration asks that it is not kept.</param>
+internal sealed record Member(FieldInfo Field, string Declared, string Name, string StoredName, bool IsIgnored)
+{
+    private const BindingFlags Own =
+        BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
+
+    /// <summary>The step to it in a path.</summary>
+    public string Step { get; } = "." + Name;
+
+    /// <summary>Lists the fields that a type and its base types declare, those of the first base type first.</summary>
+    /// <param name="type">The type.</param>
+    /// <param name="isForeign">True for the base types whose fields are left out.</param>
+    public static IEnumerable<Member> Of(Type type, Func<Type, bool> isForeign)
+    {
+        var levels = new Stack<Type>();
+        for (var owner = type; owner is not null && !isForeign(owner); owner = owner.BaseType)
+            levels.Push(owner);
+        return levels.SelectMany(
+            static (owner, level) =>
+                owner.GetFields(Own).OrderBy(static field => field.MetadataToken).Select(field => Of(field, level))
+        );
+    }
+
+    /// <summary>Gives a field, its property and its constructor parameter the same name.</summary>
+    public static string Normalize(string name)
+    {
+        if (name[0] == '<')
+            name = name[1..name.LastIndexOf('>')];
+        return JsonNamingPolicy.CamelCase.ConvertName(
+            name.StartsWith("m_", StringComparison.Ordinal) ? name[2..] : name.TrimStart('_')
+        );
+    }
+
+    private static Member Of(FieldInfo field, int level)
+    {
+        var declared = Normalize(field.Name);
+        var owner = field.DeclaringType!;
+        var property = Array.Find(owner.GetProperties(Own), one => Normalize(one.Name) == declared);
+        var parameters = owner
+            .GetConstructors(Own)
+            .SelectMany(static one => one.GetParameters())
+            .Where(one => Normalize(one.Name!) == declared);
+        var id = field.GetCustomAttribute<IdAttribute>()
+            ?? property?.GetCustomAttribute<IdAttribute>()
+            ?? parameters
+                .Select(static one => one.GetCustomAttribute<IdAttribute>())
+                .FirstOrDefault(static one => one is not null);
+        var name = (
+            field.GetCustomAttribute<JsonPropertyNameAttribute>()
+            ?? property?.GetCustomAttribute<JsonPropertyNameAttribute>()
+        )?.Name
+            ?? declared;
+        // [JsonIgnore] on a property with a body says nothing about the field that it shows.
+        MemberInfo marked = field.Name[0] == '<' && property is not null ? property : field;
+        var isIgnored =
+            field.IsDefined(typeof(NonSerializedAttribute))
+            || (
+                id is null && marked.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition == JsonIgnoreCondition.Always
+            );
+        // As in Orleans, each class of a hierarchy has ids of its own.
+        var stored = id is null
+            ? name
+            : string.Create(CultureInfo.InvariantCulture, $"{new string('+', level)}{id.Id}");
+        return new(field, declared, name, stored, isIgnored);
+    }
+}
+
+/// <summary>Writes and reads fields as the members of a JSON object. No getter or setter runs.</summary>
+internal sealed class MemberSet
+{
+    /// <summary>The name of the member that tells a derived type.</summary>
+    public const string Discriminator = "$type";
+
+    private readonly Dictionary<string, int> _indexes = new(StringComparer.Ordinal);
+    private readonly Lazy<Codec[]> _codecs;
+
+    public MemberSet(IEnumerable<Member> members, Codecs codecs)
+    {
+        Members = [.. members];
+        _codecs = new(() => Array.ConvertAll(Members, member => codecs.Of(member.Field.FieldType)));
+        foreach (var (index, member) in Members.Index())
+        {
+            // A state from before the member had an id has its name.
+            if (
+                !_indexes.TryAdd(member.Name, index)
+                || (member.StoredName != member.Name && !_indexes.TryAdd(member.StoredName, index))
+            )
+                Problem =
+                    $"has the members {Members[_indexes[member.Name] == index ? _indexes[member.StoredName] : _indexes[member.Name]].Field.Name} and {member.Field.Name} with the same name or id. Give one of them another [JsonPropertyName] or [Id].";
+        }
+    }
+
+    public Member[] Members { get; }
+
+    /// <inheritdoc cref="Codec.Problem"/>
+    public string? Problem { get; }
+
+    /// <inheritdoc cref="Codec.Children"/>
+    public IEnumerable<(string Step, Codec Codec)> Children =>
+        Members.Select(static member => member.Step).Zip(_codecs.Value);
+
+    /// <inheritdoc cref="Codec.Shape"/>
+    public string Shape =>
+        $"{{ {string.Join(", ", Members.Select(static one => $"{(one.StoredName == one.Name ? "" : $"[{one.StoredName}] ")}{one.Name}: {TypeNames.Describe(one.Field.FieldType)}"))} }}";
+
+    public void Write(ValueWriter writer, object value, string? discriminator = null)
+    {
+        if (Problem is not null)
+            throw new CodecException(Problem);
+        writer.Json.WriteStartObject();
+        if (discriminator is not null)
+            writer.Json.WriteString(Discriminator, discriminator);
+        for (var i = 0; i < Members.Length; i++)
+        {
+            writer.Json.WritePropertyName(writer.IsStored ? Members[i].StoredName : Members[i].Name);
+            writer.Write(_codecs.Value[i], Members[i].Field.GetValue(value), Members[i].Step);
+        }
+
+        writer.Json.WriteEndObject();
+    }
+
+    /// <summary>Reads a value for each member. It is <see cref="Missing.Value"/> if the JSON has none.</summary>
+    public object?[] Read(ValueReader reader, JsonElement json)
+    {
+        var values = new object?[Members.Length];
+        Array.Fill(values, Missing.Value);
+        foreach (var member in json.EnumerateObject())
+        {
+            var name = ValueReader.Text(member, static member => member.Name);
+            if (name == Discriminator)
+                continue;
+            if (!_indexes.TryGetValue(name, out var i))
+                throw new CodecException(
+                    $"has no member '{name[..Math.Min(name.Length, 100)]}', only: {string.Join(", ", Members.Select(static one => one.Name))}."
+                );
+            if (values[i] is not Missing)
+                throw new CodecException($"has the member '{Members[i].Name}' twice.");
+            values[i] = reader.Read(_codecs.Value[i], member.Value, Members[i].Step);
+        }
+
+        return values;
+    }
+
+    /// <summary>Sets the fields that have a value. The others keep theirs.</summary>
+    public void Assign(object target, object?[] values)
+    {
+        for (var i = 0; i < Members.Length; i++)
+        {
+            if (values[i] is not Missing)
+                Members[i].Field.SetValue(target, values[i]);
+        }
+    }
+}

@@ -1,0 +1,205 @@
+using System.Globalization;
+using System.Numerics;
+using System.Reflection;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A number, a date or the like, as System.Text.Json writes it.</summary>
+internal sealed class JsonCodec<T>(JsonValueKind token) : Codec(typeof(T))
+{
+    private readonly JsonTypeInfo<T> _json = (JsonTypeInfo<T>)ServiceJson.Scalars.GetTypeInfo(typeof(T));
+
+    public override JsonValueKind Token => token;
+
+    public override void Write(ValueWriter writer, object value)
+    {
+        if (value is byte[] { Length: > 0 } bytes)
+        {
+            writer.RequireRoom(bytes.Length);
+            writer.Own(bytes);
+        }
+
+        JsonSerializer.Serialize(writer.Json, (T)value, _json);
+    }
+
+    public override object Read(ValueReader reader, JsonElement json)
+    {
+        T value;
+        try
+        {
+            value = json.Deserialize(_json)!;
+        }
+        // Their messages may differ between runtimes.
+        catch (Exception problem) when (problem is JsonException or InvalidOperationException)
+        {
+            throw Mismatch();
+        }
+
+        return !reader.IsExact || JsonElement.DeepEquals(json, JsonSerializer.SerializeToElement(value, _json))
+            ? value
+            : throw new CodecException($"would be changed by the type {TypeNames.Describe(Type)}.");
+    }
+}
+
+/// <summary>A value that is written as a string.</summary>
+internal abstract class TextCodec(Type type) : Codec(type)
+{
+    public override JsonValueKind Token => JsonValueKind.String;
+
+    public sealed override void Write(ValueWriter writer, object value)
+    {
+        var text = Format(value);
+        writer.RequireRoom(text.Length);
+        if (!ServiceState.IsUnicode(text))
+            throw new CodecException("is not valid Unicode, perhaps because a surrogate pair was cut.");
+        writer.Json.WriteStringValue(text);
+    }
+
+    public sealed override object Read(ValueReader reader, JsonElement json)
+    {
+        var text = json.ValueKind switch
+        {
+            JsonValueKind.String => ValueReader.Text(json, static json => json.GetString()),
+            JsonValueKind.Number when AcceptsNumbers(reader) => json.GetRawText(),
+            _ => throw Mismatch(),
+        };
+        return Parse(reader, text) ?? throw Mismatch();
+    }
+
+    protected virtual bool AcceptsNumbers(ValueReader reader) => false;
+
+    protected abstract string Format(object value);
+
+    /// <summary>Returns null if the text is no such value.</summary>
+    protected abstract object? Parse(ValueReader reader, string text);
+}
+
+internal sealed class StringCodec() : TextCodec(typeof(string))
+{
+    protected override string Format(object value) => (string)value;
+
+    protected override object Parse(ValueReader reader, string text) => text;
+}
+
+internal sealed class CharCodec() : TextCodec(typeof(char))
+{
+    protected override string Format(object value) => ((char)value).ToString();
+
+    protected override object? Parse(ValueReader reader, string text) => text is [var only] ? only : null;
+}
+
+internal sealed class ClientIdCodec() : TextCodec(typeof(ClientId))
+{
+    protected override string Format(object value) => $"{value}";
+
+    protected override object? Parse(ValueReader reader, string text) => ClientDirectory.ParseId(text);
+}
+
+/// <summary>Digits in a string, because most readers of JSON round large numbers.</summary>
+internal sealed class BigIntegerCodec() : TextCodec(typeof(BigInteger))
+{
+    private const int MaxBits = 4096; // the time to convert them grows faster than their number
+    private const int MaxChars = MaxBits / 3;
+
+    protected override bool AcceptsNumbers(ValueReader reader) => true;
+
+    protected override string Format(object value) =>
+        ((BigInteger)value).GetBitLength() <= MaxBits
+            ? ((BigInteger)value).ToString(CultureInfo.InvariantCulture)
+            : throw new CodecException($"has more than {MaxBits} bits.");
+
+    protected override object? Parse(ValueReader reader, string text) =>
+        text.Length <= MaxChars
+        && BigInteger.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var value)
+            ? value
+            : null;
+}
+
+/// <summary>UTC, or a time without a zone. A local time would depend on the machine.</summary>
+internal sealed class DateTimeCodec() : TextCodec(typeof(DateTime))
+{
+    private const string Pattern = "yyyy-MM-dd'T'HH:mm:ss.FFFFFFF";
+
+    protected override string Format(object value) =>
+        (DateTime)value is { Kind: not DateTimeKind.Local } time
+            ? time.ToString(Pattern + "K", CultureInfo.InvariantCulture)
+            : throw new CodecException("is a local time, which differs between machines. Use UTC, or DateTimeOffset.");
+
+    protected override object? Parse(ValueReader reader, string text) =>
+        DateTime.TryParseExact(
+            text.EndsWith('Z') ? text[..^1] : text,
+            Pattern,
+            CultureInfo.InvariantCulture,
+            DateTimeStyles.None,
+            out var time
+        )
+            ? DateTime.SpecifyKind(time, text.EndsWith('Z') ? DateTimeKind.Utc : DateTimeKind.Unspecified)
+            : null;
+}
+
+/// <summary>The names of the values, so that a new version can add and reorder them.</summary>
+internal sealed class EnumCodec(Type type) : TextCodec(type)
+{
+    private readonly (string Name, string Field, object Value)[] _members =
+    [
+        .. type.GetFields(BindingFlags.Public | BindingFlags.Static)
+            .OrderBy(static field => field.MetadataToken)
+            .Select(static field =>
+                (
+                    field.GetCustomAttribute<JsonStringEnumMemberNameAttribute>()?.Name ?? field.Name,
+                    field.Name,
+                    field.GetValue(null)!
+                )
+            ),
+    ];
+
+    public override string Shape =>
+        $"{Type.Name} {{ {string.Join(", ", _members.Select(static one => $"{one.Name} = {one.Value:D}"))} }}";
+
+    // A stored number would get the name that happens to have it.
+    protected override bool AcceptsNumbers(ValueReader reader) => !reader.IsExact;
+
+    protected override string Format(object value) =>
+        Array.Find(_members, one => one.Value.Equals(value)).Name
+        ?? string.Join(
+            ", ",
+            $"{value}".Split(", ").Select(flag => Array.Find(_members, one => one.Field == flag).Name ?? flag)
+        );
+
+    protected override object? Parse(ValueReader reader, string text)
+    {
+        if (Array.Find(_members, one => one.Name == text).Value is { } named)
+            return named;
+        if (text is ['-' or (>= '0' and <= '9'), ..])
+            return Enum.TryParse(Type, text, out var unnamed) ? unnamed : null;
+        var fields = Array.ConvertAll(text.Split(", "), flag => Array.Find(_members, one => one.Name == flag).Field);
+        return fields.Contains(null) || (fields.Length > 1 && !Type.IsDefined(typeof(FlagsAttribute)))
+            ? null
+            : Enum.Parse(Type, string.Join(',', fields));
+    }
+}
+
+/// <summary>A reference to a replicated grain, such as <c>"Account/alice"</c>.</summary>
+internal sealed class ReferenceCodec(Type type) : TextCodec(type)
+{
+    protected override string Format(object value) => GrainPath.Of((IAddressable)value).ToString();
+
+    protected override object Parse(ValueReader reader, string text) =>
+        GrainPath.Parse(text) is { } grain
+            ? reader.References.CreateReference(Type, grain)
+            : throw new CodecException($"is no reference to a grain, such as \"{GrainInterface.Of(Type).Name}/KEY\".");
+}
+
+internal sealed class NullableCodec(Type type, Codec inner) : Codec(type)
+{
+    public override IEnumerable<(string Step, Codec Codec)> Children => [("", inner)];
+
+    public override void Write(ValueWriter writer, object value) => inner.Write(writer, value);
+
+    public override object Read(ValueReader reader, JsonElement json) => inner.Read(reader, json);
+}

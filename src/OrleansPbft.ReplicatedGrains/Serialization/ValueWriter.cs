@@ -1,0 +1,130 @@
+using System.Buffers;
+using System.Text.Json;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Writes one value: an argument, a result, an event or a state.</summary>
+internal sealed class ValueWriter
+{
+    /// <summary>How deep a value may be. The JSON around it has up to four more levels.</summary>
+    public const int MaxDepth = LimitedJson.MaxDepth - 4;
+
+    private readonly ObjectOwners? _owners;
+    private readonly string _what;
+    private int _immutableDepth;
+
+    private ValueWriter(Utf8JsonWriter json, ObjectOwners? owners, string what) =>
+        (Json, _owners, _what) = (json, owners, what);
+
+    public Utf8JsonWriter Json { get; }
+
+    /// <summary>True for a state, whose members are named by their ids.</summary>
+    public bool IsStored => _owners is not null;
+
+    /// <summary>
+    /// True if reading the value calls a constructor or compares objects, which may fail. Such a state is read once
+    /// before it is kept.
+    /// </summary>
+    public bool ReadingRunsCode { get; set; }
+
+    /// <summary>Writes a value, and counts that for the current call.</summary>
+    /// <param name="codec">The codec of its declared type.</param>
+    /// <param name="value">The value.</param>
+    /// <param name="what">Begins the message of a refusal, such as "The result".</param>
+    /// <param name="owners">For a state: the objects that the grain's other states hold. Null for a message.</param>
+    /// <exception cref="OperationRejectedException">It is too large, or would be read back as something else.</exception>
+    public static ReadOnlyMemory<byte> ToBytes(Codec codec, object? value, string what, ObjectOwners? owners = null)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        using var json = new Utf8JsonWriter(bytes, new() { SkipValidation = true });
+        try
+        {
+            var writer = new ValueWriter(json, owners, what);
+            writer.Write(codec, value, step: "");
+            json.Flush();
+            if (writer is { IsStored: true, ReadingRunsCode: true })
+                GrainTransaction.Current?.Reader.Read(codec, JsonElement.Parse(bytes.WrittenSpan), step: "");
+            return bytes.WrittenMemory;
+        }
+        catch (CodecException loss)
+        {
+            throw new OperationRejectedException(
+                $"{what} cannot be kept: {TypeNames.Describe(codec.Type)}{loss.Path} {loss.Message}"
+            );
+        }
+        finally
+        {
+            GrainMeter.Convert((int)(json.BytesCommitted + json.BytesPending));
+        }
+    }
+
+    /// <summary>Writes an argument, a result or an event.</summary>
+    /// <inheritdoc cref="ToBytes"/>
+    public static JsonElement ToElement(Codec codec, object? value, string what)
+    {
+        var json = ToBytes(codec, value, what);
+        GrainMeter.Allocate(json.Length);
+        return JsonElement.Parse(json.Span);
+    }
+
+    /// <summary>Writes a member or an element.</summary>
+    public void Write(Codec codec, object? value, string step)
+    {
+        try
+        {
+            if (Json.CurrentDepth >= MaxDepth)
+                throw new CodecException(
+                    $"is more than {MaxDepth} levels deep. If an object refers to its parent, keep the parent's key instead."
+                );
+            if (value is null)
+                Json.WriteNullValue();
+            else
+                codec.Write(this, value);
+            RequireRoom(0);
+        }
+        catch (CodecException loss) when (loss.Prepend(step))
+        {
+            throw;
+        }
+    }
+
+    /// <summary>Writes a value whose type has <c>[Immutable]</c>. It and its parts may be held in several places.</summary>
+    public void WriteImmutable(Action write)
+    {
+        _immutableDepth++;
+        write();
+        _immutableDepth--;
+    }
+
+    /// <summary>Notes that the state holds an object that can change.</summary>
+    /// <param name="value">The object.</param>
+    /// <param name="isWritable">False if the member's type lets nobody change it.</param>
+    public void Own(object value, bool isWritable = true)
+    {
+        if (_immutableDepth > 0 || _owners?.TryAdd(value, isWritable) != false)
+            return;
+        throw new CodecException(
+            "is an object that another member holds too, and would be read back as two. Keep it in one place and its key elsewhere, copy it, or mark its class [Immutable]. "
+                + "A record's 'with' shares its lists, so declare those as IReadOnlyList or ImmutableList."
+        );
+    }
+
+    /// <summary>Stops before this many more bytes would make the value too large.</summary>
+    public void RequireRoom(int bytes)
+    {
+        if (Json.BytesCommitted + Json.BytesPending + bytes > ServiceState.MaxBytes)
+            throw new OperationRejectedException($"{_what} takes more than {ServiceState.MaxBytes} bytes.");
+    }
+}
+
+/// <summary>The mutable objects in the states of one grain.</summary>
+internal sealed class ObjectOwners
+{
+    private readonly Dictionary<object, bool> _isWritable = new(ReferenceEqualityComparer.Instance);
+
+    /// <summary>Returns false if a change through one member would be seen through another.</summary>
+    public bool TryAdd(object value, bool isWritable) =>
+        _isWritable.TryAdd(value, isWritable) || !(isWritable || _isWritable[value]);
+}

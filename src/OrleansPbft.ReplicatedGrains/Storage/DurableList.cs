@@ -1,0 +1,70 @@
+using System.Collections;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Each entry is an element, under its index.</summary>
+internal sealed class DurableList<T>(GrainActivation activation, GrainFacet facet)
+    : EntryTable(activation, facet),
+        IDurableList<T>
+{
+    public bool IsReadOnly => false;
+
+    public T this[int index]
+    {
+        get => (T)Find(KeyOf(index, Count))!.Value!;
+        set => Put(KeyOf(index, Count), value);
+    }
+
+    public void Add(T item) => Insert(Count, item);
+
+    public void Insert(int index, T item)
+    {
+        var key = KeyOf(index, Count + 1);
+        var later = Enumerable.Range(index, Count - index).Select(i => this[i]).ToArray();
+        Put(key, item); // first, because it may be refused
+        foreach (var element in later)
+            Put(OrderedKey.Encode(++index), element);
+    }
+
+    public void RemoveAt(int index)
+    {
+        KeyOf(index, Count);
+        for (; index < Count - 1; index++)
+            this[index] = this[index + 1];
+        Drop(OrderedKey.Encode(index));
+    }
+
+    public int IndexOf(T item) =>
+        Enumerable.Range(0, Count).FirstOrDefault(i => EqualityComparer<T>.Default.Equals(this[i], item), -1);
+
+    public bool Contains(T item) => IndexOf(item) >= 0;
+
+    public bool Remove(T item)
+    {
+        var index = IndexOf(item);
+        if (index >= 0)
+            RemoveAt(index);
+        return index >= 0;
+    }
+
+    public void CopyTo(T[] array, int arrayIndex)
+    {
+        foreach (var element in this)
+            array[arrayIndex++] = element;
+    }
+
+    public IEnumerator<T> GetEnumerator()
+    {
+        for (var i = 0; i < Count; i++)
+            yield return this[i];
+    }
+
+    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private static string KeyOf(int index, int count)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(index);
+        ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(index, count);
+        return OrderedKey.Encode(index);
+    }
+}

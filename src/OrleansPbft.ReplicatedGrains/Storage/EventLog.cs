@@ -1,0 +1,91 @@
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// The latest events of all grains of one class, which are part of the replicated state (ADR 0048). Replicas know nothing
+/// of subscribers, so none of them can hold anything back.
+/// </summary>
+internal sealed class EventLog(ServiceState state, string grain)
+{
+    /// <summary>How many bytes of events are kept for each class.</summary>
+    public const int MaxBytes = 16 << 20;
+
+    private const int MaxEventBytes = 16 << 10;
+    private const int OverheadBytes = 200; // what an entry takes in memory besides its value
+    private const int MaxPageBytes = 48 << 10;
+    private const int MaxScanned = 1000;
+    private const char AfterSlash = (char)('/' + 1);
+
+    private readonly string _prefix = $"~event/{grain}/"; // then the position, a slash, and the grain's key
+    private readonly string _header = $"~events/{grain}";
+
+    /// <summary>The position of the newest event; the default if there was none.</summary>
+    public EventPosition Latest => Load().Latest;
+
+    /// <summary>Appends an event, and drops the oldest ones that no longer fit.</summary>
+    /// <exception cref="OperationRejectedException">It is too large.</exception>
+    public void Append(GrainEventDocument published)
+    {
+        var json = JsonSerializer.SerializeToUtf8Bytes(published, GrainClient.Json);
+        if (json.Length > MaxEventBytes)
+            throw new OperationRejectedException(
+                $"The event {published.Name} takes {json.Length} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
+            );
+        var header = Load();
+        var (bytes, dropped) = (header.Bytes + json.Length + OverheadBytes, header.Dropped);
+        state.PutJson($"{_prefix}{published.Position.ToSortable()}/{published.Key}", json);
+        while (bytes > MaxBytes)
+        {
+            var (key, oldest) = state.RangeJson(_prefix).First();
+            state.Delete(key);
+            (bytes, dropped) = (bytes - oldest.Length - OverheadBytes, Split(key[_prefix.Length..]).Position);
+        }
+
+        state.PutJson(
+            _header,
+            JsonSerializer.SerializeToUtf8Bytes(new Header(bytes, dropped, published.Position), GrainClient.Json)
+        );
+    }
+
+    /// <summary>Reads the next events, of one grain or of all.</summary>
+    /// <param name="key">The grain's key; null for all.</param>
+    /// <param name="after">Where the subscriber is; null for the oldest event that is kept.</param>
+    public EventPage Read(string? key, EventPosition? after)
+    {
+        var header = Load();
+        var position = after ?? header.Dropped;
+        if (position < header.Dropped)
+            return new([], header.Dropped, HasMore: false, IsExpired: true);
+        var (events, bytes) = (new List<GrainEventDocument>(), 0);
+        foreach (var entry in state.Keys(_prefix, from: position.ToSortable() + AfterSlash).Take(MaxScanned))
+        {
+            if (bytes > MaxPageBytes)
+                break;
+            GrainMeter.Charge(GrainTransaction.StepsOfEntry);
+            (position, var publisher) = Split(entry);
+            if (key is not null && publisher != key)
+                continue;
+            var json = state.FindJson(_prefix + entry)!.Value;
+            events.Add(JsonSerializer.Deserialize<GrainEventDocument>(json.Span, GrainClient.Json)!);
+            bytes += json.Length;
+        }
+
+        return new(events, position, HasMore: position < header.Latest, IsExpired: false);
+    }
+
+    private static (EventPosition Position, string Key) Split(string entry) =>
+        entry.Split('/', 2) is [var position, var key]
+            ? (EventPosition.Parse(position), key)
+            : throw new FormatException($"{entry} is no key of an event.");
+
+    private Header Load() => state.Get<Header>(_header) ?? new(0, default, default);
+
+    /// <param name="Bytes">What the kept events take.</param>
+    /// <param name="Dropped">The position of the newest event that is no longer kept.</param>
+    /// <param name="Latest">That of the newest event.</param>
+    private sealed record Header(int Bytes, EventPosition Dropped, EventPosition Latest);
+}

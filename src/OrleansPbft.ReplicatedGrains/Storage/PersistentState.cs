@@ -1,0 +1,97 @@
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using Orleans.Transactions.Abstractions;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// One state of a grain. It is loaded when it is first used, and stored at the end of
+/// the call if it has changed.
+/// </summary>
+internal class PersistentState<TState>(GrainActivation activation, GrainFacet facet)
+    : IPersistentState<TState>,
+        IGrainStorage
+{
+    private TrackedValue? _loaded;
+
+    public TState State
+    {
+        get => (TState)Tracked.Value!;
+        set => Tracked.Value = value;
+    }
+
+    /// <summary>Nobody else can write between a read and a write, so there is nothing to compare.</summary>
+    public string? Etag => null;
+
+    public bool RecordExists => activation.RequireLoaded().Record.Find(facet.Name) is not null;
+
+    public IEnumerable<TrackedValue> Loaded => _loaded is null ? [] : [_loaded];
+
+    private TrackedValue Tracked => _loaded is not null && activation.IsOpen ? _loaded : _loaded = Load();
+
+    public Task ReadStateAsync()
+    {
+        _loaded = null;
+        return Task.CompletedTask;
+    }
+
+    public Task WriteStateAsync()
+    {
+        activation.RequireWriter("write a state");
+        activation.Record.Set(facet.Name, Tracked.Write(new()));
+        return Task.CompletedTask;
+    }
+
+    public Task ClearStateAsync()
+    {
+        activation.RequireWriter("clear a state");
+        Delete();
+        return Task.CompletedTask;
+    }
+
+    public void Flush(ObjectOwners owners)
+    {
+        if (_loaded?.WriteIfChanged(owners) is { } json)
+            activation.Record.Set(facet.Name, json);
+    }
+
+    public void Delete()
+    {
+        _loaded = null;
+        activation.Record.Remove(facet.Name);
+    }
+
+    private TrackedValue Load()
+    {
+        var value = new TrackedValue(activation.RequireLoaded(), facet.Codec);
+        if (activation.Record.Find(facet.Name) is { } json)
+            return value.Load(json);
+        value.Value = CreateDefault();
+        value.Write(new());
+        return value;
+    }
+
+    /// <summary>As in Orleans, a class without a constructor that needs no arguments begins with empty fields.</summary>
+    private object? CreateDefault()
+    {
+        const BindingFlags Any = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
+        if (typeof(TState).GetConstructor(Any, []) is { } constructor && !typeof(TState).IsAbstract)
+            return constructor.Invoke(BindingFlags.DoNotWrapExceptions, binder: null, [], culture: null);
+        return facet.Codec is ObjectCodec { Type.IsAbstract: false }
+            ? RuntimeHelpers.GetUninitializedObject(typeof(TState))
+            : default(TState);
+    }
+}
+
+/// <summary>A state that a grain uses through functions. Every replicated call is a transaction already.</summary>
+internal sealed class TransactionalState<TState>(GrainActivation activation, GrainFacet facet)
+    : PersistentState<TState>(activation, facet),
+        ITransactionalState<TState>
+    where TState : class, new()
+{
+    public Task<TResult> PerformRead<TResult>(Func<TState, TResult> readFunction) =>
+        Task.FromResult(readFunction(State));
+
+    public Task<TResult> PerformUpdate<TResult>(Func<TState, TResult> updateFunction) =>
+        Task.FromResult(updateFunction(State));
+}

@@ -1,0 +1,170 @@
+using System.Text;
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Runs replicated grains in a unit test, without a cluster. It is a client, with the limits and exceptions of a cluster
+/// that has the default options. Two replicas execute each call.
+/// </summary>
+/// <remarks>
+/// If they differ in result, state or steps, the call throws <see cref="ReplicasDisagreeException"/>. Thread-safe.
+/// </remarks>
+public sealed class ReplicatedGrainTester : IPbftClient
+{
+    private readonly Lock _gate = new();
+    private readonly Type[] _grains;
+    private readonly TestReplica _first;
+    private Func<TestOperation, TestOutcome> _second;
+    private long _sequence;
+
+    /// <summary>Runs grains whose constructors ask for services.</summary>
+    /// <param name="services">The services. States, collections, loggers, the time and the grain factory need not be among them.</param>
+    /// <param name="grains">The classes of the grains.</param>
+    /// <exception cref="NotSupportedException">A class cannot work. The message has a line for each problem.</exception>
+    public ReplicatedGrainTester(IServiceProvider? services, params Type[] grains)
+    {
+        var classes = new GrainClasses(grains, services ?? new ServiceCollection().BuildServiceProvider());
+        (_grains, _first, _second) = (grains, new(classes), new TestReplica(classes).Run);
+    }
+
+    /// <summary>Runs grains whose constructors ask for no services of the application.</summary>
+    /// <inheritdoc cref="ReplicatedGrainTester(IServiceProvider, Type[])"/>
+    public ReplicatedGrainTester(params Type[] grains)
+        : this(null, grains) { }
+
+    /// <summary>The time that the replicas agree on for the next call. It stands still unless the test moves it.</summary>
+    public DateTimeOffset Time { get; set; } = new(2026, 1, 1, 12, 0, 0, TimeSpan.Zero);
+
+    /// <summary>Who signs the next call. At first it is a client without a name.</summary>
+    public ClientId Client { get; set; } = new(1);
+
+    /// <summary>What the grain threw in the last call, with its stack, which callers never get; null if it threw nothing.</summary>
+    public Exception? LastFailure { get; private set; }
+
+    private long Microseconds => (Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
+
+    /// <summary>Makes the client of this name sign the next calls, and gives it exactly these roles.</summary>
+    /// <returns>Its id, which depends only on the name.</returns>
+    public ClientId SignInAs(string name, params string[] roles)
+    {
+        var client = ClientId.Of(Encoding.UTF8.GetBytes(name));
+        var result = Run(
+            ReplicatedGrainService.Encode(GrainCall.SetRoles($"{client}", name, roles)),
+            TestReplica.Authority,
+            isOrdered: true
+        );
+        PbftOperationException.ThrowUnlessDone(result);
+        return Client = client;
+    }
+
+    /// <summary>Runs the reminders and one-way calls that are due at <see cref="Time"/>, and those that they cause.</summary>
+    /// <exception cref="PbftOperationException">One of them failed. The others have run.</exception>
+    public void RunReminders()
+    {
+        const int MaxRounds = 1000;
+        string? problem = null;
+        for (var round = 0; ; round++)
+        {
+            var answer = Run(GrainCall.Remind, isReadOnly: false).Deserialize<ReminderAnswer>(GrainClient.Json)!;
+            problem ??= (
+                _first.Failure is OperationRejectedException failure
+                    ? GrainClient.SplitDetails(failure.Message).Message
+                    : null
+            ) ?? (round == MaxRounds ? "Reminders or one-way calls cause each other without end." : null);
+            if (answer.Next is null || answer.Next > Microseconds || round == MaxRounds)
+                break;
+        }
+
+        if (problem is not null)
+            throw new PbftOperationException(OperationStatus.Rejected, problem);
+    }
+
+    /// <summary>
+    /// Moves the second replica to a process of its own, with another time zone, culture, log level and set of CPU
+    /// instructions, and without this one's static fields. Call it before the first call.
+    /// </summary>
+    /// <param name="addServices">
+    /// Registers what the grains inject in that process. It must be a static method, or a lambda that captures nothing.
+    /// </param>
+    /// <returns>What ends the process.</returns>
+    /// <exception cref="InvalidOperationException">A call was made already, or the process cannot start.</exception>
+    public IDisposable UseSecondProcess(Action<IServiceCollection>? addServices = null)
+    {
+        lock (_gate)
+        {
+            if (_sequence > 0)
+                throw new InvalidOperationException(
+                    $"Call {nameof(UseSecondProcess)} before the first call of a grain."
+                );
+            var process = new TestProcess(_grains, addServices);
+            _second = process.Run;
+            return process;
+        }
+    }
+
+    IPbftClient IPbftClient.For(string service) =>
+        service == GrainCall.Service
+            ? this
+            : throw new ArgumentException("A tester has only replicated grains.", nameof(service));
+
+    Task<BundleOutcome> IPbftClient.SubmitAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => Answer(operations, isOrdered: true);
+
+    Task<BundleOutcome> IPbftClient.QueryAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => Answer(operations, isOrdered: false);
+
+    internal JsonElement Run(GrainCall call, bool isReadOnly) =>
+        new GrainClient(this).AskAsync(call, isReadOnly, CancellationToken.None).GetAwaiter().GetResult().Value; // it is complete
+
+    private Task<BundleOutcome> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered)
+    {
+        OperationResult[] results = [.. operations.Select(operation => Run(operation.ToArray(), Client, isOrdered))];
+        // As a client does with a read that the replicas refuse.
+        return !isOrdered && results.Any(static one => one.Status == OperationStatus.Rejected)
+            ? Answer(operations, isOrdered: true)
+            : Task.FromResult(
+                new BundleOutcome([.. results], default, new(_sequence), new(0b11))
+                {
+                    Path = isOrdered ? AnswerPath.Ordered : AnswerPath.Quorum,
+                }
+            );
+    }
+
+    private OperationResult Run(byte[] call, ClientId client, bool isOrdered)
+    {
+        if (call.Length > _first.Options.MaxRequestBytes)
+            throw new ArgumentException(
+                $"The call takes {call.Length} bytes, and a request may have {_first.Options.MaxRequestBytes} (MaxRequestBytes).",
+                nameof(call)
+            );
+        lock (_gate)
+        {
+            var operation = new TestOperation(call, client.Value, Microseconds, isOrdered ? ++_sequence : 0);
+            var (mine, its) = (_first.Run(operation), _second(operation));
+            var difference =
+                !mine.Results.AsSpan().SequenceEqual(its.Results)
+                    ? $"One answers {mine.Read()}, and the other {its.Read()}."
+                : mine.State != its.State ? "Both answer the same, but their states differ."
+                : mine.Work != its.Work ? $"One takes {mine.Work} steps, and the other {its.Work}."
+                : null;
+            if (difference is not null)
+                throw new ReplicasDisagreeException(
+                    $"Two replicas would disagree on {GrainCall.NameIn(call)}. {difference} See docs/guides/determinism.md."
+                );
+            LastFailure = _first.Failure?.InnerException ?? _first.Failure;
+            return mine.Read();
+        }
+    }
+}
+
+/// <summary>The replicas of a <see cref="ReplicatedGrainTester"/> differ, so a grain is not deterministic.</summary>
+/// <param name="message">The call, and what differs.</param>
+public sealed class ReplicasDisagreeException(string message) : Exception(message);

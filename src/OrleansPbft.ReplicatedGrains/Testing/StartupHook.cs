@@ -1,0 +1,9 @@
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.ReplicatedGrains;
+
+/// <summary>.NET calls this before the program's own code, in a process whose DOTNET_STARTUP_HOOKS names this assembly.</summary>
+[SuppressMessage("Design", "CA1050", Justification = ".NET looks for this class outside of any namespace.")]
+internal static class StartupHook
+{
+    public static void Initialize() => TestProcess.ServeIfChild();
+}

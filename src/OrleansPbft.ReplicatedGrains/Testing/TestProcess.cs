@@ -1,0 +1,152 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Reflection;
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// A <see cref="TestReplica"/> in a child process that differs from this one wherever machines do. The child is the test's
+/// own program, which a startup hook takes over. Each line of its input and output is one JSON value.
+/// </summary>
+internal sealed class TestProcess : IDisposable
+{
+    private const string Variable = "PBFT_TEST_REPLICA";
+
+    private readonly Process _process;
+    private readonly Task<string> _errors;
+
+    public TestProcess(Type[] grains, Action<IServiceCollection>? addServices)
+    {
+        if (
+            addServices
+                ?.Target?.GetType()
+                .GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic)
+                .Length > 0
+        )
+            throw new ArgumentException(
+                "Another process cannot run a lambda that captures something. Make it static.",
+                nameof(addServices)
+            );
+        var dependencies = ((string?)AppContext.GetData("APP_CONTEXT_DEPS_FILES") ?? "").Split(';')[0];
+        var host = Path.Combine(
+            RuntimeEnvironment.GetRuntimeDirectory(),
+            "..",
+            "..",
+            "..",
+            OperatingSystem.IsWindows() ? "dotnet.exe" : "dotnet"
+        );
+        var setup = new Setup(
+            Array.ConvertAll(grains, static one => one.AssemblyQualifiedName!),
+            addServices?.Method.DeclaringType!.AssemblyQualifiedName,
+            addServices?.Method.Name
+        );
+        _process = Process.Start(
+            new ProcessStartInfo(host, ["exec", dependencies.Replace(".deps.json", ".dll", StringComparison.Ordinal)])
+            {
+                RedirectStandardInput = true,
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+                Environment =
+                {
+                    [Variable] = JsonSerializer.Serialize(setup),
+                    ["DOTNET_STARTUP_HOOKS"] = typeof(TestProcess).Assembly.Location,
+                    ["DOTNET_EnableAVX2"] = "0",
+                    ["TZ"] = TimeZoneInfo.Local.Id == "Pacific/Chatham" ? "UTC" : "Pacific/Chatham",
+                },
+            }
+        )!;
+        _errors = _process.StandardError.ReadToEndAsync();
+    }
+
+    /// <summary>In the child, answers operations until its input ends. In any other process it does nothing.</summary>
+    public static void ServeIfChild()
+    {
+        if (Environment.GetEnvironmentVariable(Variable) is not { } text)
+            return;
+        var setup = JsonSerializer.Deserialize<Setup>(text)!;
+        var output = Console.Out;
+        Console.SetOut(TextWriter.Null);
+        // Made by hand, because a machine may have no cultures installed.
+        var culture = (CultureInfo)CultureInfo.InvariantCulture.Clone();
+        (
+            culture.NumberFormat.NumberDecimalSeparator,
+            culture.NumberFormat.NumberGroupSeparator,
+            culture.DateTimeFormat.ShortDatePattern
+        ) = (",", ".", "dd.MM.yyyy");
+        CultureInfo.DefaultThreadCurrentCulture = culture;
+        var services = new ServiceCollection().AddLogging(static logging =>
+            logging.SetMinimumLevel(LogLevel.Trace).AddProvider(new VerboseLogger())
+        );
+        if (setup.ServicesClass is not null)
+        {
+            var owner = Type.GetType(setup.ServicesClass, throwOnError: true)!;
+            var method = owner.GetMethod(
+                setup.ServicesMethod!,
+                BindingFlags.Static | BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic,
+                [typeof(IServiceCollection)]
+            )!;
+            method.Invoke(method.IsStatic ? null : Activator.CreateInstance(owner, nonPublic: true), [services]);
+        }
+
+        var replica = new TestReplica(
+            new(
+                setup.Grains.Select(static name => Type.GetType(name, throwOnError: true)!),
+                services.BuildServiceProvider()
+            )
+        );
+        while (Console.ReadLine() is { } line)
+            output.WriteLine(JsonSerializer.Serialize(replica.Run(JsonSerializer.Deserialize<TestOperation>(line)!)));
+        Environment.Exit(0);
+    }
+
+    public TestOutcome Run(TestOperation operation)
+    {
+        try
+        {
+            _process.StandardInput.WriteLine(JsonSerializer.Serialize(operation));
+            return JsonSerializer.Deserialize<TestOutcome>(
+                _process.StandardOutput.ReadLine() ?? throw new EndOfStreamException()
+            )!;
+        }
+        catch (IOException closed)
+        {
+            throw new InvalidOperationException(
+                $"The process of the second replica has ended. {_errors.GetAwaiter().GetResult()}",
+                closed
+            );
+        }
+    }
+
+    public void Dispose()
+    {
+        _process.Kill();
+        _process.Dispose();
+    }
+
+    private sealed record Setup(string[] Grains, string? ServicesClass, string? ServicesMethod);
+
+    /// <summary>Formats every message of every level, as the logger of an operator who is debugging would.</summary>
+    private sealed class VerboseLogger : ILoggerProvider, ILogger
+    {
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public bool IsEnabled(LogLevel logLevel) => true;
+
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) => formatter(state, exception);
+
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public void Dispose() { }
+    }
+}

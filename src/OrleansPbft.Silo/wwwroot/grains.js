@@ -1,0 +1,170 @@
+// The replicated grains: their types, keys and states, a form for each method, and the latest calls.
+
+import { ApiError, change, read, readAsOperator } from './api.js';
+import { byId, el, replace, setAttribute, setText, show } from './dom.js';
+import { count, timeOfDay } from './format.js';
+
+const refreshMs = 2000;
+const shownOperations = 50;
+const textTypes = new Set(['String', 'Char', 'Guid', 'DateTime', 'DateTimeOffset', 'DateOnly', 'TimeOnly', 'TimeSpan', 'Uri', 'ClientId']);
+
+export class GrainsPanel {
+  #types = null; // null until they are asked for
+  #keys = [];
+  #newest = null; // the sequence number and position of the newest operation that is shown
+  #sequence = null; // of the trace that is shown
+
+  /** on.pick(sequence) shows the trace of a sequence number. */
+  constructor(on) {
+    this.on = on;
+    this.type = byId('grain-type');
+    this.key = byId('grain-key');
+    this.type.addEventListener('change', () => this.#attempt(() => this.#showType()));
+    this.key.addEventListener('change', () => this.#attempt(() => this.#showState()));
+    byId('grain-more').addEventListener('click', () => this.#attempt(() => this.#showKeys(this.#keys.at(-1))));
+    byId('grain-sign-in').addEventListener('click', () => this.#attempt(() => change('GET', '/v1/grains/calls').then(() => this.#showType())));
+  }
+
+  /** Shows the panel if the cluster has grains. */
+  async update(services) {
+    if (this.#types !== null || !services.split(',').includes('Grains')) return;
+    this.#types = [];
+    show(byId('grains'), true);
+    await this.#attempt(async () => {
+      try {
+        this.#types = await read('/v1/grains');
+      } catch (error) {
+        this.#types = null; // the next status asks again
+        throw error;
+      }
+
+      replace(this.type, ...this.#types.map((type) => el('option', {}, type.name)));
+      setInterval(() => this.#attempt(() => this.#refresh()), refreshMs);
+      await this.#showType();
+    });
+  }
+
+  /** Lists the calls of a request's trace below its diagram. */
+  async showTrace(trace) {
+    const sequence = (this.#sequence = trace?.kind === 'request' && this.#types !== null ? trace.sequence : null);
+    show(byId('trace-calls'), false);
+    if (sequence === null) return;
+    await this.#attempt(async () => {
+      const operations = await readAsOperator(`/v1/grains/calls?sequence=${sequence}`);
+      if (sequence !== this.#sequence) return;
+      replace(byId('trace-call-rows'), ...operations.reverse().flatMap((operation) => operation.calls.map((call) => el('tr', {}, ...cellsOf(call)))));
+      show(byId('trace-calls'), operations.length > 0);
+    });
+  }
+
+  async #attempt(act) {
+    try {
+      await act();
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      if (error.status !== 0) setText(byId('grain-note'), error.message); // the banner shows a silo that does not answer
+      show(byId('grain-sign-in'), error.status === 401);
+    }
+  }
+
+  async #showType() {
+    const type = this.#types.find((one) => one.name === this.type.value);
+    this.key.value = '';
+    this.key.placeholder = type.keyType;
+    setText(byId('grain-note'), '');
+    show(byId('grain-sign-in'), false);
+    replace(byId('grain-methods'), ...type.methods.map((method) => this.#formOf(type, method)));
+    await Promise.all([this.#showKeys(), this.#showState(), this.#refresh()]);
+  }
+
+  async #refresh() {
+    const operations = (await readAsOperator('/v1/grains/calls')).slice(0, shownOperations);
+    const newest = `${operations[0]?.sequence}.${operations[0]?.position}`;
+    if (newest === this.#newest) return;
+    this.#newest = newest;
+    replace(byId('grain-call-rows'), ...operations.flatMap((operation) => operation.calls.map((call, i) =>
+      el('tr', {}, el('td', { class: 'faint' }, i === 0 ? timeOfDay(operation.time).slice(0, 8) : ''), el('td', { class: 'number' }, i === 0 ? this.#linkTo(operation) : ''), ...cellsOf(call)))));
+    await Promise.all([this.#keys.length <= 100 ? this.#showKeys() : null, this.#showState()]);
+  }
+
+  #linkTo(operation) {
+    return el('button', { type: 'button', class: 'link', title: `Show the trace. Signed by ${operation.client}`, onclick: () => this.on.pick(operation.sequence) }, `n ${operation.sequence}`);
+  }
+
+  async #showKeys(after) {
+    const type = this.type.value;
+    const page = await readAsOperator(`/v1/grains/${encodeURIComponent(type)}/keys${after === undefined ? '' : `?after=${encodeURIComponent(after)}`}`);
+    if (type !== this.type.value) return;
+    this.#keys = after === undefined ? page.keys : [...this.#keys, ...page.keys];
+    const choose = (key) => () => {
+      this.key.value = key;
+      this.#attempt(() => this.#showState());
+    };
+    replace(byId('grain-keys'), ...this.#keys.map((key) => el('li', {}, el('button', { type: 'button', class: 'link', onclick: choose(key) }, key))));
+    if (this.#keys.length === 0) replace(byId('grain-keys'), el('li', { class: 'faint' }, 'None exists yet.'));
+    show(byId('grain-more'), typeof page.next === 'string');
+  }
+
+  async #showState() {
+    const [type, key] = [this.type.value, this.key.value];
+    if (key === '') return setText(byId('grain-state'), 'Choose or type a key.');
+    let text;
+    try {
+      const state = await readAsOperator(`/v1/grains/${encodeURIComponent(type)}/state?key=${encodeURIComponent(key)}`);
+      text = state === null ? 'Nothing is stored for this key.' : JSON.stringify(state, null, 2);
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.status !== 400) throw error;
+      text = error.message;
+    }
+
+    if (type === this.type.value && key === this.key.value) setText(byId('grain-state'), text);
+  }
+
+  #formOf(type, method) {
+    const inputs = method.parameters.map((parameter) => el('input', { placeholder: parameter.type, spellcheck: 'false', required: !parameter.isOptional && parameter.type !== 'String' }));
+    const answer = el('output');
+    const call = async (event) => {
+      event.preventDefault(); // the page's policy forbids submitting forms
+      if (!this.key.reportValidity()) return;
+      const given = method.parameters.findLastIndex((parameter, i) => !parameter.isOptional || inputs[i].value !== '') + 1;
+      // The arguments are sent as they were typed, because JSON.parse would round large numbers.
+      const args = method.parameters.slice(0, given).map((parameter, i) => toJson(inputs[i].value, parameter.type));
+      const head = JSON.stringify({ grain: type.name, key: this.key.value, call: method.name }).slice(0, -1);
+      setText(answer, 'waiting for f + 1 replicas');
+      try {
+        const done = await change('POST', '/v1/grains', `${head},"args":[${args.join(',')}]}`);
+        setAttribute(answer, 'data-problem', null);
+        setText(answer, method.result === '' ? 'done' : JSON.stringify(done.answer ?? null));
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        setAttribute(answer, 'data-problem', '');
+        setText(answer, error.message);
+      }
+
+      await this.#attempt(() => this.#refresh());
+    };
+    return el('form', { 'aria-label': method.name, autocomplete: 'off', onsubmit: call },
+      el('button', { type: 'submit', class: method.isReadOnly ? null : 'primary', title: method.isReadOnly ? 'read-only' : null }, method.name),
+      ...method.parameters.map((parameter, i) => el('label', {}, parameter.name, inputs[i])), answer);
+  }
+}
+
+function cellsOf(call) {
+  const indent = call.depth === 0 ? '' : `${'\u00a0\u00a0'.repeat(call.depth - 1)}└\u00a0`;
+  return [
+    el('td', { class: 'mono' }, `${indent}${call.grain}/${call.key}.${call.method}`),
+    el('td', { class: 'number' }, count(call.steps)),
+    el('td', { class: 'outcome', 'data-problem': typeof call.error === 'string' }, call.error ?? 'done'),
+  ];
+}
+
+/** JSON stays as it is, unless a text is wanted. Anything else is a text, such as the name of an enum value. */
+function toJson(text, type) {
+  if (textTypes.has(type)) return JSON.stringify(text);
+  try {
+    JSON.parse(text);
+    return text;
+  } catch {
+    return JSON.stringify(text);
+  }
+}

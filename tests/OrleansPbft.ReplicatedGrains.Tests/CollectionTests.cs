@@ -1,0 +1,236 @@
+using System.Buffers;
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Concurrency;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>Data can grow: collections are stored by entry, and grains can be listed and deleted.</summary>
+public sealed class CollectionTests
+{
+    private readonly ReplicatedGrainTester _grains = new(typeof(Shelf));
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    private IShelf Shelf => _grains.GetGrain<IShelf>("a");
+
+    [Fact]
+    public async Task The_collections_behave_like_those_of_dotnet()
+    {
+        var (random, stock, log) = (new Random(1), new SortedDictionary<int, int>(), new List<int>());
+        for (var i = 0; i < 300; i++)
+        {
+            var (key, at, fails) = (random.Next(-10, 10), random.Next(log.Count + 1), random.Next(5) == 0);
+            var removes = at < log.Count && random.Next(3) == 0;
+            var failure = await Record.ExceptionAsync(() => Shelf.Change(key, at, removes, fails));
+            Assert.Equal(fails, failure is InvalidOperationException);
+            if (!fails && removes)
+            {
+                stock.Remove(key);
+                log.RemoveAt(at);
+            }
+            else if (!fails)
+            {
+                stock[key] = stock.GetValueOrDefault(key) + 1;
+                log.Insert(at, key);
+            }
+
+            var (count, range, elements) = await Shelf.Look(-3, 5);
+            Assert.Equal(stock.Count, count);
+            Assert.Equal(
+                stock.Where(static one => one.Key is >= -3 and < 5).Select(static one => (one.Key, one.Value)),
+                range
+            );
+            Assert.Equal(log, elements);
+        }
+    }
+
+    [Fact]
+    public void The_spellings_of_keys_have_their_order()
+    {
+        object[][] sorted =
+        [
+            [long.MinValue, -1, (byte)0, 10u, long.MaxValue, ulong.MaxValue],
+            [("a", 2), ("a", 10), ("a\0", 1), ("ab", 0)],
+            [DateTimeOffset.UnixEpoch.ToOffset(TimeSpan.FromHours(5)), DateTimeOffset.UnixEpoch.AddTicks(1)],
+        ];
+
+        Assert.All(sorted.Select(static keys => keys.Select(OrderedKey.Encode)), static keys =>
+            Assert.Equal(keys.Distinct().Order(StringComparer.Ordinal), keys)
+        );
+    }
+
+    [Fact]
+    public async Task A_read_cannot_change_an_entry_in_place()
+    {
+        await Shelf.Fill(0, 1);
+
+        Assert.StartsWith(
+            "Shelf.Cheat is [ReadOnly], but changed",
+            (await Assert.ThrowsAsync<PbftOperationException>(Shelf.Cheat)).Message,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task Keys_come_in_pages_and_a_deleted_grain_is_gone()
+    {
+        foreach (var key in new[] { "c", "a", "b/x", "b" })
+            await _grains.GetGrain<IShelf>(key).Fill(0, 2);
+        await _grains.GetGrain<IShelf>("only read").Look(0, 1);
+        await _grains.GetGrain<IShelf>("c").Delete();
+
+        var first = await _grains.ListKeysAsync<IShelf>(limit: 2, cancellationToken: Cancelled);
+        var second = await _grains.ListKeysAsync<IShelf>(first.Next, limit: 2, Cancelled);
+
+        Assert.Equal(["a", "b", "b/x"], first.Keys.Concat(second.Keys));
+        Assert.Null(second.Next);
+        Assert.Equal(
+            (true, false),
+            (await _grains.ExistsAsync<IShelf>("a", Cancelled), await _grains.ExistsAsync<IShelf>("c", Cancelled))
+        );
+        Assert.Equal(["a", "b", "b/x"], await Shelf.Neighbours());
+    }
+
+    [Fact]
+    public void A_deleted_grain_takes_no_room()
+    {
+        var service = CreateService();
+        Apply(service, nameof(IShelf.Fill), 0, 10);
+        Assert.Empty(
+            StoredStateCheck.FindLosses(
+                new([typeof(Shelf)], new ServiceCollection().BuildServiceProvider()),
+                service.State
+            )
+        );
+
+        Apply(service, nameof(IShelf.Delete));
+
+        Assert.Equal(0, service.State.Count);
+    }
+
+    [Fact]
+    public void To_change_one_of_many_entries_takes_as_many_steps_and_about_as_much_memory_as_one_of_few()
+    {
+        var (few, many) = (Measure(100), Measure(100_000));
+
+        Assert.InRange(many.Steps, few.Steps, few.Steps + 5); // the count has more digits
+        Assert.InRange(many.Bytes, 0, 3 * few.Bytes);
+
+        static (int Steps, long Bytes) Measure(int entries)
+        {
+            var service = CreateService();
+            for (var from = 0; from < entries; from += 10_000)
+                Apply(service, nameof(IShelf.Fill), from, Math.Min(entries, 10_000));
+            Apply(service, nameof(IShelf.Fill), 50, 1);
+            _ = service.State.Root;
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            Apply(service, nameof(IShelf.Fill), 50, 1);
+            _ = service.State.Root;
+            return (service.Steps, GC.GetAllocatedBytesForCurrentThread() - before);
+        }
+    }
+
+    private static ReplicatedGrainService CreateService() =>
+        new(new([typeof(Shelf)], new ServiceCollection().BuildServiceProvider()));
+
+    private static void Apply(ReplicatedGrainService service, string method, params int[] args)
+    {
+        var call = new GrainCall(
+            nameof(Shelf),
+            "a",
+            method,
+            [.. args.Select(static one => JsonSerializer.SerializeToElement(one))]
+        );
+        service.BeginRequest();
+        service.Apply(
+            ReplicatedGrainService.Encode(call),
+            new(new(1), new(1), new(1), 0, 0),
+            new ArrayBufferWriter<byte>()
+        );
+    }
+}
+
+public interface IShelf : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Fill(int from, int count);
+
+    Task Change(int key, int at, bool removes, bool fails);
+
+    Task Delete();
+
+    [ReadOnly]
+    Task<(int Count, List<(int, int)> Range, List<int> Log)> Look(int from, int limit);
+
+    [ReadOnly]
+    Task Cheat();
+
+    [ReadOnly]
+    Task<IReadOnlyList<string>> Neighbours();
+}
+
+public sealed class Stock
+{
+    public int Pieces { get; set; }
+}
+
+[AllowRead(GrainData.Keys)]
+public sealed class Shelf(
+    [FromKeyedServices("stock")] IDurableDictionary<int, Stock> stock,
+    [FromKeyedServices("log")] IDurableList<int> log
+) : ReplicatedGrain, IShelf, IRemindable
+{
+    public Task Fill(int from, int count)
+    {
+        for (var key = from; key < from + count; key++)
+            Add(key);
+        return count == 10
+            ? RegisterOrUpdateReminder("count", TimeSpan.FromDays(1), TimeSpan.FromDays(1))
+            : Task.CompletedTask;
+    }
+
+    public Task Change(int key, int at, bool removes, bool fails)
+    {
+        if (removes)
+        {
+            stock.Remove(key);
+            log.RemoveAt(at);
+        }
+        else
+        {
+            Add(key);
+            log.Insert(at, key);
+        }
+
+        return fails ? throw new InvalidOperationException("It fails.") : Task.CompletedTask;
+    }
+
+    public Task Delete()
+    {
+        DeleteGrain();
+        return Task.CompletedTask;
+    }
+
+    public Task<(int Count, List<(int, int)> Range, List<int> Log)> Look(int from, int limit) =>
+        Task.FromResult(
+            (
+                stock.Count,
+                stock.Range(from, limit).Select(static one => (one.Key, one.Value.Pieces)).ToList(),
+                log.ToList()
+            )
+        );
+
+    public Task Cheat() => Task.FromResult(stock[0].Pieces++);
+
+    public Task<IReadOnlyList<string>> Neighbours() => Task.FromResult(ListKeys<IShelf>().Keys);
+
+    public Task ReceiveReminder(string reminderName, TickStatus status) => Task.CompletedTask;
+
+    private void Add(int key)
+    {
+        if (!stock.TryGetValue(key, out var found))
+            stock.Add(key, found = new());
+        found.Pieces++; // in place
+    }
+}

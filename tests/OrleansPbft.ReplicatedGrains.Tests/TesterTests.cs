@@ -1,0 +1,97 @@
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Links.Tests;
+using OrleansPbft.Silo.Replicated;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>The tester finds what would go wrong in a cluster. The grain here is trusted, so the build has not.</summary>
+public sealed class TesterTests
+{
+    [Fact]
+    public async Task A_second_process_shows_what_depends_on_the_machine()
+    {
+        var grains = new ReplicatedGrainTester(
+            new ServiceCollection().AddSingleton(new Fees(1)).BuildServiceProvider(),
+            typeof(Careless)
+        );
+        using var process = grains.UseSecondProcess(static services => services.AddSingleton(new Fees(1)));
+        var careless = grains.GetGrain<ICareless>("a");
+
+        Assert.Equal("1", await careless.Use("fees"));
+        foreach (var what in new[] { "zone", "culture", "hash" })
+            await Assert.ThrowsAsync<ReplicasDisagreeException>(() => careless.Use(what));
+        // The build has made these the same.
+        Assert.Equal("True", await careless.Use("log level"));
+        Assert.Equal(nameof(ICareless), await careless.Use("type"));
+        await careless.Use("record's hash");
+    }
+
+    [Fact]
+    public async Task It_has_the_limits_of_a_cluster()
+    {
+        var careless = new ReplicatedGrainTester(
+            new ServiceCollection().AddSingleton(new Fees(1)).BuildServiceProvider(),
+            typeof(Careless)
+        ).GetGrain<ICareless>("a");
+
+        Assert.Equal(
+            OperationStatus.ResultTooLarge,
+            (await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("large"))).Status
+        );
+        await Assert.ThrowsAsync<ArgumentException>(() => careless.Use(new('x', 300_000)));
+    }
+
+    [Fact]
+    public async Task The_call_that_halts_a_replica_is_logged_although_its_caller_catches_everything()
+    {
+        using var log = new CapturedLog();
+        using var factory = LoggerFactory.Create(logging => logging.AddProvider(log));
+        var services = new ServiceCollection().AddSingleton(new Fees(1)).BuildServiceProvider();
+        var monitor = new GrainMonitor(
+            services,
+            new(TimeProvider.System, NullLogger<Silo.Hosts.FailureLog>.Instance),
+            factory.CreateLogger<GrainMonitor>()
+        );
+        var service = new ReplicatedGrainService(new([typeof(Careless)], services)) { Observer = monitor };
+        var call = ReplicatedGrainService.Encode(
+            new(nameof(Careless), "a", nameof(ICareless.Use), [JsonElement.Parse("\"ignores\"")])
+        );
+
+        Assert.Throws<InsufficientExecutionStackException>(() =>
+            service.Apply(call, new(new(7), new(1), new(9), 0, 0), new System.Buffers.ArrayBufferWriter<byte>())
+        );
+
+        Assert.Matches(@"Careless/a\.Use of the client 0+7 at n9 halts this replica", await log.LineAsync("halts"));
+    }
+
+    public interface ICareless : IReplicatedGrain, IGrainWithStringKey
+    {
+        Task<string> Use(string what);
+    }
+
+    [Trusted]
+    public sealed class Careless(Fees fees, ILogger<Careless> log) : ReplicatedGrain, ICareless
+    {
+        public Task<string> Use(string what) =>
+            Task.FromResult(
+                what switch
+                {
+                    "zone" => TimeZoneInfo.Local.Id,
+                    "culture" => 1.5.ToString(System.Globalization.CultureInfo.DefaultThreadCurrentCulture),
+                    "hash" => $"{what.GetHashCode(StringComparison.Ordinal)}",
+                    "log level" => $"{log.IsEnabled(LogLevel.Trace)}",
+                    "type" => GrainFactory.GetGrain<ICareless>("b").GetType().Name,
+                    "record's hash" => $"{new Rung(1, what).GetHashCode()} {HashCode.Combine(what, 1)}",
+                    "large" => new('x', 200_000),
+                    "ignores" => $"{GrainFactory.GetGrain<ICareless>("b").Use("exhausts").IsFaulted}",
+                    "exhausts" => throw new InsufficientExecutionStackException(),
+                    _ => $"{fees.Cents}",
+                }
+            );
+    }
+}
