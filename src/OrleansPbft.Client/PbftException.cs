@@ -148,15 +148,20 @@ public sealed class PbftRefusedException(int status, string code, string message
 }
 
 /// <summary>A subscriber is so far behind that the replicas no longer keep its next events.</summary>
-/// <param name="grain">The name of the grain type.</param>
-/// <param name="resumeAfter">See <see cref="ResumeAfter"/>.</param>
-public sealed class PbftEventsExpiredException(string grain, EventPosition resumeAfter)
-    : PbftException(
-        "events-expired",
-        $"The events of {grain} up to {resumeAfter} are no longer kept, so this subscriber has missed some. Read the grains' current state, and go on after that position or a later one.",
-        mayHaveExecuted: false
-    )
+public sealed class PbftEventsExpiredException : PbftException
 {
+    /// <summary>Makes the exception.</summary>
+    /// <param name="grain">The name of the grain type.</param>
+    /// <param name="resumeAfter">See <see cref="ResumeAfter"/>.</param>
+    public PbftEventsExpiredException(string grain, EventPosition resumeAfter)
+        : this(
+            resumeAfter,
+            $"The events of {grain} up to {resumeAfter} are no longer kept, so this subscriber has missed some. Read the grains' current state, and go on after that position or a later one."
+        ) { }
+
+    internal PbftEventsExpiredException(EventPosition resumeAfter, string message)
+        : base("events-expired", message, mayHaveExecuted: false) => ResumeAfter = resumeAfter;
+
     /// <summary>The earliest position after which no event is missing yet.</summary>
-    public EventPosition ResumeAfter { get; } = resumeAfter;
+    public EventPosition ResumeAfter { get; }
 }

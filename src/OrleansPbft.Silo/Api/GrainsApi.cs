@@ -34,7 +34,8 @@ internal static class GrainsApi
         var data = endpoints
             .MapGroup("/v1/grains")
             .WithTags("Replicated grains")
-            .AddEndpointFilter(RequestGuard.RequireOperatorAsync);
+            .AddEndpointFilter(RequestGuard.RequireOperatorAsync)
+            .AddEndpointFilter(RequireGrainsAsync);
         data.MapGet("/calls", static (GrainMonitor monitor, long? sequence) =>
                 TypedResults.Ok(Array.FindAll(monitor.Operations, one => sequence is null || one.Sequence == sequence))
             )
@@ -65,7 +66,6 @@ internal static class GrainsApi
 
     private static JsonHttpResult<JsonElement> Inspect(HttpContext http, GrainCall call)
     {
-        RequireGrains(http);
         try
         {
             return TypedResults.Json(http.RequestServices.GetRequiredService<GrainMonitor>().Inspect(call));
@@ -84,7 +84,6 @@ internal static class GrainsApi
         string? after
     )
     {
-        RequireGrains(http);
         after = http.Request.Headers["Last-Event-ID"].FirstOrDefault() ?? after;
         EventPosition? position =
             after is null ? null
@@ -133,11 +132,22 @@ internal static class GrainsApi
         }
     }
 
-    private static void RequireGrains(HttpContext http)
-    {
-        if (!http.RequestServices.GetRequiredService<PbftCluster>().Service.Split(',').Contains(GrainCall.Service))
-            throw new BadHttpRequestException("This cluster has no replicated grains. See docs/guides/grains.md.");
-    }
+    private static ValueTask<object?> RequireGrainsAsync(
+        EndpointFilterInvocationContext invocation,
+        EndpointFilterDelegate next
+    ) =>
+        invocation
+            .HttpContext.RequestServices.GetRequiredService<PbftCluster>()
+            .Service.Split(',')
+            .Contains(GrainCall.Service)
+            ? next(invocation)
+            : new(
+                ProblemMapper.Answer(
+                    StatusCodes.Status404NotFound,
+                    "other-service",
+                    "This cluster has no replicated grains. See docs/guides/grains.md."
+                )
+            );
 
     private static async Task<IResult> CallAsync(
         GrainCall call,

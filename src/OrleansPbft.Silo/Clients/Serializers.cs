@@ -132,6 +132,9 @@ internal struct FailureSurrogate
 
     [Id(7)]
     public int? HttpStatus;
+
+    [Id(8)]
+    public string? ResumeAfter;
 }
 
 [RegisterSerializer]
@@ -148,6 +151,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             Sequence = value is PbftResultDroppedException dropped ? dropped.Sequence.Value : default,
             Status = value is PbftOperationException operation ? operation.Status : default,
             HttpStatus = (value as PbftRefusedException)?.Status,
+            ResumeAfter = (value as PbftEventsExpiredException)?.ResumeAfter.ToString(),
         };
 
     public override PbftException ConvertFromSurrogate(ref FailureSurrogate surrogate) =>
@@ -164,6 +168,10 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             "session-lost" => new PbftSessionLostException(surrogate.Message),
             "result-dropped" => new PbftResultDroppedException(new(surrogate.Sequence)),
             "faulty-cluster" => new PbftFaultyClusterException(surrogate.Message),
+            "events-expired" => new PbftEventsExpiredException(
+                EventPosition.Parse(surrogate.ResumeAfter!),
+                surrogate.Message
+            ),
             "not-listed" => new PbftNotListedException(surrogate.Message, surrogate.MayHaveExecuted),
             "rejected" or "failed" => new PbftOperationException(surrogate.Status, surrogate.Message),
             _ => new PbftConnectionException(surrogate.Message, surrogate.MayHaveExecuted),

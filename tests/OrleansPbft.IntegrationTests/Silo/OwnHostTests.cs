@@ -82,10 +82,11 @@ public sealed class OwnHostTests : IAsyncDisposable
             .Select(static path => path.Name);
 
         Assert.Contains("/v1/status", paths);
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
         foreach (var path in paths.Append("/health/ready"))
         {
             using var answer = await _http.GetAsync(
-                Ours(app) + path.Replace("{id}", "0", StringComparison.Ordinal),
+                Ours(app) + path.Replace("{id}", "0", StringComparison.Ordinal) + "?key=a",
                 Cancelled
             );
             Assert.True(

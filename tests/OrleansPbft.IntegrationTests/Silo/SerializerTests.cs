@@ -105,6 +105,7 @@ public sealed class SerializerTests : IDisposable
             new PbftNotListedException(new ClientId(5), mayHaveExecuted: true),
             new PbftOperationException(OperationStatus.Rejected, "no"),
             new PbftOperationException(OperationStatus.ResultTooLarge, "large"),
+            new PbftEventsExpiredException("Account", new(128, 3, 1)),
             new PbftRefusedException(429, "busy", "later"),
         ];
 
