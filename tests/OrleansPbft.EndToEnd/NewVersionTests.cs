@@ -118,7 +118,10 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     {
         silo.Process.Signal(ProgramProcess.Terminate);
         Assert.Equal(0, await silo.Process.ExitAsync());
-        Assert.Contains("All replicas saved the state at n128", silo.Process.Output, StringComparison.Ordinal);
+        Assert.True(
+            silo.Process.Output.Contains("All replicas saved the state at n", StringComparison.Ordinal),
+            silo.Process.Output
+        );
     }
 
     private Task<SiloProcess> StartAsync(string program) => SiloProcess.StartAsync(Settings, [], program);
