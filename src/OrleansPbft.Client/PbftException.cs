@@ -119,7 +119,9 @@ public sealed class PbftOperationException(OperationStatus status, string messag
             ),
             OperationStatus.ResultTooLarge => throw new PbftOperationException(
                 result.Status,
-                "The result is larger than a request may have (MaxResultBytes, 128 KiB by default), or the operations before it in its request left no room for it. Nothing changed. Ask for less."
+                result.Data.IsEmpty
+                    ? "The result is larger than a request may have (MaxResultBytes, 128 KiB by default), or the operations before it in its request left no room for it. Nothing changed. Ask for less."
+                    : $"{System.Text.Encoding.UTF8.GetString(result.Data.Span)} Nothing changed. Ask for less, or raise MaxResultBytes."
             ),
             _ => throw new PbftOperationException(
                 result.Status,

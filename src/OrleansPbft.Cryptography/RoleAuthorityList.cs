@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
@@ -26,14 +25,14 @@ internal static class RoleAuthorityList
         var sorted = new SortedSet<ClientId>();
         foreach (var word in text.Split(',', StringSplitOptions.TrimEntries))
         {
-            if (word.Length != 2 * ClientId.Bytes || !word.All(char.IsAsciiHexDigit))
+            if (!ClientId.TryParse(word, out var id))
             {
                 problem =
                     $"'{word}' is not a client id, which has 32 hexadecimal digits. 'pbft keys id FILE' prints the id of a key file.";
                 return false;
             }
 
-            sorted.Add(new(UInt128.Parse(word, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)));
+            sorted.Add(id);
         }
 
         ids = [.. sorted];

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Collections.Concurrent;
-using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -183,17 +182,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     private static ClientId Parse(string client) =>
         TryParse(client, out var id) ? id : throw new FormatException($"{client} is not the id of a client.");
 
-    private static bool TryParse(string client, out ClientId id)
-    {
-        var isNumber = UInt128.TryParse(
-            client,
-            NumberStyles.AllowHexSpecifier,
-            CultureInfo.InvariantCulture,
-            out var number
-        );
-        id = new(number);
-        return isNumber && $"{id}" == client;
-    }
+    private static bool TryParse(string client, out ClientId id) =>
+        ClientId.TryParse(client, out id) && $"{id}" == client; // one spelling, because it is a key
 
     private void ReadAllowed()
     {

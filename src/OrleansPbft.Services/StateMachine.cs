@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Core;
@@ -170,6 +171,8 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
 
     internal static void Write(TResult answer, IBufferWriter<byte> result)
     {
+        if (answer is JsonElement { ValueKind: not JsonValueKind.Undefined } json)
+            (result as OperationResultsBuilder)?.RequireRoom(JsonMarshal.GetRawUtf8Value(json).Length);
         using var writer = new Utf8JsonWriter(result);
         JsonSerializer.Serialize(writer, answer, Json);
         RoundTrip.Require(answer, json: default, Json, "The result");

@@ -59,6 +59,9 @@ internal sealed class PbftCluster
     /// <summary>The name of the replicated service, as <c>Pbft:Service</c> gives it.</summary>
     public string Service { get; }
 
+    /// <summary>True if a service of this name is among those that are replicated.</summary>
+    public bool Replicates(string service) => Service.Split(',').Contains(service);
+
     /// <summary>
     /// The clients that alone may give clients names and roles, in ascending order. It is part of the cluster's id.
     /// Empty if nobody can have roles.

@@ -29,6 +29,8 @@ public sealed class TesterTests
         Assert.Equal("True", await careless.Use("log level"));
         Assert.Equal(nameof(ICareless), await careless.Use("type"));
         await careless.Use("record's hash");
+        await careless.Use("tuple's hash");
+        Assert.Contains("'GrainReference'", await careless.Use("failed cast"));
     }
 
     [Fact]
@@ -39,10 +41,9 @@ public sealed class TesterTests
             typeof(Careless)
         ).GetGrain<ICareless>("a");
 
-        Assert.Equal(
-            OperationStatus.ResultTooLarge,
-            (await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("large"))).Status
-        );
+        var large = await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("large"));
+        Assert.Equal(OperationStatus.ResultTooLarge, large.Status);
+        Assert.StartsWith("The result has 200002 bytes, and may have 131063.", large.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<ArgumentException>(() => careless.Use(new('x', 300_000)));
     }
 
@@ -87,11 +88,36 @@ public sealed class TesterTests
                     "log level" => $"{log.IsEnabled(LogLevel.Trace)}",
                     "type" => GrainFactory.GetGrain<ICareless>("b").GetType().Name,
                     "record's hash" => $"{new Rung(1, what).GetHashCode()} {HashCode.Combine(what, 1)}",
+                    "tuple's hash" => HashOfKey((new Rung(1, what), what)) + HashOfKey(new Pair(new(1, what), what)),
+                    "failed cast" => MessageOfCast(GrainFactory.GetGrain<ICareless>("b")),
                     "large" => new('x', 200_000),
                     "ignores" => $"{GrainFactory.GetGrain<ICareless>("b").Use("exhausts").IsFaulted}",
                     "exhausts" => throw new InsufficientExecutionStackException(),
                     _ => $"{fees.Cents}",
                 }
             );
+
+        private static string HashOfKey<T>(T key)
+            where T : notnull =>
+            $"{new Dictionary<T, int>().Comparer.GetHashCode(key)} {new[] { key }.ToHashSet().Comparer.GetHashCode(key)}";
+
+        private static string MessageOfCast(object reference)
+        {
+            try
+            {
+                return (string)reference;
+            }
+            catch (InvalidCastException failure)
+            {
+                return failure.Message;
+            }
+        }
+
+        private readonly struct Pair(Rung rung, string name)
+        {
+            public Rung Rung => rung;
+
+            public string Name => name;
+        }
     }
 }

@@ -43,6 +43,19 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
+    public void A_hash_code_of_ones_own_must_be_the_same_in_every_process() =>
+        _project.Check(
+            TestProject.Grain(
+                "_ = new HashSet<object> { new Stable(text, number), new Seeded(text), new Added(text) };",
+                """
+                sealed record Stable(string Name, int Size) { public override int GetHashCode() => HashCode.Combine(Name) ^ Size.GetHashCode(); }
+                sealed record Seeded(string Name) { public override int GetHashCode() => Name.GetHashCode(); } // PBFT007
+                sealed record Added(string Name) { public override int GetHashCode() => new HashCode().ToHashCode(); } // PBFT007
+                """
+            )
+        );
+
+    [Fact]
     public void An_error_has_the_format_of_MSBuild_and_names_the_alternative() =>
         Assert.EndsWith(
             "Grains.cs(5,9): error PBFT001: 'DateTime.Now' reads the machine's clock. Use Now, or DateTime.UtcNow: both give the agreed time.",

@@ -19,7 +19,8 @@ public enum OperationStatus : byte
 
     /// <summary>
     /// The request had no room left for it: too few bytes for its result, or too few steps for a grain's call. After
-    /// four of these, the remaining operations are skipped with the same status. Nothing changed.
+    /// four of these, the remaining operations are skipped with the same status. Nothing changed. The data may be a
+    /// sentence with the size of the result and its limit, in UTF-8.
     /// </summary>
     ResultTooLarge = 3,
 }

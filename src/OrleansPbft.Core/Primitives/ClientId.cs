@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Globalization;
 
 namespace OrleansPbft.Core;
 
@@ -17,6 +18,20 @@ public readonly record struct ClientId(UInt128 Value) : IComparable<ClientId>
         Span<byte> hash = stackalloc byte[Digest.Bytes];
         System.Security.Cryptography.SHA256.HashData(publicKey, hash);
         return new(BinaryPrimitives.ReadUInt128BigEndian(hash));
+    }
+
+    /// <summary>Reads the 32 hexadecimal digits that <see cref="ToString"/> writes, in either case.</summary>
+    /// <returns>False if the text is anything else.</returns>
+    public static bool TryParse(ReadOnlySpan<char> text, out ClientId id)
+    {
+        var isNumber = UInt128.TryParse(
+            text,
+            NumberStyles.AllowHexSpecifier,
+            CultureInfo.InvariantCulture,
+            out var value
+        );
+        id = new(value);
+        return isNumber && text.Length == 2 * Bytes && char.IsAsciiHexDigit(text[^1]);
     }
 
     /// <inheritdoc/>

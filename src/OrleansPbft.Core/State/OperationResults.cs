@@ -182,11 +182,20 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         EndResult(status);
     }
 
+    /// <summary>Lets a service that knows the size of its result say so, for a more helpful error.</summary>
+    /// <exception cref="ResultTooLargeException">The result does not fit.</exception>
+    public void RequireRoom(int bytes)
+    {
+        var room = _limit - _length;
+        if (bytes > room)
+            throw new ResultTooLargeException(_isShared ? "" : $"The result has {bytes} bytes, and may have {room}.");
+    }
+
     /// <summary>Ends a result that was too large.</summary>
-    public void EndMisfit()
+    public void EndMisfit(string sizes)
     {
         Misfits++;
-        EndResult(OperationStatus.ResultTooLarge, default);
+        EndResult(OperationStatus.ResultTooLarge, System.Text.Encoding.UTF8.GetBytes(sizes));
     }
 
     /// <summary>Copies the results into a new array.</summary>
@@ -228,4 +237,9 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
 /// <summary>
 /// The request has no room left for an operation: for its result, or for its steps. The core makes a status of it.
 /// </summary>
-internal sealed class ResultTooLargeException() : Exception("The result is larger than a result may be.");
+/// <param name="sizes">A sentence with the result's size and the limit; empty if they are not known.</param>
+internal sealed class ResultTooLargeException(string sizes = "")
+    : Exception("The result is larger than a result may be.")
+{
+    public string Sizes => sizes;
+}

@@ -382,9 +382,9 @@ internal sealed class ReplicatedState
             OnOperationFailed?.Invoke(operation, rejection);
             results.EndResult(OperationStatus.Rejected, Encoding.UTF8.GetBytes(rejection.Message));
         }
-        catch (ResultTooLargeException)
+        catch (ResultTooLargeException tooLarge)
         {
-            results.EndMisfit();
+            results.EndMisfit(tooLarge.Sizes);
         }
         catch (Exception failure) when (isRead || !IsOfThisMachine(failure))
         {

@@ -43,6 +43,6 @@ internal class GrainProxy : DispatchProxy, IGrainBase
     protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
     {
         var method = GrainMethod.Of(targetMethod!);
-        return method.Answer.ToCaller(_factory.InvokeAsync(Path, method, args ?? [], _callId));
+        return method.ReturnType.ToCaller(_factory.InvokeAsync(Path, method, args ?? [], _callId));
     }
 }

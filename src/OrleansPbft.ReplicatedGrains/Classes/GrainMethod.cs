@@ -26,12 +26,12 @@ internal sealed class GrainMethod
         var (parameters, owner) = (method.GetParameters(), method.DeclaringType!);
         Info = method;
         Codecs = Codecs.For(owner.Assembly);
-        Answer = GrainAnswer.Of(method.ReturnType)!;
+        ReturnType = GrainReturnType.Of(method.ReturnType)!;
         _invoker = MethodInvoker.Create(method);
         _takesToken = parameters is [.., var last] && last.ParameterType == typeof(CancellationToken);
         _parameters = _takesToken ? parameters[..^1] : parameters;
         _arguments = Array.ConvertAll(_parameters, one => Codecs.Of(one.ParameterType));
-        _result = Answer.Result is { } result ? Codecs.Of(result) : null;
+        _result = ReturnType.Result is { } result ? Codecs.Of(result) : null;
         _isNeverNull = Array.ConvertAll(_parameters, static one =>
             new NullabilityInfoContext().Create(one).WriteState == NullabilityState.NotNull
         );
@@ -58,7 +58,7 @@ internal sealed class GrainMethod
     public string Signature { get; }
 
     /// <summary>How it answers.</summary>
-    public GrainAnswer Answer { get; }
+    public GrainReturnType ReturnType { get; }
 
     /// <summary>Those of the interface's assembly, which callers have too.</summary>
     public Codecs Codecs { get; }
@@ -102,7 +102,7 @@ internal sealed class GrainMethod
         var name = $"{method.DeclaringType!.Name}.{method.Name}";
         if (method.IsGenericMethod)
             return $"{name} is generic, which a method of a replicated grain cannot be. Write one for each type argument.";
-        if (GrainAnswer.Of(method.ReturnType) is not { } answer)
+        if (GrainReturnType.Of(method.ReturnType) is not { } returnType)
         {
             var remedy =
                 method.ReturnType.Name == typeof(IAsyncEnumerable<>).Name
@@ -113,7 +113,7 @@ internal sealed class GrainMethod
 
         return
             method.IsDefined(typeof(OneWayAttribute))
-            && (answer.Result is not null || method.IsDefined(typeof(ReadOnlyAttribute)))
+            && (returnType.Result is not null || method.IsDefined(typeof(ReadOnlyAttribute)))
             ? $"{name} is [OneWay], so it cannot have a result or be [ReadOnly]."
             : null;
     }
@@ -172,11 +172,12 @@ internal sealed class GrainMethod
     }
 
     /// <summary>Runs the method.</summary>
-    public Task Invoke(object grain, object?[] arguments) => Answer.ToTask(_invoker.Invoke(grain, arguments.AsSpan())!);
+    public Task Invoke(object grain, object?[] arguments) =>
+        ReturnType.ToTask(_invoker.Invoke(grain, arguments.AsSpan())!);
 
     /// <summary>Writes the result of a task that is done.</summary>
     public JsonElement WriteResult(Task done) =>
-        _result is null ? NoResult : ValueWriter.ToElement(_result, Answer.ResultOf(done), "The result");
+        _result is null ? NoResult : ValueWriter.ToElement(_result, ReturnType.ResultOf(done), "The result");
 
     /// <summary>Reads a result.</summary>
     public object? ReadResult(JsonElement answer, ValueReader reader) =>

@@ -21,6 +21,12 @@ public static class ArgumentFilters
             ? OrdinalComparer<T>.Simplest
             : comparer;
 
+    /// <summary>Gives tuples and structs that hold the grain's own types the same hash codes in every process.</summary>
+    public static IEqualityComparer<T>? Stable<T>(IEqualityComparer<T>? comparer) =>
+        GrainMeter.IsReplicated && (comparer is null || comparer == EqualityComparer<T>.Default)
+            ? StableEqualityComparer<T>.IfNeeded
+            : comparer;
+
     /// <summary>Compares strings by their code units.</summary>
     public static StringComparison Ordinal(StringComparison comparison) =>
         comparison switch

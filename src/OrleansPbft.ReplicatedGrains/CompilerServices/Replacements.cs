@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text;
+using System.Text.RegularExpressions;
 using Microsoft.Extensions.Options;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
@@ -13,7 +14,7 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
-public static class Replacements
+public static partial class Replacements
 {
     /// <summary>Replaces <see cref="Environment.NewLine"/>.</summary>
     public static string NewLine() => GrainMeter.IsReplicated ? "\n" : Environment.NewLine;
@@ -40,6 +41,17 @@ public static class Replacements
     /// <summary>Replaces <see cref="MemberInfo.Name"/>. The classes of grain references are numbered in each process.</summary>
     public static string TypeName(MemberInfo member) =>
         (member is Type type && GrainMeter.IsReplicated ? TypeNames.Visible(type) : member).Name;
+
+    /// <summary>Replaces <see cref="Exception.Message"/>. That of a failed cast names the class of a grain reference.</summary>
+    public static string Message(Exception exception)
+    {
+        var message = exception.Message;
+        if (!GrainMeter.IsReplicated || message is null)
+            return message!;
+        message = ProxyClass().Replace(message, "GrainReference");
+        Costs.Scan(message.Length);
+        return message;
+    }
 
     /// <summary>Replaces <see cref="DateTime.ToUniversalTime"/>.</summary>
     public static DateTime ToUniversalTime(DateTime time) => ArgumentFilters.Utc(time).ToUniversalTime();
@@ -76,4 +88,7 @@ public static class Replacements
     /// <summary>Replaces <see cref="IOptions{T}.Value"/>, which is computed once in a process.</summary>
     public static T Value<T>(IOptions<T> options)
         where T : class => GrainMeter.Paused(() => options.Value);
+
+    [GeneratedRegex("generatedProxy_[0-9]+")] // as DispatchProxy names its classes
+    private static partial Regex ProxyClass();
 }

@@ -1,6 +1,8 @@
+using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
+using System.Reflection;
 using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
@@ -16,6 +18,8 @@ public static class StableHashes
 {
     private const int Basis = unchecked((int)2166136261); // FNV-1a
     private const int Prime = 16777619;
+
+    private static readonly ConcurrentDictionary<Type, bool> OwnHashCodes = new();
 
     /// <summary>Replaces <see cref="EqualityComparer{T}.GetHashCode(T)"/>, which records call for each member.</summary>
     public static int StableHash<T>(EqualityComparer<T> comparer, T value) =>
@@ -81,12 +85,20 @@ public static class StableHashes
             Uri or IAddressable => 0, // equal ones can be spelled differently
             ITuple tuple => Combine([.. Enumerable.Range(0, tuple.Length).Select(i => Of(tuple[i]))]),
             IConvertible or Guid or DateTimeOffset or DateOnly or TimeOnly or TimeSpan => value.GetHashCode(),
-            // What else .NET has hashes its address, or with a seed of the process.
-            _ => value is Array
-            || value.GetType().Namespace?.StartsWith(nameof(System), StringComparison.Ordinal) == true
-                ? 0
-                : value.GetHashCode(),
+            _ when HasOwnHashCode(value.GetType()) => value.GetHashCode(),
+            ValueType => Combine([.. FieldsOf(value.GetType()).Select(member => Of(member.GetValue(value)))]),
+            _ => 0, // what else .NET has hashes its address, or with a seed of the process
         };
+
+    /// <summary>True if the type's <c>GetHashCode</c> is code that the build has checked, and not that of .NET.</summary>
+    internal static bool HasOwnHashCode(Type type) =>
+        OwnHashCodes.GetOrAdd(type, static type =>
+            !TypeNames.IsOfPlatform(type.GetMethod(nameof(GetHashCode), Type.EmptyTypes)!.DeclaringType!)
+        );
+
+    internal static IEnumerable<FieldInfo> FieldsOf(Type type) =>
+        type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic)
+            .OrderBy(static member => member.MetadataToken);
 
     private static int OfText(string text)
     {

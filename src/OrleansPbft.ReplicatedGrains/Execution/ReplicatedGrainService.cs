@@ -61,7 +61,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         using var culture = CommonCulture.Enter();
         BeginRequest();
         return Run(operation: null, caller: null, transaction =>
-            new SystemCalls(transaction, RoleAuthority).Run(call, isOrdered: false)
+            new BuiltInCalls(transaction, RoleAuthority).Run(call, isOrdered: false)
         );
     }
 
@@ -132,7 +132,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         Run(operation, caller, transaction => call.Id is not null && IsReadOnly(call)
                 ? throw new OperationRejectedException("A call id is for calls that change a grain. Call without one.")
             : call.Grain.Length == 0
-                ? new SystemCalls(transaction, RoleAuthority).Run(call, isOrdered: operation is not null)
+                ? new BuiltInCalls(transaction, RoleAuthority).Run(call, isOrdered: operation is not null)
             : transaction.Run(call));
 
     /// <summary>Runs one transaction, with what the request has left of its steps.</summary>
@@ -200,7 +200,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         {
             Run(
                 operation,
-                work is OneWayCall { Caller: { } caller } ? ClientDirectory.ParseId(caller) : null,
+                ClientId.TryParse((work as OneWayCall)?.Caller, out var caller) ? caller : null,
                 transaction => transaction.Run(work)
             );
         }

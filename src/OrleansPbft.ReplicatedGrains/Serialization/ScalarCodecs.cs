@@ -97,7 +97,8 @@ internal sealed class ClientIdCodec() : TextCodec(typeof(ClientId))
 {
     protected override string Format(object value) => $"{value}";
 
-    protected override object? Parse(ValueReader reader, string text) => ClientDirectory.ParseId(text);
+    protected override object? Parse(ValueReader reader, string text) =>
+        ClientId.TryParse(text, out var id) ? id : null;
 }
 
 /// <summary>Digits in a string, because most readers of JSON round large numbers.</summary>

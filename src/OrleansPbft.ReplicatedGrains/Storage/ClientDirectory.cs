@@ -1,4 +1,3 @@
-using System.Globalization;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -13,13 +12,6 @@ internal sealed class ClientDirectory(ServiceState state)
     private const int MaxRoles = 32;
     private const int MaxChars = 64;
     private const int PageSize = 32; // so that a page fits into a result
-
-    /// <summary>Reads the 32 hexadecimal digits of an id; null if the text is something else.</summary>
-    public static ClientId? ParseId(string text) =>
-        text.Length == 2 * ClientId.Bytes
-        && UInt128.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id)
-            ? new(id)
-            : null;
 
     public ClientInfo? Find(ClientId client) => state.Get<ClientInfo>($"{ById}{client}");
 

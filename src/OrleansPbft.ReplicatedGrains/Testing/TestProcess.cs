@@ -114,6 +114,7 @@ internal sealed class TestProcess : IDisposable
         }
         catch (IOException closed)
         {
+            // The child has closed its pipes, so its error output is complete, and this does not wait.
             throw new InvalidOperationException(
                 $"The process of the second replica has ended. {_errors.GetAwaiter().GetResult()}",
                 closed

@@ -136,10 +136,7 @@ internal static class GrainsApi
         EndpointFilterInvocationContext invocation,
         EndpointFilterDelegate next
     ) =>
-        invocation
-            .HttpContext.RequestServices.GetRequiredService<PbftCluster>()
-            .Service.Split(',')
-            .Contains(GrainCall.Service)
+        invocation.HttpContext.RequestServices.GetRequiredService<PbftCluster>().Replicates(GrainCall.Service)
             ? next(invocation)
             : new(
                 ProblemMapper.Answer(

@@ -239,7 +239,7 @@ internal static class KeyValueApi
     )
     {
         var cluster = context.HttpContext.RequestServices.GetRequiredService<PbftCluster>();
-        return cluster.Service.Split(',').Contains(nameof(KeyValueStore))
+        return cluster.Replicates(nameof(KeyValueStore))
             ? await next(context)
             : ProblemMapper.Answer(
                 StatusCodes.Status404NotFound,

@@ -24,7 +24,7 @@ internal sealed class GrainsBackgroundService(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        if (!cluster.Service.Split(',').Contains(GrainCall.Service))
+        if (!cluster.Replicates(GrainCall.Service))
             return;
         var classes = services.GetRequiredService<GrainClasses>();
         var client = services.GetRequiredService<GrainClient>();

@@ -16,7 +16,12 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
         if (entry is null)
             return name.Module.Assembly.Name.Name == RuntimeLibrary.Name ? null : Rules.Refuse(Rules.Unknown, name);
         if (entry.Has("hash"))
-            return CheckHashCode(user, member);
+        {
+            const string Advice = "Use HashCode.Combine, which the build makes the same in every process.";
+            return CheckHashCode(user, member)
+                ?? (entry.Has("use") ? null : Rules.Refuse(Rules.HashOrder, name, Advice));
+        }
+
         if (!entry.AllowsGrains)
         {
             // Our base class may offer its own version of something that Orleans has.

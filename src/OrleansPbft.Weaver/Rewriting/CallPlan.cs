@@ -1,5 +1,6 @@
 using Mono.Cecil;
 using Mono.Cecil.Cil;
+using Mono.Cecil.Rocks;
 using OrleansPbft.Analyzers;
 
 namespace OrleansPbft.Weaver;
@@ -136,7 +137,8 @@ internal sealed class CallPlan
 
     private static MethodDefinition FindReplacement(MethodDefinition method, string name, RuntimeLibrary runtime)
     {
-        var receiver = method.IsStatic || method.IsConstructor ? [] : new[] { method.DeclaringType.Name };
+        var receiver =
+            method.IsStatic || method.IsConstructor ? [] : new[] { method.GetOriginalBaseMethod().DeclaringType.Name };
         var names = receiver.Concat(method.Parameters.Select(static one => one.ParameterType.Name));
         return runtime
             .Overloads(name)

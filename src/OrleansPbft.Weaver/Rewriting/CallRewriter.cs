@@ -21,8 +21,8 @@ internal sealed class CallRewriter(MethodBody body, CallPlan plan)
     public void Rewrite(Instruction call)
     {
         var called = (MethodReference)call.Operand;
-        if (plan.Replacement is not null && called.Name == ".ctor" && call.OpCode != OpCodes.Newobj)
-            return; // the constructor of a base class cannot be replaced
+        if (plan.Replacement is not null && call.OpCode == OpCodes.Call && IsOfBaseClass(called))
+            return; // a replacement could not run the constructor, and would call the override again
 
         StoreArguments();
         foreach (var hook in plan.Hooks)
@@ -36,6 +36,10 @@ internal sealed class CallRewriter(MethodBody body, CallPlan plan)
             (prefix.OpCode, prefix.Operand) = (OpCodes.Nop, null);
         body.GetILProcessor().Expand(call, _code);
     }
+
+    private static bool IsOfBaseClass(MethodReference called) =>
+        called.Resolve() is { DeclaringType: { IsValueType: false, IsSealed: false } } method
+        && (method.IsConstructor || method.IsVirtual);
 
     private void StoreArguments()
     {

@@ -10,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Answers the calls that name no grain: keys, raw states, events and roles. <see cref="GrainCall"/> has their shapes.</summary>
 /// <param name="transaction">The state, and who asks. Nobody stands for this replica's operator, who may read everything.</param>
 /// <param name="authority">The clients that may give names and roles.</param>
-internal sealed class SystemCalls(GrainTransaction transaction, ImmutableArray<ClientId> authority)
+internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<ClientId> authority)
 {
     private readonly ClientDirectory _clients = new(transaction.State);
 
@@ -89,8 +89,8 @@ internal sealed class SystemCalls(GrainTransaction transaction, ImmutableArray<C
     private JsonElement ChangeRoles(GrainCall call)
     {
         var clients = Administered();
-        var client = ClientDirectory.ParseId(Required<string>(call, 0))
-            ?? throw new OperationRejectedException("A client's id has 32 hexadecimal digits.");
+        if (!ClientId.TryParse(Required<string>(call, 0), out var client))
+            throw new OperationRejectedException("A client's id has 32 hexadecimal digits.");
         if (call.Call == nameof(GrainCall.SetRoles))
             clients.Set(client, Required<string>(call, 1), Required<string[]>(call, 2));
         else

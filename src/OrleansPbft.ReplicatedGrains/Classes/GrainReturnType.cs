@@ -1,19 +1,19 @@
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>What a method returns: a <see cref="Task"/> or <see cref="ValueTask"/>, with or without a result.</summary>
-internal abstract class GrainAnswer
+internal abstract class GrainReturnType
 {
     /// <summary>The type of the result; null if there is none.</summary>
     public abstract Type? Result { get; }
 
     /// <summary>Gets the kind of answer for a return type; null if a grain cannot return it.</summary>
-    public static GrainAnswer? Of(Type returned)
+    public static GrainReturnType? Of(Type returned)
     {
         if (returned == typeof(Task) || returned == typeof(ValueTask))
             return new Typed<object?>(returned);
         var kind = returned.IsGenericType ? returned.GetGenericTypeDefinition() : null;
         return kind == typeof(Task<>) || kind == typeof(ValueTask<>)
-            ? (GrainAnswer)
+            ? (GrainReturnType)
                 Activator.CreateInstance(typeof(Typed<>).MakeGenericType(returned.GenericTypeArguments), returned)!
             : null;
     }
@@ -27,7 +27,7 @@ internal abstract class GrainAnswer
     /// <summary>Gets the result of a task that is done.</summary>
     public abstract object? ResultOf(Task done);
 
-    private sealed class Typed<T>(Type returned) : GrainAnswer
+    private sealed class Typed<T>(Type returned) : GrainReturnType
     {
         public override Type? Result => returned.IsGenericType ? typeof(T) : null;
 
