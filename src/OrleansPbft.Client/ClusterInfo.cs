@@ -44,11 +44,21 @@ public sealed class ClusterInfo
         };
     }
 
+    /// <summary>Describes one epoch of a cluster of several processes.</summary>
+    internal ClusterInfo(ClusterConfiguration configuration)
+        : this(configuration.Membership, configuration.Options, configuration.AllServices) => Configuration = configuration;
+
     /// <summary>The public keys of the replicas.</summary>
     internal Membership Membership { get; }
 
-    /// <summary>The cluster's id, which is part of every signature.</summary>
-    public ClusterId Id => Membership.Id;
+    /// <summary>The epoch's configuration; null for a local cluster, which has only one epoch.</summary>
+    internal ClusterConfiguration? Configuration { get; }
+
+    /// <summary>The cluster's id. It stays the same in all epochs.</summary>
+    public ClusterId Id => Membership.ClusterId;
+
+    /// <summary>The epoch that this describes, from 0. Each change of members, keys, options or code begins one.</summary>
+    public long Epoch => Membership.Epoch;
 
     /// <summary>n and its thresholds.</summary>
     public ClusterSize Cluster => Membership.Cluster;
@@ -94,6 +104,7 @@ public sealed class ClusterInfo
             MaxOperationsPerRequest = Options.MaxOperationsPerRequest,
             Authentication = Options.Authentication.ToString(),
             Parameters = Membership.Parameters.ToHex(),
+            Configuration = Configuration?.Settings,
             Replicas =
             [
                 .. Membership.Replicas.Select(
@@ -115,6 +126,8 @@ public sealed class ClusterInfo
         ArgumentNullException.ThrowIfNull(document);
         cluster = null;
         problem = null;
+        if (document.Configuration is { } settings)
+            return TryCreate(settings, document.ClusterId, out cluster, out problem);
         if (document.N != document.Replicas.Length)
         {
             problem = $"It says that n is {document.N}, but names {document.Replicas.Length} replicas.";
@@ -139,7 +152,7 @@ public sealed class ClusterInfo
             return false;
 
         var parameters = Digest.Zero;
-        if (document.Parameters is { } hex && !TryReadDigest(hex, out parameters))
+        if (document.Parameters is { } hex && !Digest.TryParse(hex, out parameters))
         {
             problem = "The parameters are not the 64 hexadecimal digits of a digest.";
             return false;
@@ -212,8 +225,8 @@ public sealed class ClusterInfo
     }
 
     /// <summary>
-    /// Reads a file with the saved JSON of <c>GET /v1/cluster</c>. Its keys are then pinned, whatever a silo says
-    /// later.
+    /// Reads a file with the saved JSON of <c>GET /v1/cluster</c>. Its keys are then pinned: a client accepts others
+    /// only with the certificate of a later epoch.
     /// </summary>
     /// <exception cref="InvalidDataException">The file has other content, or contradicts itself.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
@@ -242,13 +255,24 @@ public sealed class ClusterInfo
             );
     }
 
-    private static bool TryReadDigest(string hex, out Digest digest)
+    private static bool TryCreate(
+        IReadOnlyDictionary<string, string> settings,
+        string id,
+        [NotNullWhen(true)] out ClusterInfo? cluster,
+        [NotNullWhen(false)] out string? problem
+    )
     {
-        Span<byte> bytes = stackalloc byte[Digest.Bytes];
-        var ok =
-            hex.Length == 2 * Digest.Bytes
-            && Convert.FromHexString(hex, bytes, out _, out _) == System.Buffers.OperationStatus.Done;
-        digest = ok ? new(bytes) : default;
-        return ok;
+        try
+        {
+            var read = new ClusterInfo(new ClusterConfiguration(ConfigurationChanges.Of(settings)));
+            problem = read.Id.ToString() == id ? null : $"It claims to describe the cluster {id}, but its configuration belongs to {read.Id}.";
+            cluster = problem is null ? read : null;
+        }
+        catch (InvalidDataException wrong)
+        {
+            (cluster, problem) = (null, wrong.Message);
+        }
+
+        return cluster is not null;
     }
 }

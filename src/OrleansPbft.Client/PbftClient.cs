@@ -12,16 +12,19 @@ namespace OrleansPbft.Client;
 /// <remarks>
 /// Concurrent calls share requests by themselves (<see cref="PbftClientOptions.SharesRequests"/>). A request is sent
 /// again until it is answered or its time is over, if necessary over new connections. It is executed only once, because
-/// its session and number stay the same. That holds even if the cluster restarts, provided that it keeps its state.
+/// its session and number stay the same. That holds even if the cluster restarts or its members change.
 /// This machine's clock must be right to within five minutes. Thread-safe.
 /// </remarks>
 public sealed class PbftClient : IPbftClient, IAsyncDisposable
 {
-    private readonly ClientContext _context;
+    private readonly EpochFollower _follower;
     private readonly KeyPair _keyPair;
-    private readonly ClientMailboxes _mailboxes;
     private readonly RequestDispatcher _requests;
     private readonly ReadDispatcher _reads;
+
+    // Both are replaced with each epoch, under the follower's lock.
+    private volatile ClientContext _context;
+    private EpochRoute _route;
 
     // Disposed with this client, as is its key; null if both belong to the caller.
     private ClusterConnection? _ownConnection;
@@ -47,29 +50,21 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         PbftClientOptions? options = null,
         TimeProvider? time = null
     )
-        : this(cluster, keyPair, transport, options, time, new(cluster, transport, verifier, time)) { }
+        : this(new(cluster, (_, _) => transport, verifier, time), keyPair, options, time) { }
 
-    /// <summary>Makes a client that shares its mailbox with other clients of the same key.</summary>
-    internal PbftClient(
-        ClusterInfo cluster,
-        KeyPair keyPair,
-        IClusterTransport transport,
-        PbftClientOptions? options,
-        TimeProvider? time,
-        ClientMailboxes mailboxes
-    )
+    /// <summary>Makes a client that follows the epochs, and shares its mailbox with other clients of the same key.</summary>
+    internal PbftClient(EpochFollower follower, KeyPair keyPair, PbftClientOptions? options, TimeProvider? time)
     {
         ArgumentNullException.ThrowIfNull(keyPair);
         options ??= new();
         if (options.Problems() is { Count: > 0 } problems)
             throw new ArgumentException(string.Join(' ', problems), nameof(options));
 
-        (Cluster, _keyPair, _mailboxes) = (cluster, keyPair, mailboxes);
-        var mailbox = mailboxes.Take(keyPair);
-        var signer = new ClientSigner(cluster.Id, keyPair, mailbox.Limits, sessions: mailbox.Sessions);
-        _context = new(cluster, options, transport, mailbox, signer, time ?? TimeProvider.System);
+        (_follower, _keyPair, _route) = (follower, keyPair, follower.Current);
+        _context = new(_route, keyPair, options, new(time ?? TimeProvider.System));
         _requests = new(_context);
         _reads = new(_context);
+        follower.Add(Enter);
     }
 
     /// <summary>Connects to a cluster.</summary>
@@ -116,8 +111,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <summary>The id of this client.</summary>
     public ClientId Id => _context.Signer.Client;
 
-    /// <summary>The cluster that it talks to.</summary>
-    public ClusterInfo Cluster { get; }
+    /// <summary>The cluster that it talks to, in the newest epoch that it knows.</summary>
+    public ClusterInfo Cluster => _context.Info;
 
     /// <summary>True if any request or read is unanswered.</summary>
     internal bool IsWaiting => _requests.IsWaiting || _reads.IsWaiting;
@@ -257,13 +252,26 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) == 1)
             return;
+        _follower.Remove(Enter);
         await _requests.DisposeAsync();
         await _reads.DisposeAsync();
-        _mailboxes.Return(_keyPair);
+        _route.Mailboxes.Return(_keyPair);
         if (_ownConnection is null)
             return;
         await _ownConnection.DisposeAsync();
         _keyPair.Dispose();
+    }
+
+    /// <summary>Continues with the replicas of an epoch. What is under way is sent to them.</summary>
+    private void Enter(EpochRoute route)
+    {
+        if (route == _route)
+            return;
+        _context = new(route, _keyPair, _context.Options, _context.Clock);
+        _requests.Enter(_context);
+        _reads.Enter(_context);
+        _route.Mailboxes.Return(_keyPair);
+        _route = route;
     }
 
     private Task<BundleOutcome> SubmitAsync(

@@ -59,6 +59,9 @@ internal interface IReplicaState
 
     SequenceNumber LastExecuted { get; }
 
+    /// <summary>True once the last batch of the epoch is executed. Later slots may commit, but are never executed.</summary>
+    bool HasEnded { get; }
+
     /// <summary>
     /// The final reply to a request that was executed or never will be. Null if it may still be executed.
     /// </summary>

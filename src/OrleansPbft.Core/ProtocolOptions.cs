@@ -139,6 +139,9 @@ public sealed record ProtocolOptions
     /// <value>30 s by default.</value>
     public TimeSpan MaxTimestampSkew { get; init; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>No setting: the checkpoint at which this epoch starts. The empty state in a new cluster.</summary>
+    internal CheckpointId Start { get; init; }
+
     /// <summary>
     /// No setting, but part of the protocol. Only the simulator lowers it, so that its small requests reach it.
     /// </summary>

@@ -25,7 +25,7 @@ internal sealed class Replica : IReplicaState
     private readonly IncarnationTracker _incarnations;
     private readonly ReplicaComponent[] _components;
 
-    /// <summary>Makes a replica in view 0 with nothing executed.</summary>
+    /// <summary>Makes a replica in view 0, at the start of its epoch.</summary>
     /// <exception cref="ArgumentException">
     /// The options contradict each other, or the replica is not in the cluster.
     /// </exception>
@@ -40,6 +40,7 @@ internal sealed class Replica : IReplicaState
 
         _context = new(self, options, this);
         _agreement = new(_context);
+        _agreement.Log.Truncate(options.Start.Sequence);
         _viewChanger = new(_context, _agreement);
 
         // They are polled in this order. The leader must know that it leads before the pool sends it requests, and the
@@ -75,6 +76,16 @@ internal sealed class Replica : IReplicaState
     /// <summary>The state at the last stable checkpoint; null if this replica does not have it.</summary>
     public StateSnapshot? StableState => _checkpointer.NeedsState ? null : _checkpointer.FindSnapshot(StableCheckpoint);
 
+    /// <inheritdoc cref="IReplicaState.HasEnded"/>
+    public bool HasEnded => _executor.HasEnded;
+
+    /// <summary>The certificate of <see cref="StableCheckpoint"/>.</summary>
+    public CheckpointCertificate Stable => _checkpointer.Stable;
+
+    /// <summary>The state with which the epoch has ended; null until then. It need not be certified yet.</summary>
+    public StateSnapshot? FinalState =>
+        HasEnded && !_checkpointer.IsDiverged ? _checkpointer.FindSnapshot(LastExecuted) : null;
+
     /// <summary>How many requests wait to be executed.</summary>
     public int Pending => _requests.Count;
 
@@ -109,8 +120,6 @@ internal sealed class Replica : IReplicaState
     View IReplicaState.WantedView => _pacemaker.WantedView;
 
     bool IReplicaState.IsViewOver => _pacemaker.IsViewOver;
-
-    CheckpointCertificate IReplicaState.Stable => _checkpointer.Stable;
 
     bool IReplicaState.IsDiverged => _checkpointer.IsDiverged;
 
@@ -160,7 +169,7 @@ internal sealed class Replica : IReplicaState
         ArgumentNullException.ThrowIfNull(records);
 
         // The window comes first, because votes within it were appended before it moved there.
-        var checkpoints = RecoveredCheckpoints.Read(records);
+        var checkpoints = RecoveredCheckpoints.Read(records, _context.Options.Start);
         var replay = _executor.BeginReplay(checkpoints);
         _agreement.Log.Truncate(checkpoints.Stable.Sequence);
         foreach (var record in records)

@@ -5,8 +5,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>
-/// What all replicas of a cluster must agree on, besides their keys. It is part of the cluster's id, so replicas that
-/// differ in it belong to different clusters.
+/// What all replicas of a cluster must agree on, besides their keys. It is part of the epoch's id, so replicas that
+/// differ in it do not hear each other.
 /// </summary>
 /// <remarks>Time-outs are not part of it. They may differ without harm to safety.</remarks>
 internal static class ClusterParameters
@@ -61,47 +61,22 @@ internal static class ClusterParameters
     {
         if (values.Length != Names.Length)
             throw new ArgumentException($"There are {Names.Length} parameters, not {values.Length}.", nameof(values));
-        return new()
-        {
-            Cluster = cluster,
-            Authentication = authentication,
-            CheckpointInterval = values[0],
-            LogWindow = values[1],
-            MaxBatchSize = values[2],
-            MaxBatchBytes = values[3],
-            MaxSessions = values[4],
-            SessionWindow = values[5],
-            MaxSessionReplyBytes = values[6],
-            MaxOperationsPerRequest = values[7],
-            MaxRequestBytes = values[8],
-            MaxResultBytes = values[9],
-        };
+        return With(new() { Cluster = cluster }, cluster, values, authentication);
     }
 
-    /// <summary>
-    /// The digest that <see cref="Membership"/> takes. It covers the service's name, the options in
-    /// <see cref="Names"/>, and the mode of authentication.
-    /// </summary>
+    /// <summary>Takes the agreed options from <paramref name="agreed"/>, and all others from <paramref name="own"/>.</summary>
+    public static ProtocolOptions Merge(ProtocolOptions own, ProtocolOptions agreed) =>
+        With(own, agreed.Cluster, ValuesOf(agreed).AsSpan(), agreed.Authentication);
+
+    /// <summary>The digest that the <see cref="Membership"/> of a local cluster takes, which has no configuration.</summary>
     /// <param name="service">The names of the services.</param>
-    /// <param name="options">The cluster's options.</param>
-    /// <param name="clients">The clients with which the list of a cluster begins; none if all are served.</param>
+    /// <param name="options">The cluster's options. Those in <see cref="Names"/> count, and the mode of authentication.</param>
     /// <param name="roleAuthority">The clients that may give names and roles, in any order.</param>
-    /// <remarks>
-    /// Mode Signatures and an empty role authority add nothing to it, so older clusters keep their ids.
-    /// </remarks>
-    public static Digest DigestOf(
-        string service,
-        ProtocolOptions options,
-        ReadOnlySpan<ListedClient> clients = default,
-        ReadOnlySpan<ClientId> roleAuthority = default
-    )
+    public static Digest DigestOf(string service, ProtocolOptions options, ReadOnlySpan<ClientId> roleAuthority = default)
     {
-        var text = new StringBuilder(service);
-        foreach (var client in clients)
-            text.Append('\n').Append(client);
-        if (!roleAuthority.IsEmpty)
-            text.Append("\nrole-authority ").Append(RoleAuthorityList.Format(roleAuthority));
-        var name = Encoding.UTF8.GetBytes(text.ToString());
+        var name = Encoding.UTF8.GetBytes(
+            roleAuthority.IsEmpty ? service : $"{service}\nrole-authority {RoleAuthorityList.Format(roleAuthority)}"
+        );
         var values = ValuesOf(options);
         var hasMode = options.Authentication != AuthenticationMode.Signatures;
         var bytes = new byte[
@@ -117,4 +92,21 @@ internal static class ClusterParameters
             writer.WriteInt64((long)options.Authentication);
         return Digest.Of(bytes);
     }
+
+    private static ProtocolOptions With(ProtocolOptions options, ClusterSize cluster, ReadOnlySpan<int> values, AuthenticationMode authentication) =>
+        options with
+        {
+            Cluster = cluster,
+            Authentication = authentication,
+            CheckpointInterval = values[0],
+            LogWindow = values[1],
+            MaxBatchSize = values[2],
+            MaxBatchBytes = values[3],
+            MaxSessions = values[4],
+            SessionWindow = values[5],
+            MaxSessionReplyBytes = values[6],
+            MaxOperationsPerRequest = values[7],
+            MaxRequestBytes = values[8],
+            MaxResultBytes = values[9],
+        };
 }

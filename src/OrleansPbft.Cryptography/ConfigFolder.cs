@@ -1,19 +1,31 @@
 namespace OrleansPbft.Cryptography;
 
-/// <summary>The names of the files in the folder that each organisation or client of a federation has.</summary>
+/// <summary>The names of the files in the folder that each member or client of a federation has.</summary>
 internal static class ConfigFolder
 {
-    /// <summary>The public description of the cluster. The same everywhere.</summary>
+    /// <summary>The founding document, and the certificates of the later epochs. Public.</summary>
     public const string Cluster = "cluster.json";
 
-    /// <summary>A replica's private key. Only its own organisation has it.</summary>
-    public const string ReplicaKey = "replica.pem";
+    /// <summary>A member's name, address and first public keys. Public.</summary>
+    public const string Member = "member.json";
 
-    /// <summary>A replica's certificate.</summary>
-    public const string Certificate = "certificate.pem";
+    /// <summary>The private key with which a member approves proposals. The silo does not need it.</summary>
+    public const string AdminKey = "admin.pem";
 
-    /// <summary>A client's private key. In a replica's folder it is the key of the HTTP API.</summary>
+    /// <summary>The private key with which a member's silo proves itself.</summary>
+    public const string IdentityKey = "identity.pem";
+
+    /// <summary>The private key with which a replica votes. It is in the journal's directory, and is lost with it.</summary>
+    public const string VotingKey = "voting.pem";
+
+    /// <summary>A client's private key. In a member's folder it is the key of the HTTP API.</summary>
     public const string ClientKey = "client.pem";
+
+    /// <summary>Describes the build that a member has checked and installed for the next upgrade.</summary>
+    public const string NextProgram = "program.next.json";
+
+    /// <summary>The state with which a recovered cluster begins.</summary>
+    public const string RecoveredState = "recovered.pbft";
 
     /// <summary>Settings of one silo. They override those of the program.</summary>
     public const string Settings = "appsettings.json";
@@ -21,6 +33,9 @@ internal static class ConfigFolder
     /// <summary>The directory of the journals, unless the settings name another one.</summary>
     public const string Journals = "journal";
 
-    /// <summary>Gets the directory of one replica's journal, inside the directory of all journals.</summary>
+    /// <summary>Gets the name of the file whose key is to replace that in <paramref name="keyFile"/>.</summary>
+    public static string NextOf(string keyFile) => Path.ChangeExtension(keyFile, ".next.pem");
+
+    /// <summary>Gets the directory of one replica's journal in a local cluster.</summary>
     public static string JournalOf(string journals, int replica) => Path.Combine(journals, $"replica-{replica}");
 }

@@ -12,6 +12,30 @@ internal static partial class FileSync
 {
     private const int FullSync = 51; // F_FULLFSYNC: on macOS, fsync leaves the data in the drive's cache
 
+    /// <summary>Writes a public file and makes it durable. A crash leaves either the old file or the new one.</summary>
+    /// <exception cref="IOException">It cannot be written.</exception>
+    public static void Replace(string path, Action<Stream> write)
+    {
+        var unfinished = $"{path}.{Guid.NewGuid():N}.new";
+        try
+        {
+            using (var file = new FileStream(unfinished, FileMode.CreateNew, FileAccess.Write))
+            {
+                write(file);
+                file.Flush();
+                Flush(file.SafeFileHandle, unfinished);
+            }
+
+            File.Move(unfinished, path, overwrite: true);
+            FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
+        }
+        finally
+        {
+            if (File.Exists(unfinished))
+                File.Delete(unfinished);
+        }
+    }
+
     /// <summary>Makes a file's bytes and its length durable.</summary>
     /// <param name="file">The open file.</param>
     /// <param name="path">Its path, for the message.</param>

@@ -85,6 +85,28 @@ public static class KeyFile
         }
     }
 
+    /// <summary>
+    /// Loads a key that may have been rotated. If the configuration names the next key, that one replaces the file, and
+    /// so erases the retired key.
+    /// </summary>
+    /// <returns>The key in the file, which need not be the wanted one.</returns>
+    internal static KeyPair LoadCurrent(string path, PublicKey? wanted)
+    {
+        var next = ConfigFolder.NextOf(path);
+        if (wanted is null || PublicKeyIn(next) != wanted)
+            return Load(path);
+        File.Move(next, path, overwrite: true);
+        FileSync.FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
+        return Load(path);
+    }
+
+    /// <summary>Gets the public half of the key in a file; null if there is no such file.</summary>
+    internal static PublicKey? PublicKeyIn(string path)
+    {
+        using var key = File.Exists(path) ? Load(path) : null;
+        return key?.PublicKey;
+    }
+
     private static void CreateIfMissing(string path)
     {
         if (Directory.Exists(path))

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>
-/// The public keys of a cluster's n replicas, in the order of their ids. The cluster's id is computed from them.
+/// The public keys of the n replicas of one epoch, in the order of their ids. The epoch's id is computed from them.
 /// </summary>
 internal sealed class Membership
 {
@@ -20,18 +20,27 @@ internal sealed class Membership
         if (FindProblem(replicas.AsSpan()) is { } problem)
             throw new ArgumentException(problem, nameof(replicas));
         Cluster = new(replicas.Length);
-        Replicas = replicas;
+        Replicas = Identities = replicas;
         Parameters = parameters;
-        Id = IdOf(replicas.AsSpan(), parameters);
+        Id = ClusterId = IdOf(replicas.AsSpan(), parameters);
     }
 
-    /// <summary>The cluster's id. It is part of every signature.</summary>
+    /// <summary>The epoch's id. It is part of every signature and MAC, so no message counts in another epoch.</summary>
     public ClusterId Id { get; }
+
+    /// <summary>The cluster's id, which is that of its first epoch.</summary>
+    public ClusterId ClusterId { get; init; }
+
+    /// <summary>The epoch's number, from 0.</summary>
+    public long Epoch { get; init; }
+
+    /// <summary>The keys with which the replicas prove themselves in TLS. By default those with which they vote.</summary>
+    public ImmutableArray<PublicKey> Identities { get; init; }
 
     /// <summary>n and its thresholds.</summary>
     public ClusterSize Cluster { get; }
 
-    /// <summary>The replicas' keys, in the order of their ids.</summary>
+    /// <summary>The replicas' voting keys, in the order of their ids.</summary>
     public ImmutableArray<PublicKey> Replicas { get; }
 
     /// <summary>The digest of everything else that all replicas agree on.</summary>
@@ -47,10 +56,10 @@ internal sealed class Membership
         return found;
     }
 
-    /// <summary>Finds the replica with this key. False if there is none.</summary>
+    /// <summary>Finds the replica with this identity key. False if there is none.</summary>
     public bool TryFind(in PublicKey key, out ReplicaId replica)
     {
-        var index = Replicas.IndexOf(key);
+        var index = Identities.IndexOf(key);
         replica = new(Math.Max(index, 0));
         return index >= 0;
     }

@@ -7,13 +7,16 @@ namespace OrleansPbft.Journal;
 /// It is made with the keys, and deleted when the replica first votes. So an empty directory without it means a lost
 /// journal, and no number of such replicas begins a second history.
 /// </remarks>
-/// <param name="directory">The directory of one replica's journal.</param>
-internal sealed class BootstrapMarker(string directory)
+/// <param name="storage">The directory of one replica's journal.</param>
+internal sealed class BootstrapMarker(IJournalStorage storage)
 {
     /// <summary>The file's name.</summary>
     public const string Name = "founding";
 
-    private readonly DirectoryStorage _storage = new(directory);
+    private readonly IJournalStorage _storage = storage;
+
+    public BootstrapMarker(string directory)
+        : this(new DirectoryStorage(directory)) { }
 
     /// <summary>Whether the file is there.</summary>
     /// <exception cref="IOException">The directory cannot be read.</exception>

@@ -1,11 +1,13 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
+using System.Globalization;
 using System.Net.WebSockets;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Links;
 
@@ -53,7 +55,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         _rejects = new(Math.Max(1, _options.MaxRejectsPerSecond), time);
         _offenders = new(Math.Max(1, _options.MaxOffencesPerSecond), time);
         _pace = new(_options.MaxRefusalsPerSecond, MaxClients, time);
-        var limits = gateway.Verifier.Limits;
+        var limits = gateway.Current.Verifier.Limits;
         Require(
             nameof(_options.MaxMessageBytes),
             _options.MaxMessageBytes,
@@ -90,7 +92,8 @@ internal sealed class ClientPort : IHostedLifecycleService
     public async Task HandleAsync(HttpContext context)
     {
         ArgumentNullException.ThrowIfNull(context);
-        if (FindObstacle(context) is { } obstacle)
+        var gateway = _gateway.Current;
+        if (FindObstacle(context, gateway) is { } obstacle)
         {
             await RefuseAsync(context, obstacle);
             return;
@@ -116,7 +119,7 @@ internal sealed class ClientPort : IHostedLifecycleService
                 KeepAliveTimeout = _options.MaxSilence,
             }
         );
-        await ServeAsync(context.Connection.Id, caller, socket);
+        await ServeAsync(context.Connection.Id, caller, socket, gateway);
     }
 
     /// <summary>Accepts no more connections, and closes all that are open.</summary>
@@ -138,12 +141,12 @@ internal sealed class ClientPort : IHostedLifecycleService
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    private async Task ServeAsync(string name, Caller caller, WebSocket socket)
+    private async Task ServeAsync(string name, Caller caller, WebSocket socket, IClientGateway gateway)
     {
         using var connection = new ClientPortConnection(
             socket,
             caller,
-            _gateway,
+            gateway,
             _options,
             _rejects,
             _pace,
@@ -156,6 +159,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         // The port may have stopped before this connection was in the list.
         if (_isStopping)
             connection.BeginClose(CloseCause.Shutdown);
+        using var ending = gateway.Ended.Register(() => connection.BeginClose(CloseCause.EpochEnded));
         var cause = CloseCause.Lost;
         try
         {
@@ -172,7 +176,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         }
     }
 
-    private Obstacle? FindObstacle(HttpContext context)
+    private Obstacle? FindObstacle(HttpContext context, IClientGateway gateway)
     {
         if (!context.WebSockets.IsWebSocketRequest)
         {
@@ -204,14 +208,21 @@ internal sealed class ClientPort : IHostedLifecycleService
         }
 
         var cluster = context.Request.Query["cluster"].ToString();
-        if (cluster.Length > 0 && cluster != _gateway.Cluster.ToString())
+        if (cluster.Length > 0 && cluster != gateway.Membership.ClusterId.ToString())
         {
             return new(
                 "OtherCluster",
                 StatusCodes.Status421MisdirectedRequest,
-                $"This silo serves the cluster {_gateway.Cluster}."
+                $"This silo serves the cluster {gateway.Membership.ClusterId}."
             );
         }
+
+        var own = gateway.Membership.Epoch;
+        var epoch = long.TryParse(context.Request.Query["epoch"], CultureInfo.InvariantCulture, out var named) ? named : own;
+        if (epoch < own)
+            return new("OldEpoch", StatusCodes.Status410Gone, $"Epoch {epoch} has ended. {ClusterFile.EpochsPath} proves what followed.");
+        if (epoch > own || !gateway.IsServing)
+            return new("NoReplica", StatusCodes.Status503ServiceUnavailable, $"This silo runs no replica of epoch {epoch} now.");
 
         return _isStopping ? new("Stopping", StatusCodes.Status503ServiceUnavailable, "This silo is stopping.") : null;
     }

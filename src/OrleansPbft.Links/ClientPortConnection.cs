@@ -42,7 +42,7 @@ internal sealed class ClientPortConnection(
 
     private readonly WireLimits _limits = gateway.Verifier.Limits;
     private readonly AskedRequests _asked = new(new(gateway.Verifier.Limits.Replicas));
-    private readonly FramePump _pump = new(options.MaxReplyBytes, options.PackedBytes);
+    private readonly FramePump _pump = new(Math.Max(options.MaxReplyBytes, LinkFrame.BytesOf(gateway.Verifier.Limits.MaxReplyBytes)), options.PackedBytes);
     private readonly CancellationTokenSource _abort = new(Timeout.InfiniteTimeSpan, time);
 
     // This and the fields below, up to the blank line: only for the reading loop.
@@ -87,6 +87,9 @@ internal sealed class ClientPortConnection(
             HoldReplies();
     }
 
+    // A later epoch may allow more than the options did at the start.
+    private int MaxMessageBytes => Math.Max(options.MaxMessageBytes, LinkFrame.BytesOf(_limits.MaxRequestBytes));
+
     /// <summary>
     /// Starts to close the connection: first sends what is waiting, then a close message. The connection ends when the
     /// client answers or the time-out expires. Only the first cause counts.
@@ -110,7 +113,7 @@ internal sealed class ClientPortConnection(
         _link = gateway.Attach(this);
         if (caller.Client is { } holder)
             Greet(holder);
-        using var reader = new MessageReader(options.MaxMessageBytes, onGrown: HoldMessage);
+        using var reader = new MessageReader(MaxMessageBytes, onGrown: HoldMessage);
         _reader = reader;
         var sending = SendAllAsync();
         try
@@ -165,7 +168,7 @@ internal sealed class ClientPortConnection(
         try
         {
             BeginClose(await ReceiveAllAsync(reader));
-            if (!await reader.TryDrainAsync(socket, options.MaxMessageBytes, _abort.Token))
+            if (!await reader.TryDrainAsync(socket, MaxMessageBytes, _abort.Token))
                 Abort(CloseCause.Lost);
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException)
@@ -311,7 +314,7 @@ internal sealed class ClientPortConnection(
                 || (frame.Kind == MessageKind.SessionKey && frame.IsFromClient);
             if (!isOfClients)
                 return RejectReason.WrongSender;
-            if (frame.Cluster != gateway.Cluster)
+            if (frame.Cluster != gateway.Membership.Id)
                 return RejectReason.WrongCluster;
 
             var claimed = ClientId.Of(frame.ClientKey.Span);

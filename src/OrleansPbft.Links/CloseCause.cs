@@ -34,6 +34,9 @@ internal enum CloseCause
 
     /// <summary>The silo is stopping.</summary>
     Shutdown,
+
+    /// <summary>The silo has entered a later epoch.</summary>
+    EpochEnded,
 }
 
 /// <summary>What each cause means for the client.</summary>
@@ -50,7 +53,7 @@ internal static class CloseCauses
             CloseCause.MessageTooLarge => WebSocketCloseStatus.MessageTooBig,
             CloseCause.NotBinary => WebSocketCloseStatus.InvalidMessageType,
             CloseCause.BadFrame => WebSocketCloseStatus.InvalidPayloadData,
-            CloseCause.Shutdown => WebSocketCloseStatus.EndpointUnavailable,
+            CloseCause.Shutdown or CloseCause.EpochEnded => WebSocketCloseStatus.EndpointUnavailable,
             _ => WebSocketCloseStatus.PolicyViolation,
         };
 
@@ -65,6 +68,7 @@ internal static class CloseCauses
             CloseCause.MessageTimeout => "The message took too long.",
             CloseCause.NotReading => "Replies were not read.",
             CloseCause.Shutdown => "The silo is stopping.",
+            CloseCause.EpochEnded => Core.LinkFrame.EpochEnded,
             _ => "",
         };
 }

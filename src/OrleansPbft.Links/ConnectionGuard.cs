@@ -81,9 +81,8 @@ internal sealed class ConnectionGuard
             connection.Features.Get<ConnectionIdentity>()?.Place?.Dispose();
             var connected = ConnectionIdentity.OfTls(
                 connection,
-                _services.GetService<LinkIdentity>()?.Membership,
-                _services.GetService<IClientGateway>()?.Verifier,
-                _time.GetUtcNow()
+                _services.GetService<ReplicaLinks>()?.Identity?.Membership,
+                _services.GetService<IClientGateway>()?.Current.Verifier
             );
             if (connected.Replica is not { } peer)
                 return ServeAsync(_others, connected, connected.Kind == CallerKind.Client, connection, next);

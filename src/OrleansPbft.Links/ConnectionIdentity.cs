@@ -52,30 +52,22 @@ internal sealed class ConnectionIdentity
     /// <param name="connection">The connection.</param>
     /// <param name="membership">Has the replicas' keys; null where there are none.</param>
     /// <param name="verifier">Knows which clients are allowed; null where there are none.</param>
-    /// <param name="now">The time to compare the certificate's dates with.</param>
     public static ConnectionIdentity OfTls(
         ConnectionContext connection,
         Membership? membership,
-        EnvelopeVerifier? verifier,
-        DateTimeOffset now
+        EnvelopeVerifier? verifier
     )
     {
         var address = AddressOf(connection.RemoteEndPoint);
         var certificate = connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
-        if (certificate is null || !ReplicaCertificate.TryReadKey(certificate, out var key))
+        if (!TlsCertificate.TryReadKey(certificate, out var key))
             return new()
             {
                 Address = address,
                 IsOverTls = true,
                 Owner = NetworkOf(address),
             };
-        ReplicaId? replica = null;
-        if (
-            membership is not null
-            && membership.TryFind(key, out var found)
-            && ReplicaCertificate.FindProblem(certificate, key, now) == CertificateProblem.None
-        )
-            replica = found;
+        ReplicaId? replica = membership is not null && membership.TryFind(key, out var found) ? found : null;
         var client = key.ClientId;
         return new()
         {

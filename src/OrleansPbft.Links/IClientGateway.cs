@@ -6,8 +6,17 @@ namespace OrleansPbft.Links;
 /// <summary>What a client port needs from the node behind it. Thread-safe.</summary>
 internal interface IClientGateway
 {
-    /// <summary>The cluster that clients reach through this node.</summary>
-    ClusterId Cluster { get; }
+    /// <summary>The gateway of the epoch that the node is in now. A connection stays with the one that it began with.</summary>
+    IClientGateway Current => this;
+
+    /// <summary>The cluster and the epoch that clients reach through this node.</summary>
+    Membership Membership { get; }
+
+    /// <summary>False if the node reaches no replica in this epoch.</summary>
+    bool IsServing => true;
+
+    /// <summary>Is cancelled when the node has left this epoch.</summary>
+    CancellationToken Ended => CancellationToken.None;
 
     /// <summary>Opens envelopes of this cluster. It shares the process's cache of verified
     /// signatures, so the replicas need not verify them again.</summary>

@@ -5,7 +5,7 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Links;
 
-/// <summary>What a silo and its peers know of each other.</summary>
+/// <summary>What a silo and its peers know of each other in one epoch.</summary>
 /// <param name="Replica">The one replica of this silo.</param>
 /// <param name="Membership">The cluster, with the keys that certificates must match.</param>
 /// <param name="Addresses">Where each replica listens, in the order of their ids.</param>
@@ -17,4 +17,8 @@ internal sealed record LinkIdentity(
     ImmutableArray<ReplicaAddress> Addresses,
     X509Certificate2 Certificate,
     WireLimits Limits
-);
+)
+{
+    /// <summary>Tells two processes with the same keys apart.</summary>
+    public string Process { get; } = Guid.NewGuid().ToString("N");
+}

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Microsoft.AspNetCore.Http;
-using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Links;
 
@@ -25,11 +24,8 @@ internal enum LinkRefusal
     /// <summary>The peer's certificate has another key than the cluster file.</summary>
     Key,
 
-    /// <summary>The peer's certificate is not valid yet.</summary>
-    NotYetValid,
-
-    /// <summary>The peer's certificate has expired.</summary>
-    Expired,
+    /// <summary>It is in another epoch, or this silo runs no replica.</summary>
+    Epoch,
 
     /// <summary>An earlier link of the peer was closed for misconduct, and it has to wait.</summary>
     Penalty,
@@ -43,21 +39,12 @@ internal static class LinkRefusals
 {
     private static readonly ImmutableArray<LinkRefusal> All = [.. Enum.GetValues<LinkRefusal>()];
 
-    public static LinkRefusal Of(CertificateProblem problem) =>
-        problem switch
-        {
-            CertificateProblem.Missing => LinkRefusal.NoCertificate,
-            CertificateProblem.NotYetValid => LinkRefusal.NotYetValid,
-            CertificateProblem.Expired => LinkRefusal.Expired,
-            _ => LinkRefusal.Key,
-        };
-
     public static int Status(this LinkRefusal refusal) =>
         refusal switch
         {
             LinkRefusal.NotWebSocket or LinkRefusal.Version => StatusCodes.Status400BadRequest,
             LinkRefusal.Cluster or LinkRefusal.Replica => StatusCodes.Status421MisdirectedRequest,
-            LinkRefusal.Penalty or LinkRefusal.Stopping => StatusCodes.Status503ServiceUnavailable,
+            LinkRefusal.Penalty or LinkRefusal.Stopping or LinkRefusal.Epoch => StatusCodes.Status503ServiceUnavailable,
             _ => StatusCodes.Status403Forbidden,
         };
 
@@ -78,15 +65,12 @@ internal static class LinkRefusals
                 LinkRefusal.Version =>
                     $"{peer} speaks no version of the protocol that this silo supports ({ReplicaProtocol.Subprotocol}). Update the older of the two.",
                 LinkRefusal.Cluster =>
-                    $"{peer} belongs to another cluster: its keys, service or options differ from this silo's. Compare the cluster.json of both.",
+                    $"{peer} belongs to another cluster: it has another founding document. Compare the cluster.json of both.",
                 LinkRefusal.Replica => $"{peer} says that it is another replica. Is its address in cluster.json right?",
                 LinkRefusal.NoCertificate => $"{peer} got no certificate from this silo.",
                 LinkRefusal.Key =>
                     $"{peer} does not accept this silo's key: its cluster.json has another one for {self}.",
-                LinkRefusal.NotYetValid =>
-                    $"{peer} says that the certificate of this silo is not valid yet. Are both clocks right?",
-                LinkRefusal.Expired =>
-                    $"{peer} says that the certificate of this silo has expired. Renew it with 'keys renew', then restart the silo. Are both clocks right?",
+                LinkRefusal.Epoch => $"{peer} is in another epoch than this silo, or runs no replica. Whoever is behind follows by itself.",
                 LinkRefusal.Penalty =>
                     $"{peer} closed the last link because of what this silo sent, and accepts no new one for a while.",
                 LinkRefusal.Stopping => $"{peer} is stopping.",

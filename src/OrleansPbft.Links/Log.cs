@@ -54,4 +54,7 @@ internal static partial class Log
             + "{Unsaid} similar connections were not logged"
     )]
     public static partial void NothingAsked(this ILogger log, System.Net.EndPoint? address, long unsaid);
+
+    [LoggerMessage(3208, LogLevel.Error, "{Problem}")]
+    public static partial void PeerRunsTwice(this ILogger log, string problem);
 }

@@ -31,6 +31,7 @@ internal sealed class ReplicaLink
     private readonly Lock _gate = new();
     private TaskCompletionSource _isWanted = new(TaskCreationOptions.RunContinuationsAsynchronously); // gate
     private volatile bool _isOpen;
+    private volatile bool _isClosing;
     private volatile string? _problem;
     private bool _wasOpen; // only for the loop that dials
     private long _dropped;
@@ -55,8 +56,7 @@ internal sealed class ReplicaLink
         var address = self.Addresses[peer.Index];
         _peerName = $"replica {peer.Index} at {address}";
         _address = ReplicaProtocol.AddressOf(address, self, peer);
-        self.Membership.TryGetKey(peer, out var pin);
-        _tls = new(pin, _peerName, time, self.Certificate);
+        _tls = new(self.Membership.Identities[peer.Index], _peerName, self.Certificate);
         _pump = new(options.MaxQueueBytes, options.PackedBytes);
     }
 
@@ -103,13 +103,17 @@ internal sealed class ReplicaLink
 
     /// <summary>Starts to close the link, after what is waiting was sent. <see cref="RunAsync"/> ends
     /// when the peer answers, or when it is told to stop.</summary>
-    public void BeginClose() => _pump.Close(WebSocketCloseStatus.EndpointUnavailable, nameof(LinkEnd.Shutdown));
+    public void BeginClose()
+    {
+        _isClosing = true;
+        _pump.Close(WebSocketCloseStatus.EndpointUnavailable, nameof(LinkEnd.Shutdown));
+    }
 
     /// <summary>Keeps the link open until it is told to stop.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         var wait = _options.ReconnectAfter;
-        while (!stop.IsCancellationRequested)
+        while (!stop.IsCancellationRequested && !_isClosing)
         {
             using (var socket = new ClientWebSocket())
             using (var handler = _tls.CreateHandler(_options.ConnectTimeout))
@@ -227,7 +231,7 @@ internal sealed class ReplicaLink
         await lost.CancelAsync();
         await sending;
         _metrics.OnEnded(Direction);
-        if (!stop.IsCancellationRequested)
+        if (!stop.IsCancellationRequested && !_isClosing)
             Note(end);
     }
 
@@ -253,7 +257,10 @@ internal sealed class ReplicaLink
             var received = await socket.ReceiveAsync(buffer.AsMemory(), lost);
             if (received.MessageType != WebSocketMessageType.Close)
                 return $"{_peerName} answered on a link that has one direction. No correct silo does that.";
-            return Enum.TryParse<LinkEnd>(socket.CloseStatusDescription, out var end) && end.IsMisconduct()
+            var isKnown = Enum.TryParse<LinkEnd>(socket.CloseStatusDescription, out var end);
+            if (isKnown && end == LinkEnd.Replaced)
+                return $"{_peerName} closed the link, because another process has connected with this silo's identity key. Stop one of the two.";
+            return isKnown && end.IsMisconduct()
                 ? $"{_peerName} closed the link because of what this silo sent ({end})."
                 : $"{_peerName} closed the link{(end is LinkEnd.Shutdown ? ": it is stopping" : "")}.";
         }

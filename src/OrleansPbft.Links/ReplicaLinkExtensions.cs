@@ -1,3 +1,4 @@
+using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Builder;
@@ -21,7 +22,7 @@ internal static class ReplicaLinkExtensions
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Adds the links. The host must also supply a <see cref="LinkIdentity"/> and an <see cref="IPeerInbox"/>, and call
+    /// Adds the links. The host must also call <see cref="ReplicaLinks.Connect"/>,
     /// <see cref="UsePbftTls"/> and <see cref="MapPbftReplicaLinks"/>.
     /// </summary>
     /// <param name="services">The host's services.</param>
@@ -59,12 +60,12 @@ internal static class ReplicaLinkExtensions
     /// checked afterwards. Failed handshakes are logged, but not each of them.
     /// </summary>
     /// <param name="listen">The endpoint.</param>
-    /// <param name="certificate">This replica's certificate with its private key. The host disposes it.</param>
+    /// <param name="certificate">Gets this replica's current certificate with its private key. The host disposes it.</param>
     /// <param name="maxConnections">How many connections there may be, not counting those of peers. Each
     /// peer has a few places that nobody else can take.</param>
     public static ListenOptions UsePbftTls(
         this ListenOptions listen,
-        X509Certificate2 certificate,
+        Func<X509Certificate2> certificate,
         int maxConnections = 2048
     )
     {
@@ -97,16 +98,21 @@ internal static class ReplicaLinkExtensions
         return listen;
     }
 
-    private static void Pin(HttpsConnectionAdapterOptions https, X509Certificate2 certificate)
+    private static void Pin(HttpsConnectionAdapterOptions https, Func<X509Certificate2> certificate)
     {
-        https.ServerCertificate = certificate;
+        SslStreamCertificateContext? shown = null; // making it takes a millisecond
+        https.ServerCertificate = certificate();
         https.SslProtocols = SslProtocols.Tls13;
         https.CheckCertificateRevocation = false;
         https.ClientCertificateMode = ClientCertificateMode.AllowCertificate;
         https.ClientCertificateValidation = static (_, _, _) => true;
         https.HandshakeTimeout = HandshakeTimeout;
-        https.OnAuthenticate = static (_, tls) =>
+        https.OnAuthenticate = (_, tls) =>
         {
+            var (current, context) = (certificate(), shown);
+            if (!ReferenceEquals(context?.TargetCertificate, current))
+                context = shown = SslStreamCertificateContext.Create(current, additionalCertificates: null, offline: true);
+            tls.ServerCertificateContext = context;
             tls.AllowTlsResume = false; // so that every connection shows its certificate
             tls.AllowRenegotiation = false;
         };

@@ -8,66 +8,90 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Links;
 
-/// <summary>All links of one replica: one to each peer and one from each, over mutually authenticated TLS.</summary>
+/// <summary>
+/// All links of one replica: one to each peer and one from each, over mutually authenticated TLS. Each epoch has links of
+/// its own. Thread-safe.
+/// </summary>
 internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly ImmutableArray<ReplicaLink?> _links; // indexed by the peers' ids; null for this replica
-    private readonly ReplicaPort _port;
-    private readonly CancellationTokenSource _stop = new();
+    private readonly ReplicaLinkOptions _options;
+    private readonly ReplicaLinkMetrics _metrics;
+    private readonly TimeProvider _time;
+    private readonly ILogger _log;
     private readonly CancellationTokenRegistration _started;
-    private volatile Task _running = Task.CompletedTask;
+    private readonly Lock _gate = new();
+    private volatile OfEpoch? _current; // written under _gate
+    private Task _running = Task.CompletedTask; // gate
+    private bool _hasStarted; // gate
+    private bool _isStopping; // gate
 
-    /// <summary>Makes the links. They connect once the host has started.</summary>
-    /// <param name="self">This silo's replica, and its peers.</param>
-    /// <param name="inbox">Takes the peers' envelopes.</param>
+    /// <summary>Makes the links' service. There are none before <see cref="Connect"/>.</summary>
     /// <param name="options">The options of the links.</param>
     /// <param name="meters">Makes the meter <c>OrleansPbft</c>.</param>
     /// <param name="lifetime">Says when the host has started.</param>
-    /// <param name="time">The clock, also for the dates of certificates.</param>
+    /// <param name="time">The clock.</param>
     /// <param name="log">The log.</param>
+    public ReplicaLinks(IOptions<ReplicaLinkOptions> options, IMeterFactory meters, IHostApplicationLifetime lifetime, TimeProvider time, ILogger<ReplicaLinks> log)
+    {
+        (_options, _metrics, _time, _log) = (options.Value, new(meters), time, log);
+        _metrics.Observe(() => Links.Select(static link => link.Queue));
+
+        // Not earlier: a peer that sees a link connects back at once, so the server must be listening by then.
+        _started = lifetime.ApplicationStarted.Register(OnStarted);
+    }
+
+    /// <summary>This silo's replica and its peers; null while it runs none.</summary>
+    public LinkIdentity? Identity => _current?.Self;
+
+    /// <summary>How many peers this replica can send to now.</summary>
+    public int Open => Links.Count(static link => link.IsOpen);
+
+    private IEnumerable<ReplicaLink> Links => _current?.Links.OfType<ReplicaLink>() ?? [];
+
+    /// <summary>Lists why the links cannot carry a cluster's envelopes, as sentences for whoever set their options.</summary>
+    public IReadOnlyList<string> FindProblems(WireLimits limits) => _options.Problems(limits);
+
+    /// <summary>Replaces the links by those of an epoch. They connect once the host has started.</summary>
+    /// <param name="self">This silo's replica, and its peers.</param>
+    /// <param name="inbox">Takes the peers' envelopes.</param>
     /// <exception cref="OptionsValidationException">
     /// The queues are too small for the cluster's envelopes, or another option is invalid.
     /// </exception>
-    public ReplicaLinks(
-        LinkIdentity self,
-        IPeerInbox inbox,
-        IOptions<ReplicaLinkOptions> options,
-        IMeterFactory meters,
-        IHostApplicationLifetime lifetime,
-        TimeProvider time,
-        ILogger<ReplicaLinks> log
-    )
+    public void Connect(LinkIdentity self, IPeerInbox inbox)
     {
-        ArgumentNullException.ThrowIfNull(self);
-        ArgumentNullException.ThrowIfNull(options);
-        ArgumentNullException.ThrowIfNull(lifetime);
-        if (options.Value.Problems(self.Limits) is { Count: > 0 } problems)
-        {
+        if (FindProblems(self.Limits) is { Count: > 0 } problems)
             throw new OptionsValidationException(nameof(ReplicaLinkOptions), typeof(ReplicaLinkOptions), problems);
-        }
-
-        var metrics = new ReplicaLinkMetrics(meters);
-        _links =
+        ImmutableArray<ReplicaLink?> links =
         [
             .. Enumerable
                 .Range(0, self.Membership.Cluster.Replicas)
-                .Select(i =>
-                    i == self.Replica.Index
-                        ? null
-                        : new ReplicaLink(self, new(i), options.Value, metrics, time, log, inbox.OnGone)
-                ),
+                .Select(i => i == self.Replica.Index ? null : new ReplicaLink(self, new(i), _options, _metrics, _time, _log, inbox.OnGone)),
         ];
-        metrics.Observe(() => _links.OfType<ReplicaLink>().Select(static link => link.Queue));
-        _port = new(self, inbox, options.Value, metrics, time, log, onOpened: peer => _links[peer.Index]!.DialNow());
-
-        // Not earlier: a peer that sees a link connects back at once, so the server must be listening by then.
-        _started = lifetime.ApplicationStarted.Register(Dial);
+        lock (_gate)
+        {
+            Disconnect();
+            if (_isStopping)
+                return;
+            _current = new(self, links, new(self, inbox, _options, _metrics, _time, _log, onOpened: peer => links[peer.Index]!.DialNow()));
+            if (_hasStarted)
+                Dial(_current);
+        }
     }
 
-    /// <summary>How many peers this replica can send to now.</summary>
-    public int Open => _links.Count(static link => link is { IsOpen: true });
+    /// <summary>Closes all links, after what is waiting was sent.</summary>
+    public void Disconnect()
+    {
+        lock (_gate)
+        {
+            _current?.Close();
+            _current = null;
+        }
+    }
+
+    /// <summary>True if this replica can send to a peer now.</summary>
+    public bool IsOpen(ReplicaId peer) => _current?.Links.ElementAtOrDefault(peer.Index)?.IsOpen == true;
 
     /// <summary>
     /// Sends an envelope to a peer. Never waits. If there is no room, the oldest waiting envelopes are dropped.
@@ -78,7 +102,9 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <exception cref="ArgumentException"><paramref name="to"/> is this replica.</exception>
     public void Send(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent = null)
     {
-        var link = _links[to.Index] ?? throw new ArgumentException($"{to} is this silo's own replica.", nameof(to));
+        if (_current is not { } current)
+            return;
+        var link = current.Links[to.Index] ?? throw new ArgumentException($"{to} is this silo's own replica.", nameof(to));
         link.Send(envelope, traceParent);
     }
 
@@ -97,22 +123,23 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
                 or RejectReason.OldSessionKey
                 or RejectReason.TooManySessionKeys;
         if (!isOfCorrectPeers)
-            _port.OnRejected(peer);
+            _current?.Port.OnRejected(peer);
     }
 
     /// <summary>The state of the links with each peer.</summary>
     public LinkStatus[] GetStatus() =>
-        [
-            .. _links
-                .Select((link, i) => link?.GetStatus(_port.IsOpen(new(i)), _port.RefusalOf(new(i))))
-                .OfType<LinkStatus>(),
-        ];
+        _current is var (_, links, port)
+            ? [.. links.Select((link, i) => link?.GetStatus(port.IsOpen(new(i)), port.RefusalOf(new(i)))).OfType<LinkStatus>()]
+            : [];
 
     /// <summary>Serves one link from a peer until it ends.</summary>
     public Task HandleAsync(HttpContext context)
     {
         ArgumentNullException.ThrowIfNull(context);
-        return _port.HandleAsync(context);
+        if (_current is { } current)
+            return current.Port.HandleAsync(context);
+        context.Response.Headers[ReplicaProtocol.RefusedHeader] = nameof(LinkRefusal.Epoch);
+        return TypedResults.Problem("This silo runs no replica now.", statusCode: LinkRefusal.Epoch.Status()).ExecuteAsync(context);
     }
 
     /// <inheritdoc/>
@@ -138,32 +165,49 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <inheritdoc/>
-    public async Task StopAsync(CancellationToken cancellationToken)
-    {
-        Stop();
-        await _running.WaitAsync(cancellationToken);
-    }
+    public Task StopAsync(CancellationToken cancellationToken) => Stop().WaitAsync(cancellationToken);
 
     /// <inheritdoc/>
-    public void Dispose()
+    public void Dispose() => _started.Dispose();
+
+    private void OnStarted()
     {
-        _started.Dispose();
-        _stop.Dispose();
+        lock (_gate)
+        {
+            _hasStarted = true;
+            if (_current is { } current)
+                Dial(current);
+        }
     }
 
-    private void Dial() =>
+    private void Dial(OfEpoch epoch) =>
         _running = Task.WhenAll(
-            _links
-                .OfType<ReplicaLink>()
-                .Select(link => Task.Run(() => link.RunAsync(_stop.Token), CancellationToken.None))
+            epoch.Links.OfType<ReplicaLink>().Select(link => Task.Run(() => link.RunAsync(epoch.Stop.Token), CancellationToken.None)).Append(_running)
         );
 
-    private void Stop()
+    /// <returns>Completes when no link is left.</returns>
+    private Task Stop()
     {
-        _port.Stop();
-        foreach (var link in _links)
-            link?.BeginClose();
-        // Ends links whose peer does not answer the close message, and attempts to connect.
-        _stop.CancelAfter(StopTimeout);
+        lock (_gate)
+        {
+            _isStopping = true;
+            _current?.Close();
+            return _running;
+        }
+    }
+
+    /// <summary>The links of one epoch, indexed by the peers' ids; null for this replica.</summary>
+    private sealed record OfEpoch(LinkIdentity Self, ImmutableArray<ReplicaLink?> Links, ReplicaPort Port)
+    {
+        public CancellationTokenSource Stop { get; } = new(); // it holds nothing once its timer has fired
+
+        public void Close()
+        {
+            Port.Stop();
+            foreach (var link in Links)
+                link?.BeginClose();
+            // Ends links whose peer does not answer the close message, and attempts to connect.
+            Stop.CancelAfter(StopTimeout);
+        }
     }
 }

@@ -70,11 +70,11 @@ internal sealed class ReplicaPort
             return _peers[peer.Index].Link is not null;
     }
 
-    /// <summary>Why this peer's last link was refused; null if it was not.</summary>
+    /// <summary>Why this peer's last link was refused, or that it runs twice; null if all is well.</summary>
     public string? RefusalOf(ReplicaId peer)
     {
         lock (_gate)
-            return _peers[peer.Index].Refusal;
+            return _peers[peer.Index].Refusal ?? _peers[peer.Index].Twins;
     }
 
     /// <summary>
@@ -123,7 +123,32 @@ internal sealed class ReplicaPort
                 KeepAliveTimeout = _options.MaxSilence,
             }
         );
+        NoteProcess(peer.Value, context);
         await ServeAsync(peer.Value, socket);
+    }
+
+    /// <summary>Reports a peer that runs twice: a process whose link another one has replaced connects again.</summary>
+    private void NoteProcess(ReplicaId peer, HttpContext context)
+    {
+        var now = (Id: context.Request.Query["process"].ToString(), Caller.Of(context).Address);
+        lock (_gate)
+        {
+            var state = _peers[peer.Index];
+            if (now.Id == state.Process.Id)
+                return;
+            if (now.Id == state.FormerProcess && state.Twins is null)
+            {
+                state.Twins =
+                    $"Two processes run as replica {peer.Index}, from {now.Address} and {state.Process.Address}. Together they count as one faulty replica. Stop one of them.";
+                _log.PeerRunsTwice(state.Twins);
+            }
+            else if (now.Id != state.FormerProcess)
+            {
+                state.Twins = null; // a restart
+            }
+
+            (state.FormerProcess, state.Process) = (state.Process.Id, now);
+        }
     }
 
     private async Task WaitAsync(TimeSpan wait, HttpContext context) =>
@@ -206,13 +231,16 @@ internal sealed class ReplicaPort
             );
         }
 
-        if (context.Request.Query["cluster"].ToString() != _self.Membership.Id.ToString())
+        if (context.Request.Query["cluster"].ToString() != _self.Membership.ClusterId.ToString())
         {
             return (
                 LinkRefusal.Cluster,
-                $"It belongs to another cluster, not to {_self.Membership.Id}: its keys, service or options differ. Compare the cluster.json of both."
+                $"It belongs to another cluster, not to {_self.Membership.ClusterId}: it has another founding document. Compare the cluster.json of both."
             );
         }
+
+        if (context.Request.Query["epoch"].ToString() != _self.Membership.Epoch.ToString(CultureInfo.InvariantCulture))
+            return (LinkRefusal.Epoch, $"This silo is in epoch {_self.Membership.Epoch}.");
 
         if (
             peer is null
@@ -225,17 +253,9 @@ internal sealed class ReplicaPort
             );
         }
 
-        _self.Membership.TryGetKey(peer.Value, out var pin);
         var certificate = context.Connection.ClientCertificate;
-        var problem = ReplicaCertificate.FindProblem(certificate, pin, _time.GetUtcNow());
-        if (problem != CertificateProblem.None)
-        {
-            return (
-                LinkRefusals.Of(problem),
-                ReplicaCertificate.Describe(problem, certificate, $"replica {peer.Value.Index}", pin)
-            );
-        }
-
+        if (TlsCertificate.FindProblem(certificate, _self.Membership.Identities[peer.Value.Index], $"replica {peer.Value.Index}") is { } problem)
+            return (certificate is null ? LinkRefusal.NoCertificate : LinkRefusal.Key, problem);
         if (_isStopping)
             return (LinkRefusal.Stopping, "This silo is stopping.");
         lock (_gate)
@@ -256,14 +276,14 @@ internal sealed class ReplicaPort
         var caller = Caller.Of(context);
         // Otherwise a stranger may be using its name.
         var isItsKey =
-            peer is { } claimed && _self.Membership.TryGetKey(claimed, out var key) && caller.Client == key.ClientId;
+            peer is { } claimed && caller.Client == _self.Membership.Identities[claimed.Index].ClientId;
         if (peer is { } known && isItsKey && reason is not (LinkRefusal.NotWebSocket or LinkRefusal.Stopping))
         {
             lock (_gate)
                 _peers[known.Index].Refusal = $"The link from replica {known.Index} is refused: {detail}";
         }
 
-        if (reason != LinkRefusal.Stopping && _refusals.MaySay(peer, reason, out var unsaid))
+        if (reason is not (LinkRefusal.Stopping or LinkRefusal.Epoch) && _refusals.MaySay(peer, reason, out var unsaid))
         {
             var who = peer is { } named ? $"replica {named.Index}{(isItsKey ? "" : " (as it claims)")}" : "a stranger";
             _log.PeerRefused(who, caller.Address, reason, detail, unsaid);
@@ -278,6 +298,13 @@ internal sealed class ReplicaPort
         public IncomingLink? Link { get; set; }
 
         public string? Refusal { get; set; }
+
+        /// <summary>The process of its last link.</summary>
+        public (string? Id, System.Net.IPAddress? Address) Process { get; set; }
+
+        public string? FormerProcess { get; set; }
+
+        public string? Twins { get; set; }
 
         public TimeSpan Penalty { get; set; }
 

@@ -5,7 +5,7 @@ namespace OrleansPbft.Links;
 /// (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
-/// The request names the version (as the subprotocol), the cluster, the sender and the receiver. The certificate proves
+/// The request names the version (as the subprotocol), the cluster, the epoch, the sender, its process and the receiver. The certificate proves
 /// the sender. A refusal gives its reason in a header, because WebSocket clients do not get the body.
 /// </remarks>
 internal static class ReplicaProtocol
@@ -21,5 +21,5 @@ internal static class ReplicaProtocol
 
     /// <summary>The address at which to connect to a peer.</summary>
     public static Uri AddressOf(Cryptography.ReplicaAddress address, LinkIdentity self, Core.ReplicaId to) =>
-        new($"wss://{address}{Path}?cluster={self.Membership.Id}&from={self.Replica.Index}&to={to.Index}");
+        new($"wss://{address}{Path}?cluster={self.Membership.ClusterId}&epoch={self.Membership.Epoch}&from={self.Replica.Index}&to={to.Index}&process={self.Process}");
 }

@@ -60,9 +60,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     public ClientRegister(IEnumerable<(ClientId Client, string Name)> first)
     {
         ArgumentNullException.ThrowIfNull(first);
-        foreach (var (client, name) in first)
-            _store.Put(Encoding.UTF8.GetBytes($"{client}"), Write(new($"{client}", name, MayChange: true)));
-        ReadAllowed();
+        SetPermanent(first);
     }
 
     /// <inheritdoc/>
@@ -73,6 +71,18 @@ internal sealed class ClientRegister : IStateMachine, IClientList
 
     /// <inheritdoc/>
     public int PermanentClients => _places.Count;
+
+    /// <inheritdoc/>
+    public void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients)
+    {
+        ListedEntry[] permanent = [.. clients.Select(static one => new ListedEntry($"{one.Client}", one.Name, MayChange: true))];
+        var staying = permanent.Select(static one => one.Client).ToHashSet(StringComparer.Ordinal);
+        foreach (var one in _store.From([]).Select(Read).Where(one => !staying.Contains(one.MayChange ? one.Client : one.By)).ToArray())
+            _store.Delete(Encoding.UTF8.GetBytes(one.Client));
+        foreach (var one in permanent.Where(one => Find(one.Client) != one))
+            _store.Put(Encoding.UTF8.GetBytes(one.Client), Write(one));
+        ReadAllowed();
+    }
 
     /// <inheritdoc/>
     public ClientId AllowedBy(ClientId client) => _allowed.GetValueOrDefault(client);

@@ -2,12 +2,13 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
-/// <summary>A connection to one cluster. Any number of clients can share it. Thread-safe.</summary>
+/// <summary>
+/// A connection to one cluster. Any number of clients can share it. It follows changes of the members by itself. Thread-safe.
+/// </summary>
 public sealed class ClusterConnection : IAsyncDisposable
 {
-    private readonly IClusterTransport _transport;
+    private readonly EpochFollower _follower;
     private readonly TimeProvider? _time;
-    private readonly ClientMailboxes _mailboxes;
     private readonly PublicKey? _provenKey; // the key that the TLS certificates prove to the replicas of a federation
 
     /// <summary>
@@ -29,10 +30,8 @@ public sealed class ClusterConnection : IAsyncDisposable
     )
     {
         Endpoint = endpoint;
-        Cluster = cluster;
-        _transport = new WebSocketClusterTransport(endpoint, cluster, options, time);
         _time = time;
-        _mailboxes = new(Cluster, _transport, verifier ?? new(new()), time);
+        _follower = new(cluster, (follower, epoch) => new WebSocketClusterTransport(endpoint, epoch, options, time) { Follower = follower }, verifier ?? new(new()), time);
     }
 
     /// <summary>
@@ -46,31 +45,42 @@ public sealed class ClusterConnection : IAsyncDisposable
     /// <param name="options">How the connections behave.</param>
     /// <param name="verifier">Verifies signatures. Several connections of a process can share one.</param>
     /// <param name="time">The clock; the system's by default.</param>
+    /// <param name="path">Where the file is kept up to date; null for nowhere.</param>
     internal ClusterConnection(
         ClusterFile file,
         KeyPair keyPair,
         WebSocketTransportOptions? options = null,
         SignatureVerifier? verifier = null,
-        TimeProvider? time = null
+        TimeProvider? time = null,
+        string? path = null
     )
     {
         ArgumentNullException.ThrowIfNull(file);
         ArgumentNullException.ThrowIfNull(keyPair);
-        Cluster = new(file.Membership, file.Options, file.AllServices);
         _provenKey = keyPair.PublicKey;
-        _transport = new FederationTransport(file, Cluster, keyPair, options ?? new(), time ?? TimeProvider.System);
         _time = time;
-        _mailboxes = new(Cluster, _transport, verifier ?? new(new()), time);
+        _follower = new(
+            new(file.Current),
+            (follower, epoch) => new FederationTransport(follower, epoch, keyPair, options ?? new(), time ?? TimeProvider.System),
+            verifier ?? new(new()),
+            time
+        )
+        {
+            // If the folder is read-only, each start follows again.
+            OnFollowed = path is null ? null : page => (file = file.WithProven(page)).TryUpdate(path),
+        };
     }
 
     /// <summary>The silo's address; null for a federation.</summary>
     public Uri? Endpoint { get; }
 
-    /// <summary>The cluster.</summary>
-    public ClusterInfo Cluster { get; }
+    /// <summary>The cluster, in the newest epoch that this connection knows.</summary>
+    public ClusterInfo Cluster => _follower.Current.Cluster;
+
+    internal EpochFollower Follower => _follower;
 
     /// <summary>The transport that the clients share.</summary>
-    internal IClusterTransport Transport => _transport;
+    internal IClusterTransport Transport => _follower.Current.Transport;
 
     /// <summary>Asks a silo which cluster it serves, and prepares a connection to that cluster.</summary>
     /// <exception cref="PbftConnectionException">
@@ -95,9 +105,9 @@ public sealed class ClusterConnection : IAsyncDisposable
             );
         }
 
-        return new(Cluster, keyPair, _transport, options, _time, _mailboxes);
+        return new(_follower, keyPair, options, _time);
     }
 
     /// <summary>Closes the connection. Requests that are not answered yet fail.</summary>
-    public ValueTask DisposeAsync() => ((IAsyncDisposable)_transport).DisposeAsync();
+    public ValueTask DisposeAsync() => _follower.DisposeAsync();
 }

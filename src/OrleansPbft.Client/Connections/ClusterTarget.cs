@@ -62,15 +62,14 @@ internal sealed record ClusterTarget
     {
         if (Endpoint is not null)
             return await AskAnyAsync(ClusterInfo.FetchAsync, cancellationToken);
-        var file = LoadFile();
-        return new(file.Membership, file.Options, file.AllServices);
+        return new(LoadFile().Current);
     }
 
     /// <summary>Gets the status that the replicas report.</summary>
     public Task<StatusDocument> FetchStatusAsync(CancellationToken cancellationToken) =>
         Endpoint is not null
             ? AskAnyAsync(StatusDocument.FetchAsync, cancellationToken)
-            : StatusDocument.FetchAsync(LoadFile(), cancellationToken);
+            : FetchNewestStatusAsync(cancellationToken);
 
     /// <summary>
     /// Gets the client's key: the one in <see cref="KeyPath"/>, else the one in the folder, else a new one.
@@ -90,7 +89,7 @@ internal sealed record ClusterTarget
     public ClusterConnection Connect(ClusterInfo cluster, KeyPair? keys, SignatureVerifier? verifier = null) =>
         Endpoint is not null
             ? new(Endpoint, cluster, new() { OtherSilos = Silos[1..] }, verifier)
-            : new(LoadFile(), keys!, verifier: verifier);
+            : new(LoadFile(), keys!, verifier: verifier, path: ClusterPath);
 
     private async Task<T> AskAnyAsync<T>(Func<Uri, CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
     {
@@ -109,5 +108,20 @@ internal sealed record ClusterTarget
         return await ask(Silos[^1], cancellationToken);
     }
 
-    private ClusterFile LoadFile() => ClusterFile.Load(Path.Combine(Folder!, ConfigFolder.Cluster));
+    /// <summary>Asks the members in the file, and meanwhile whether there are others by now.</summary>
+    private async Task<StatusDocument> FetchNewestStatusAsync(CancellationToken cancellationToken)
+    {
+        var file = LoadFile();
+        var status = StatusDocument.FetchAsync(file.Current, cancellationToken);
+        var newest = await EpochSources.FollowMembersAsync(file, cancellationToken);
+        if (newest == file)
+            return await status;
+        await ((Task)status).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        newest.TryUpdate(ClusterPath); // if the folder is read-only, each start follows again
+        return await StatusDocument.FetchAsync(newest.Current, cancellationToken);
+    }
+
+    private string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
+
+    private ClusterFile LoadFile() => ClusterFile.Load(ClusterPath);
 }

@@ -12,28 +12,25 @@ namespace OrleansPbft.Client;
 /// </remarks>
 internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
 {
-    private static readonly TimeSpan CertificateTime = TimeSpan.FromDays(3650);
-
     private readonly ImmutableArray<WebSocketClusterTransport> _replicas;
     private readonly X509Certificate2 _certificate;
     private readonly int _needed;
     private volatile bool _isClosed;
 
     public FederationTransport(
-        ClusterFile file,
+        EpochFollower follower,
         ClusterInfo cluster,
         KeyPair keys,
         WebSocketTransportOptions options,
         TimeProvider time
     )
     {
-        var now = time.GetUtcNow();
-        _certificate = ClientCertificate.Create(keys, now - CertificateTime, now + CertificateTime);
+        _certificate = TlsCertificate.Create(keys);
         _needed = cluster.Cluster.WeakQuorum;
         _replicas =
         [
-            .. file.Addresses.Select(
-                (address, i) => new WebSocketClusterTransport(new(i), address, cluster, _certificate, options, time)
+            .. cluster.Configuration!.Members.Select(
+                (member, i) => new WebSocketClusterTransport(new(i), member.Address, cluster, _certificate, options, time) { Follower = follower }
             ),
         ];
     }

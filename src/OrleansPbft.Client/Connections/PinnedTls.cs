@@ -10,11 +10,10 @@ namespace OrleansPbft.Client;
 /// TLS 1.3 to one replica. Its certificate must have the key that the cluster file gives for it. Authorities and host
 /// names do not matter.
 /// </summary>
-/// <param name="pin">The replica's key.</param>
+/// <param name="pin">The replica's identity key; null to accept any, for answers that prove themselves.</param>
 /// <param name="holder">The replica's name in messages, such as <c>replica 2</c>.</param>
-/// <param name="time">The clock that the certificate's dates are compared with.</param>
 /// <param name="own">The certificate to show; null for none.</param>
-internal sealed class PinnedTls(PublicKey pin, string holder, TimeProvider time, X509Certificate2? own = null)
+internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2? own = null)
 {
     private readonly SslStreamCertificateContext? _own = own is null
         ? null
@@ -48,11 +47,6 @@ internal sealed class PinnedTls(PublicKey pin, string holder, TimeProvider time,
         };
     }
 
-    private bool Accepts(X509Certificate2? certificate)
-    {
-        var problem = ReplicaCertificate.FindProblem(certificate, pin, time.GetUtcNow());
-        _problem =
-            problem == CertificateProblem.None ? null : ReplicaCertificate.Describe(problem, certificate, holder, pin);
-        return problem == CertificateProblem.None;
-    }
+    private bool Accepts(X509Certificate2? certificate) =>
+        (_problem = pin is { } key ? TlsCertificate.FindProblem(certificate, key, holder) : null) is null;
 }

@@ -25,7 +25,8 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
 
     private readonly (string Name, Uri Address)[] _silos; // one, but for an Orleans cluster of several silos
     private readonly PinnedTls? _tls;
-    private readonly ClusterId _cluster;
+    private readonly ReplicaAddress _replica; // only with _tls
+    private readonly Membership _membership;
     private readonly int _replicas;
     private readonly ReplicaSet _reached;
     private readonly WireLimits _limits;
@@ -65,7 +66,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 .Prepend(endpoint)
                 .Select(silo => (silo.ToString(), AddressOf(silo, cluster))),
         ];
-        _cluster = cluster.Id;
+        _membership = cluster.Membership;
         _replicas = cluster.Cluster.Replicas;
         _reached = cluster.Cluster.All;
         _limits = new(cluster.Options);
@@ -91,16 +92,19 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         TimeProvider time
     )
     {
-        cluster.Membership.TryGetKey(replica, out var pin);
         _silos = [($"replica {replica.Index} at {address}", AddressOf(Uri.UriSchemeWss, address.ToString(), cluster))];
-        _cluster = cluster.Id;
+        _membership = cluster.Membership;
+        _replica = address;
         _replicas = cluster.Cluster.Replicas;
         _reached = ReplicaSet.Empty.With(replica);
         _limits = new(cluster.Options);
         _options = options;
         _time = time;
-        _tls = new(pin, _silos[0].Name, time, certificate);
+        _tls = new(cluster.Membership.Identities[replica.Index], _silos[0].Name, certificate);
     }
+
+    /// <summary>Is shown where to ask when the other side seems to be in a later epoch; null if nobody follows epochs.</summary>
+    public EpochFollower? Follower { get; init; }
 
     /// <inheritdoc/>
     public TransportState State => _state;
@@ -183,6 +187,8 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 var isOpen = await TryConnectAsync(socket, connectTimeout);
                 if (isOpen && await ServeAsync(socket))
                     wait = _options.ReconnectAfter;
+                if (Follower is not null && _state != TransportState.Closed && IsOutdated(socket))
+                    await Follower.FollowAsync(_tls is null ? EpochSources.OfSilo(new(Name)) : EpochSources.OfMember(_replica), _stop.Token);
 
                 // A connection that ends soon may only be slow: its ping waits behind a large request.
                 if (isOpen && _time.GetElapsedTime(began) > _options.MaxReconnectAfter + connectTimeout)
@@ -224,6 +230,10 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
             wait = wait * 2 < _options.MaxReconnectAfter ? wait * 2 : _options.MaxReconnectAfter;
         }
     }
+
+    /// <summary>True if the other side has left our epoch, or has a key that a later epoch may have given it.</summary>
+    private bool IsOutdated(ClientWebSocket socket) =>
+        socket.HttpStatusCode == HttpStatusCode.Gone || socket.CloseStatusDescription == LinkFrame.EpochEnded || _tls?.Problem is not null;
 
     private async Task<bool> DelayAsync(TimeSpan wait)
     {
@@ -282,12 +292,13 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         status switch
         {
             HttpStatusCode.MisdirectedRequest =>
-                $"The silo at {Name} now serves another cluster than {_cluster}, because it was restarted. Connect again.",
+                $"The silo at {Name} now serves another cluster than {_membership.ClusterId}, because it was restarted or recovered. Connect again.",
             HttpStatusCode.ServiceUnavailable =>
                 $"The silo at {Name} accepts no more connections now. Try again later.",
             HttpStatusCode.Conflict =>
                 $"The silo at {Name} has only one replica of a federation, and one replica alone cannot be trusted. "
                     + "Connect to all of them with a client's folder, such as --config cluster/client.",
+            HttpStatusCode.Gone => $"The silo at {Name} has left epoch {_membership.Epoch}, but does not prove what followed.",
             0 => SiloHttp.NobodyAt(new(Name)),
             _ =>
                 $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft. Give the silo's address.",
@@ -298,7 +309,8 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         ?? status switch
         {
             HttpStatusCode.MisdirectedRequest =>
-                $"{Name} belongs to another cluster than {_cluster}. Compare the cluster.json files of both.",
+                $"{Name} belongs to another cluster than {_membership.ClusterId}. Compare the cluster.json files of both. A recovered cluster has a new one.",
+            HttpStatusCode.Gone => $"{Name} has left epoch {_membership.Epoch}, but does not prove what followed.",
             HttpStatusCode.ServiceUnavailable => $"{Name} accepts no more connections now.",
             0 => $"{Name} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.",
             _ => $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft.",
@@ -403,7 +415,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 return;
             }
 
-            if (!ReplyHeader.TryRead(envelope, _limits, _cluster, out _, out var request))
+            if (!ReplyHeader.TryRead(envelope, _limits, _membership.Id, out _, out var request))
                 continue;
             foreach (var receiver in _receivers.GetValueOrDefault(request.Client, []))
                 receiver.OnEnvelope(envelope);
@@ -425,7 +437,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     }
 
     private static Uri AddressOf(string scheme, string authority, ClusterInfo cluster) =>
-        new($"{scheme}://{authority}{LinkFrame.ClientPath}?cluster={cluster.Id}");
+        new($"{scheme}://{authority}{LinkFrame.ClientPath}?cluster={cluster.Id}&epoch={cluster.Epoch}");
 
     private void TellAll(Action<IEnvelopeReceiver> tell)
     {

@@ -45,6 +45,12 @@ public sealed record ClusterDocument
     /// </summary>
     public string? Parameters { get; init; }
 
+    /// <summary>
+    /// The settings of the current epoch, from which all other members of this document follow. Left out for a local cluster.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyDictionary<string, string>? Configuration { get; init; }
+
     /// <summary>The n replicas in the order of their ids.</summary>
     public required ReplicaDocument[] Replicas { get; init; }
 }

@@ -15,14 +15,13 @@ internal static class FederationStatus
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     public static async Task<StatusDocument> FetchAsync(
-        ClusterFile file,
-        TimeProvider time,
+        ClusterConfiguration configuration,
         CancellationToken cancellationToken
     )
     {
-        var size = file.Membership.Cluster;
+        var size = configuration.Membership.Cluster;
         var answers = await Task.WhenAll(
-            Enumerable.Range(0, size.Replicas).Select(i => AskAsync(file, new(i), time, cancellationToken))
+            Enumerable.Range(0, size.Replicas).Select(i => AskAsync(configuration, new(i), cancellationToken))
         );
         if (answers.All(static answer => answer.Status is null))
         {
@@ -42,33 +41,33 @@ internal static class FederationStatus
         var view = new View(views[Math.Min(size.MaxFaulty, views.Length - 1)]);
         return new()
         {
-            ClusterId = file.Membership.Id.ToString(),
+            ClusterId = configuration.Membership.ClusterId.ToString(),
             N = size.Replicas,
             F = size.MaxFaulty,
             Quorum = size.Quorum,
-            Service = file.AllServices,
+            Service = configuration.AllServices,
+            Epoch = configuration.Epoch,
             View = view.Number,
             Primary = size.PrimaryOf(view).Index,
-            Replicas = [.. answers.Select(static (answer, i) => answer.Status ?? Missing(i))],
+            Replicas = [.. answers.Select((answer, i) => (answer.Status ?? Missing(i)) with { Member = configuration.Members[i].Name })],
         };
     }
 
     private static async Task<(ReplicaStatusDocument? Status, string? Problem)> AskAsync(
-        ClusterFile file,
+        ClusterConfiguration configuration,
         ReplicaId replica,
-        TimeProvider time,
         CancellationToken cancellationToken
     )
     {
-        file.Membership.TryGetKey(replica, out var pin);
-        var name = $"replica {replica.Index} at {file.Addresses[replica.Index]}";
-        var tls = new PinnedTls(pin, name, time);
+        var member = configuration.Members[replica.Index];
+        var name = $"replica {replica.Index} at {member.Address}";
+        var tls = new PinnedTls(member.IdentityKey, name);
         using var handler = tls.CreateHandler(Timeout);
         using var http = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxDocumentBytes };
         try
         {
             var json = await http.GetByteArrayAsync(
-                new Uri($"https://{file.Addresses[replica.Index]}/v1/replicas/{replica.Index}"),
+                new Uri($"https://{member.Address}/v1/replicas/{replica.Index}"),
                 cancellationToken
             );
             var status = JsonSerializer.Deserialize(json, StatusJson.Default.ReplicaStatusDocument);

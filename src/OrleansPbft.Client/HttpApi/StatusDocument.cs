@@ -18,6 +18,9 @@ public sealed record StatusDocument
     /// <summary>The cluster's id in 32 hexadecimal digits.</summary>
     public required string ClusterId { get; init; }
 
+    /// <summary>The epoch, from 0. A local cluster has only that one.</summary>
+    public long Epoch { get; init; }
+
     /// <summary>n.</summary>
     public required int N { get; init; }
 
@@ -82,10 +85,10 @@ public sealed record StatusDocument
     /// <param name="file">The keys and addresses of the replicas.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftConnectionException">None of them answers.</exception>
-    internal static Task<StatusDocument> FetchAsync(ClusterFile file, CancellationToken cancellationToken = default)
+    internal static Task<StatusDocument> FetchAsync(ClusterConfiguration configuration, CancellationToken cancellationToken = default)
     {
-        ArgumentNullException.ThrowIfNull(file);
-        return FederationStatus.FetchAsync(file, TimeProvider.System, cancellationToken);
+        ArgumentNullException.ThrowIfNull(configuration);
+        return FederationStatus.FetchAsync(configuration, cancellationToken);
     }
 }
 
@@ -102,8 +105,17 @@ public sealed record ReplicaStatusDocument
     /// <summary>The <see cref="State"/> of a replica that sends nothing until its journal has space again.</summary>
     public const string OutOfSpace = "OutOfSpace";
 
-    /// <summary>i.</summary>
+    /// <summary>The <see cref="State"/> of a silo that runs no replica in its epoch. <see cref="HaltedBecause"/> says why.</summary>
+    public const string Inactive = "Inactive";
+
+    /// <summary>i: its place among the members of its epoch.</summary>
     public required int Id { get; init; }
+
+    /// <summary>The name of its member; null in a local cluster.</summary>
+    public string? Member { get; init; }
+
+    /// <summary>The epoch that it is in.</summary>
+    public long Epoch { get; init; }
 
     /// <summary>
     /// Normal, ViewChanging, Behind, Diverged, Recovering, OutOfSpace or Halted. Or Silent, if it did not answer in

@@ -3,13 +3,13 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>Makes the exceptions with which calls end.</summary>
-internal sealed class CallErrors(ClientContext context)
+internal sealed class CallErrors(Func<ClientContext> context)
 {
     /// <summary>The last exception in handling a message. A time-out names it as its cause.</summary>
     public (Exception? Failure, Instant At) LastFailure { get; set; }
 
     public PbftException Closed(bool wasSent) =>
-        new PbftConnectionException(context.Transport.Problem ?? "The connection was closed.", wasSent);
+        new PbftConnectionException(context().Transport.Problem ?? "The connection was closed.", wasSent);
 
     /// <summary>For a call whose time is over.</summary>
     /// <param name="call">The call.</param>
@@ -20,10 +20,10 @@ internal sealed class CallErrors(ClientContext context)
         var fate = call.WasSent
             ? "The outcome is unknown: the operations may have been executed, or may be yet."
             : "Nothing was executed.";
-        if (context.Transport.State != TransportState.Connected)
+        if (context().Transport.State != TransportState.Connected)
         {
             return new PbftConnectionException(
-                context.Transport.Problem ?? $"There was no connection to the cluster within {seconds}.",
+                context().Transport.Problem ?? $"There was no connection to the cluster within {seconds}.",
                 call.WasSent
             );
         }
@@ -34,7 +34,7 @@ internal sealed class CallErrors(ClientContext context)
             return Disagreement(operation);
         return new PbftTimeoutException(
             call.WasSent
-                ? $"Fewer than {context.Cluster.WeakQuorum} replicas gave the same answer within {seconds}. {fate}"
+                ? $"Fewer than {context().Cluster.WeakQuorum} replicas gave the same answer within {seconds}. {fate}"
                 : $"The request timed out after {seconds} in the client's queue. {fate}",
             call.WasSent,
             LastFailure.At >= call.Submitted ? LastFailure.Failure : null
@@ -44,8 +44,8 @@ internal sealed class CallErrors(ClientContext context)
     public PbftException Disagreement(int operation) =>
         new PbftFaultyClusterException(
             $"The replicas give different answers to operation {operation + 1} of this request, which other calls may share, "
-                + $"and more of them differ than the {context.Cluster.MaxFaulty} that may be faulty. "
-                + "Probably the service is not deterministic: it may use only the command, its state and the context."
+                + $"and more of them differ than the {context().Cluster.MaxFaulty} that may be faulty. "
+                + "Probably the service is not deterministic: it may use only the command, its state and the context()."
         );
 
     /// <summary>For a reply on which f + 1 replicas agree, and that has no results for the request.</summary>
@@ -56,7 +56,7 @@ internal sealed class CallErrors(ClientContext context)
                 "The cluster executed another request under this one's number. Read what the operations would have changed before you repeat them."
             ),
             ReplyStatus.ResultDropped => new PbftResultDroppedException(accepted.Reply.Sequence),
-            ReplyStatus.NotListed => new PbftNotListedException(context.Signer.Client, mayHaveExecuted: true),
+            ReplyStatus.NotListed => new PbftNotListedException(context().Signer.Client, mayHaveExecuted: true),
             ReplyStatus.ExpiryTooFar => new PbftSessionLostException(
                 $"This machine's clock is ahead. {Clocks(accepted.Reply)} Set the clock. The operations were not executed, "
                     + "but a faulty replica could replay them when that time comes."
@@ -74,5 +74,5 @@ internal sealed class CallErrors(ClientContext context)
         };
 
     private string Clocks(Reply refusal) =>
-        $"It is {context.WallTime.ToDateTimeOffset():u} here, and {AgreedTimeEncoding.Decode(refusal)?.ToDateTimeOffset():u} in the cluster.";
+        $"It is {context().WallTime.ToDateTimeOffset():u} here, and {AgreedTimeEncoding.Decode(refusal)?.ToDateTimeOffset():u} in the cluster.";
 }

@@ -5,10 +5,10 @@ namespace OrleansPbft.Client;
 /// <summary>
 /// The calls that wait for a request. It decides which of them share one (ADR 0032). Its owner's lock guards it.
 /// </summary>
-internal sealed class CallQueue(ClientContext context)
+internal sealed class CallQueue(Func<ClientContext> context)
 {
     private readonly LinkedList<PendingCall> _calls = [];
-    private int _maxShared = context.Protocol.MaxOperationsPerRequest; // how many calls the next request may have
+    private int _maxShared = context().Protocol.MaxOperationsPerRequest; // how many calls the next request may have
 
     public int Count => _calls.Count;
 
@@ -48,7 +48,7 @@ internal sealed class CallQueue(ClientContext context)
             if (taken.Count > 0 && (!MayShare(call) || call.GoesAlone))
                 continue;
             bytes += call.Operations[0].Length;
-            if (context.RequestBytes(taken.Count + 1, bytes) > context.Protocol.MaxRequestBytes)
+            if (taken.Count > 0 && context().RequestBytes(taken.Count + 1, bytes) > context().Protocol.MaxRequestBytes)
                 break;
             Remove(call);
             taken.Add(call);
@@ -68,11 +68,11 @@ internal sealed class CallQueue(ClientContext context)
         _maxShared =
             fitted < calls.Length
                 ? Math.Max(2, fitted)
-                : Math.Min(context.Protocol.MaxOperationsPerRequest, 2 * _maxShared);
+                : Math.Min(context().Protocol.MaxOperationsPerRequest, 2 * _maxShared);
     }
 
     /// <summary>
     /// A bundle shares with nobody. Its operations must follow each other, so none could be sent again alone.
     /// </summary>
-    private bool MayShare(PendingCall call) => context.Options.SharesRequests && call.Operations.Length == 1;
+    private bool MayShare(PendingCall call) => context().Options.SharesRequests && call.Operations.Length == 1;
 }

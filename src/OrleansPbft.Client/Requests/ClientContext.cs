@@ -3,31 +3,59 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
-/// <summary>What the parts of one <see cref="PbftClient"/> share.</summary>
-internal sealed class ClientContext(
-    ClusterInfo cluster,
-    PbftClientOptions options,
-    IClusterTransport transport,
-    ClientMailbox mailbox,
-    ClientSigner signer,
-    TimeProvider time
-)
+/// <summary>What the parts of one <see cref="PbftClient"/> share in one epoch.</summary>
+internal sealed class ClientContext
+{
+    private readonly ClientSigner _withoutMacs;
+
+    /// <summary>Takes the key's mailbox from the route. The caller returns it.</summary>
+    public ClientContext(EpochRoute route, KeyPair keyPair, PbftClientOptions options, ClientClock clock)
+    {
+        (Info, Transport, Options, Clock) = (route.Cluster, route.Transport, options, clock);
+        Mailbox = route.Mailboxes.Take(keyPair);
+        Signer = new(Info.Membership.Id, keyPair, Mailbox.Limits, sessions: Mailbox.Sessions);
+        _withoutMacs = new(Info.Membership.Id, keyPair, Mailbox.Limits);
+    }
+
+    public ClusterInfo Info { get; }
+
+    public ProtocolOptions Protocol => Info.Options;
+
+    public ClusterSize Cluster => Info.Cluster;
+
+    public PbftClientOptions Options { get; }
+
+    public IClusterTransport Transport { get; }
+
+    /// <summary>Shared by all clients with the same key.</summary>
+    public ClientMailbox Mailbox { get; }
+
+    public ClientSigner Signer { get; }
+
+    public ClientClock Clock { get; }
+
+    public TimeProvider Time => Clock.Time;
+
+    /// <inheritdoc cref="ClientClock.Now"/>
+    public Instant Now => Clock.Now;
+
+    /// <inheritdoc cref="ClientClock.WallTime"/>
+    public Instant WallTime => Clock.WallTime;
+
+    /// <summary>The size of a request's envelope, with this many operations of this many bytes in all.</summary>
+    public long RequestBytes(int operations, long operationBytes) =>
+        MessageEncoding.RequestEnvelopeBytes(operations, operationBytes) + Signer.AuthenticatorBytes;
+
+    /// <summary>Chooses the signer of a request. One from an epoch with fewer members may have no room for all MACs.</summary>
+    public ClientSigner SignerOf(ReadOnlyMemory<byte>[] operations) =>
+        RequestBytes(operations.Length, operations.Sum(static one => (long)one.Length)) <= Protocol.MaxRequestBytes ? Signer : _withoutMacs;
+}
+
+/// <summary>The two clocks of a client.</summary>
+internal sealed class ClientClock(TimeProvider time)
 {
     private readonly long _startTimestamp = time.GetTimestamp();
     private readonly Instant _startTime = ToInstant(time.GetUtcNow());
-
-    public ProtocolOptions Protocol => cluster.Options;
-
-    public ClusterSize Cluster => cluster.Cluster;
-
-    public PbftClientOptions Options => options;
-
-    public IClusterTransport Transport => transport;
-
-    /// <summary>Shared by all clients with the same key.</summary>
-    public ClientMailbox Mailbox => mailbox;
-
-    public ClientSigner Signer => signer;
 
     public TimeProvider Time => time;
 
@@ -36,10 +64,6 @@ internal sealed class ClientContext(
 
     /// <summary>The clock for the expiry of sessions. It goes on while the machine sleeps.</summary>
     public Instant WallTime => ToInstant(time.GetUtcNow());
-
-    /// <summary>The size of a request's envelope, with this many operations of this many bytes in all.</summary>
-    public long RequestBytes(int operations, long operationBytes) =>
-        MessageEncoding.RequestEnvelopeBytes(operations, operationBytes) + signer.AuthenticatorBytes;
 
     private static Instant ToInstant(DateTimeOffset time) =>
         new((time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);

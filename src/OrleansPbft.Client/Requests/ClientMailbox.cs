@@ -89,7 +89,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     {
         // Only f + 1 of the 3f + 1 replies are needed. The others are dropped here, before they cost a verification.
         if (
-            !ReplyHeader.TryRead(envelope, Limits, _cluster.Id, out var kind, out var request)
+            !ReplyHeader.TryRead(envelope, Limits, _cluster.Membership.Id, out var kind, out var request)
             || request.Client != _client
         )
             return;
@@ -116,12 +116,12 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
         {
             if (input.Kind == InputKind.Reply && OwnerOf(input.Reply.Request) is { } owner)
             {
-                owner.OnReply(input);
+                owner.OnReply(this, input);
                 continue;
             }
 
             foreach (var handler in _handlers)
-                handler.OnReply(input);
+                handler.OnReply(this, input);
         }
     }
 

@@ -74,7 +74,7 @@ internal sealed class ClientMailboxes : IEnvelopeSink
     {
         if (_cluster.Options.Authentication != AuthenticationMode.Macs)
             return null;
-        var sessions = SessionKeys.OfClient(_cluster.Id, _cluster.Cluster.Replicas, keyPair, time: _time);
+        var sessions = SessionKeys.OfClient(_cluster.Membership.Id, _cluster.Cluster.Replicas, keyPair, time: _time);
         sessions.Attach(this);
         return sessions;
     }

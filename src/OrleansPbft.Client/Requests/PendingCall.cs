@@ -92,6 +92,9 @@ internal sealed class OpenRequest(SessionInUse session, long number, PendingCall
     /// </summary>
     public Request? Signed { get; set; }
 
+    /// <summary>The epoch for which it was signed. In a later one it is signed again, with the same operations.</summary>
+    public ClientContext? SignedIn { get; set; }
+
     /// <summary>How often the transport accepted it, including an attempt that is under way.</summary>
     public int TimesSent { get; set; }
 
@@ -104,6 +107,8 @@ internal sealed class OpenRequest(SessionInUse session, long number, PendingCall
     /// <summary>Fixes what the request will carry: the calls that still wait, of which there is at least one.</summary>
     public void Close()
     {
+        if (Operations.Length > 0)
+            return;
         if (Waiting < Calls.Length)
             Calls = Array.FindAll(Calls, static call => !call.Task.IsCompleted);
         Operations = Calls is [var only] ? only.Operations : Array.ConvertAll(Calls, static call => call.Operations[0]);

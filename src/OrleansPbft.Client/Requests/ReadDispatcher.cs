@@ -8,10 +8,10 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 {
-    private readonly ClientContext _context;
     private readonly Lock _gate = new(); // guards everything below
     private readonly Dictionary<long, PendingRead> _reads = [];
     private readonly DeadlineTimer _timer;
+    private volatile ClientContext _context;
     private bool _isDisposed;
 
     public ReadDispatcher(ClientContext context)
@@ -42,12 +42,13 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     {
         // The number is random, because nobody could count across restarts, or among several users of one key.
         var number = Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
-        var (signed, options, now) = (_context.Signer.SignRead(number, operations), _context.Options, _context.Now);
+        var context = _context;
+        var (signed, options, now) = (context.SignerOf(operations).SignRead(number, operations), context.Options, context.Now);
         var readTimeout =
             timeout == Timeout.InfiniteTimeSpan || options.RetransmitAfter < timeout
                 ? options.RetransmitAfter
                 : timeout;
-        var read = new PendingRead(this, signed, new(_context.Cluster, signed.Client, number, now, readTimeout));
+        var read = new PendingRead(this, signed, new(context.Cluster, signed.Client, number, now, readTimeout));
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(PbftClient));
@@ -60,8 +61,8 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
                 );
             }
 
-            // Ordering fails with the reason.
-            if (_context.Transport.State == TransportState.Closed)
+            // Ordering goes on in the new epoch, or fails with the reason.
+            if (context != _context || context.Transport.State == TransportState.Closed)
                 return Task.FromResult<BundleOutcome?>(null);
             _reads.Add(number, read);
             _timer.FireBy(read.Machine.Due, now);
@@ -75,6 +76,18 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         return read.Task;
     }
 
+    /// <summary>Continues in a later epoch. The reads under way are ordered there.</summary>
+    public void Enter(ClientContext context)
+    {
+        lock (_gate)
+        {
+            _context.Mailbox.Remove(this);
+            _context = context;
+            context.Mailbox.Add(this);
+            EndAll(static read => read.TrySetResult(null));
+        }
+    }
+
     public bool Wants(MessageKind kind, RequestId request)
     {
         if (kind != MessageKind.ReadReply)
@@ -83,7 +96,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             return _reads.ContainsKey(request.Number);
     }
 
-    public void OnReply(in Input reply)
+    public void OnReply(ClientMailbox from, in Input reply)
     {
         if (reply.Kind != InputKind.ReadReply || reply.ReadReply.Client != _context.Signer.Client)
             return;
@@ -92,7 +105,8 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         {
             var now = _context.Now;
             if (
-                !_reads.TryGetValue(reply.ReadReply.Number, out read)
+                from != _context.Mailbox
+                || !_reads.TryGetValue(reply.ReadReply.Number, out read)
                 || !Advance(read, read.Machine.OnReply(now, reply.ReadReply), now)
             )
                 return;

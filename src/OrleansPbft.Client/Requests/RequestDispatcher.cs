@@ -16,8 +16,6 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     // once.
     private const int GatherTurns = 2;
 
-    private readonly ClientContext _context;
-    private readonly ClientSessionOptions _sessionOptions;
     private readonly Lock _gate = new(); // guards everything below
     private readonly CallQueue _queue;
     private readonly CallErrors _errors;
@@ -28,6 +26,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     // The last takes new requests; the others still have some in flight.
     private readonly List<SessionInUse> _sessions = [];
     private readonly List<ClientEffect> _effects = [];
+    private volatile ClientContext _context;
+    private ClientSessionOptions _sessionOptions;
     private bool _isGathering;
     private bool _isDisposed;
 
@@ -41,8 +41,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             RetransmitAfter = context.Options.RetransmitAfter,
             MaxRetransmitAfter = context.Options.MaxRetransmitAfter,
         };
-        _queue = new(context);
-        _errors = new(context);
+        _queue = new(() => _context);
+        _errors = new(() => _context);
         _timer = new(context.Time, OnTimer);
         _sessionIds = new(context.Protocol.MaxSessionLifetime);
         context.Mailbox.Add(this);
@@ -123,23 +123,47 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         return call.Task;
     }
 
+    /// <summary>Continues in a later epoch. Sessions and numbers stay, so no request is executed twice.</summary>
+    public void Enter(ClientContext context)
+    {
+        lock (_gate)
+        {
+            _context.Mailbox.Remove(this);
+            (_context, _sessionOptions) = (context, _sessionOptions with { Cluster = context.Cluster });
+            context.Mailbox.Add(this);
+            foreach (var session in _sessions)
+            {
+                context.Mailbox.Open(session.Machine.Id, this);
+                session.Machine.OnEpoch(context.Now, context.Cluster, _effects);
+                TakeEffects(session, context.Now, resend: null);
+            }
+
+            foreach (var request in Requests)
+                ThreadPool.UnsafeQueueUserWorkItem(request, preferLocal: false);
+        }
+    }
+
     /// <summary>Signs a request that has a number, and sends it.</summary>
     public void AuthenticateAndSend(OpenRequest request)
     {
+        ClientContext context;
         lock (_gate)
         {
             if (request.Waiting == 0)
                 return; // it was given up meanwhile
             request.Close();
+            context = _context;
         }
 
         try
         {
-            request.Signed = _context.Signer.SignRequest(
-                request.Session.Machine.Id,
-                request.Number,
-                request.Operations
-            );
+            var signed = context.SignerOf(request.Operations).SignRequest(request.Session.Machine.Id, request.Number, request.Operations);
+            lock (_gate)
+            {
+                if (context != _context)
+                    return; // another thread signs it for the new epoch
+                (request.Signed, request.SignedIn) = (signed, context);
+            }
         }
         catch (CryptographicException failure)
         {
@@ -162,7 +186,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             return kind == MessageKind.Reply && (_context.Options.Observer is not null || Find(request) is not null);
     }
 
-    public void OnReply(in Input reply)
+    public void OnReply(ClientMailbox from, in Input reply)
     {
         if (reply.Kind != InputKind.Reply || reply.Reply.Request.Client != _context.Signer.Client)
             return;
@@ -170,7 +194,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         var now = _context.Now;
         lock (_gate)
         {
-            if (Find(reply.Reply.Request) is { } request)
+            if (from == _context.Mailbox && Find(reply.Reply.Request) is { } request)
                 OnReply(request, reply.Reply, now);
         }
     }
@@ -281,21 +305,25 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private void Send(OpenRequest request, ReplicaSet? to)
     {
         ReplicaSet replicas;
+        ClientContext context;
+        Request signed;
         lock (_gate)
         {
-            replicas = to ?? request.To;
+            context = _context;
+            replicas = new((to ?? request.To).Bits & context.Cluster.All.Bits);
 
             // If it is not signed yet, another thread is signing it now and will send it.
-            if (replicas == ReplicaSet.Empty || request.Waiting == 0 || request.Signed is null)
+            if (replicas == ReplicaSet.Empty || request.Waiting == 0 || request.SignedIn != context)
                 return;
             if (request.WasSent)
                 CallSpans.OnRetransmitted(request, replicas);
             request.TimesSent++;
+            signed = request.Signed!;
         }
 
-        var signed = request.Signed = _context.Signer.Renew(request.Signed);
-        _context.Options.Observer?.OnSent(signed.Id, replicas); // before sending, because replies may come at once
-        if (_context.Transport.Send(replicas, signed.Envelope, request.TraceParent))
+        signed = context.SignerOf(request.Operations).Renew(signed);
+        context.Options.Observer?.OnSent(signed.Id, replicas); // before sending, because replies may come at once
+        if (context.Transport.Send(replicas, signed.Envelope, request.TraceParent))
             return;
         lock (_gate)
             request.TimesSent--;

@@ -9,13 +9,13 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
 {
     private readonly CheckpointLog _log = new(context.Options);
     private readonly List<StateSnapshot> _snapshots = []; // in ascending order
-    private CheckpointCertificate _latest = CheckpointCertificate.Genesis; // may be ahead of Stable
+    private CheckpointCertificate _latest = CheckpointCertificate.OfStart(context.Options.Start); // may be ahead of Stable
     private StateSnapshot? _wrongState; // our own, where it differed from the certified one
     private SequenceNumber? _lastFetched;
     private SequenceNumber _lastSplit;
 
     /// <inheritdoc cref="IReplicaState.Stable"/>
-    public CheckpointCertificate Stable { get; private set; } = CheckpointCertificate.Genesis;
+    public CheckpointCertificate Stable { get; private set; } = CheckpointCertificate.OfStart(context.Options.Start);
 
     /// <inheritdoc cref="IReplicaState.IsDiverged"/>
     public bool IsDiverged => _wrongState is not null;

@@ -12,9 +12,9 @@ internal sealed record RecoveredCheckpoints(
     StateSnapshot? Saved
 )
 {
-    public static RecoveredCheckpoints Read(IEnumerable<JournalRecord> records)
+    public static RecoveredCheckpoints Read(IEnumerable<JournalRecord> records, CheckpointId start)
     {
-        var stable = CheckpointCertificate.Genesis;
+        var stable = CheckpointCertificate.OfStart(start);
         Dictionary<SequenceNumber, Digest> digests = [];
         StateSnapshot? saved = null;
         foreach (var record in records)

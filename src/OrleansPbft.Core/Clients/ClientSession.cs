@@ -11,10 +11,10 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal sealed class ClientSession
 {
-    private readonly ClientSessionOptions _options;
     private readonly ClientId _client;
-    private readonly long[] _viewsSeen;
     private readonly Dictionary<long, RequestInFlight> _inFlight = [];
+    private ClientSessionOptions _options;
+    private long[] _viewsSeen;
     private long _last;
     private long _oldest = 1;
     private long _highest; // the highest number known to be executed
@@ -199,6 +199,27 @@ internal sealed class ClientSession
         )
         {
             Retransmit(number, request, now, effects);
+            WakeBy(request.Due, effects);
+        }
+    }
+
+    /// <summary>
+    /// Continues with the replicas of a later epoch, and sends them all requests. Replies of different epochs are never
+    /// added up.
+    /// </summary>
+    public void OnEpoch(Instant now, ClusterSize cluster, ICollection<ClientEffect> effects)
+    {
+        _options = _options with { Cluster = cluster };
+        (_viewsSeen, View, _lost) = (new long[cluster.Replicas], View.Initial, ReplicaSet.Empty);
+        foreach (var number in _inFlight.Keys.Order().ToArray())
+        {
+            // It may have been executed, and then f + 1 replicas must repeat their replies.
+            var request = _inFlight[number] = new(cluster.Replicas, _options.RetransmitAfter, now)
+            {
+                Due = now.Plus(ShortestWait),
+                WentToAll = true,
+            };
+            effects.Add(new(ClientEffectKind.Send, number, cluster.All, null, default));
             WakeBy(request.Due, effects);
         }
     }

@@ -16,7 +16,11 @@ internal static class CertificateEncoding
     private const int ViewChangeFixedBytes = sizeof(long) + (2 * sizeof(uint));
     private const int NewViewFixedBytes = sizeof(long) + CheckpointBytes + (2 * sizeof(uint));
 
-    public static int BytesOf(CheckpointCertificate certificate) => sizeof(uint) + NestedBytes(certificate.Checkpoints);
+    // In place of the number of signers: the start of an epoch follows, which has none.
+    private const uint StartMarker = int.MaxValue;
+
+    public static int BytesOf(CheckpointCertificate certificate) =>
+        sizeof(uint) + (IsNamedStart(certificate) ? CheckpointBytes : NestedBytes(certificate.Checkpoints));
 
     public static int BytesOf(ViewChange viewChange) =>
         ViewChangeFixedBytes
@@ -49,8 +53,18 @@ internal static class CertificateEncoding
             )
         );
 
-    public static void Write(ref WireWriter writer, CheckpointCertificate certificate) =>
-        WriteNested(ref writer, certificate.Checkpoints);
+    public static void Write(ref WireWriter writer, CheckpointCertificate certificate)
+    {
+        if (!IsNamedStart(certificate))
+        {
+            WriteNested(ref writer, certificate.Checkpoints);
+            return;
+        }
+
+        writer.WriteLength((int)StartMarker);
+        writer.WriteInt64(certificate.Sequence.Value);
+        writer.WriteDigest(certificate.Digest);
+    }
 
     public static void Write(ref WireWriter writer, ViewChange viewChange)
     {
@@ -96,6 +110,9 @@ internal static class CertificateEncoding
         input = message!.AsInput();
         return RejectReason.None;
     }
+
+    private static bool IsNamedStart(CheckpointCertificate certificate) =>
+        certificate is { Checkpoints.IsEmpty: true, Sequence.Value: > 0 };
 
     private static RejectReason TryReadStableCheckpoint(
         ref WireReader reader,
@@ -204,8 +221,15 @@ internal static class CertificateEncoding
     {
         if (!reader.TryReadLength(out var count))
             return null;
-        if (count == 0)
-            return CheckpointCertificate.Genesis;
+        if (count is 0 or StartMarker)
+        {
+            var (sequence, digest) = (0L, Digest.Zero);
+            if (count == StartMarker && !(reader.TryReadNumber(min: 1, out sequence) && reader.TryReadDigest(out digest)))
+                return null;
+            var start = new CheckpointId(new(sequence), digest);
+            return start == (limits.Start ?? start) ? CheckpointCertificate.OfStart(start) : null;
+        }
+
         if (count < limits.MinCertificateSigners || count > limits.Quorum)
             return null;
         var all = ImmutableArray.CreateBuilder<Checkpoint>((int)count);

@@ -26,6 +26,9 @@ internal static class LinkFrame
     /// <summary>Where a silo serves clients.</summary>
     public const string ClientPath = "/pbft/v1/client";
 
+    /// <summary>The reason with which a silo closes the connections of an epoch that has ended.</summary>
+    public const string EpochEnded = "EpochEnded";
+
     /// <summary>Bytes of a frame with an envelope of <paramref name="envelopeBytes"/> bytes.</summary>
     public static int BytesOf(int envelopeBytes) => HeaderBytes + envelopeBytes;
 

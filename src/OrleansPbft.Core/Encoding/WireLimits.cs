@@ -22,6 +22,7 @@ internal sealed class WireLimits
     {
         Replicas = options.Cluster.Replicas;
         Quorum = MinCertificateSigners = options.Cluster.Quorum;
+        Start = options.Start;
         LogWindow = options.LogWindow;
         CheckpointInterval = options.CheckpointInterval;
         MaxRequestBytes = options.MaxRequestBytes;
@@ -68,6 +69,9 @@ internal sealed class WireLimits
 
     /// <summary>q as well, except for a reader of trusted bytes that does not know n.</summary>
     public int MinCertificateSigners { get; init; }
+
+    /// <summary>The one checkpoint that needs no signatures; null for a reader of trusted bytes that does not know it.</summary>
+    public CheckpointId? Start { get; init; }
 
     /// <summary>The most bytes that a checkpoint certificate takes.</summary>
     public int MaxCertificateBytes { get; }

@@ -52,7 +52,7 @@ internal sealed class CommittedReplay
             _batches[record.Sequence].Add(proposal.Batch);
         }
 
-        while (_state.LastExecuted.Next is var next && FindCommitted(next) is { } batch)
+        while (_state.LastExecuted.Next is var next && !_state.HasEnded && FindCommitted(next) is { } batch)
             Execute(next, batch);
     }
 
@@ -67,6 +67,7 @@ internal sealed class CommittedReplay
         _batches.Remove(sequence);
         _state.Execute(sequence, batch, View.Initial, default, _discarded);
         _discarded.Clear();
+        sequence = _state.LastExecuted; // the last batch of an epoch leads to the next checkpoint
         if (
             _checkpoints.Digests.TryGetValue(sequence, out var certified)
             && _state.ComputeDigest() is var actual

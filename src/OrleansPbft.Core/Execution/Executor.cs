@@ -11,6 +11,9 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
 
     public Instant AgreedTime => state.LastTimestamp;
 
+    /// <inheritdoc cref="IReplicaState.HasEnded"/>
+    public bool HasEnded => state.HasEnded;
+
     public int Sessions => state.Sessions;
 
     public Digest ComputeDigest() => state.ComputeDigest();
@@ -30,7 +33,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     public override void Poll()
     {
         var sequence = LastExecuted.Next;
-        if (Replica.FindSlot(sequence)?.Committed is not { } batch || Replica.IsDiverged)
+        if (Replica.FindSlot(sequence)?.Committed is not { } batch || Replica.IsDiverged || HasEnded)
             return;
         state.Execute(sequence, batch, LastActiveView, Self, CanReply ? Context.Outbox : _discarded);
         _discarded.Clear();
@@ -42,7 +45,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
 
         Report(ProtocolEventKind.Executed, sequence, batch.Digest, amount: batch.Requests.Length, batch: batch);
         Raise(new ReplicaEvent.BatchExecuted(sequence, batch, state.Deferred));
-        if (sequence.Value % Options.CheckpointInterval == 0)
+        if (LastExecuted.Value % Options.CheckpointInterval == 0)
             Raise(new ReplicaEvent.CheckpointReached(state.TakeSnapshot()));
     }
 }

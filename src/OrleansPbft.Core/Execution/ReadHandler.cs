@@ -10,12 +10,18 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     private readonly Queue<(Read Read, SequenceNumber Prepared)> _waiting = [];
     private long _waitingBytes;
 
+    /// <summary>
+    /// False once the epoch has ended, because the next one may have changed the state. Every quorum of readers then
+    /// has a correct replica that is silent.
+    /// </summary>
+    private bool CanAnswer => CanReply && !Replica.HasEnded;
+
     /// <summary>Handles a READ. It waits until everything is executed that is prepared now.</summary>
     /// <remarks>Under load something always is, and a client would not accept an answer from before that. If there is
     /// no room to wait, the read is answered at once.</remarks>
     public void OnRead(Read read)
     {
-        if (!CanReply)
+        if (!CanAnswer)
             return;
         if (read.Number < 1 || read.Operations.IsEmpty || read.Operations.Length > Options.MaxOperationsPerRequest)
         {
@@ -50,11 +56,11 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     /// </summary>
     public override void Poll()
     {
-        while (_waiting.TryPeek(out var waiting) && (!CanReply || waiting.Prepared <= state.LastExecuted))
+        while (_waiting.TryPeek(out var waiting) && (!CanAnswer || waiting.Prepared <= state.LastExecuted))
         {
             var (read, prepared) = _waiting.Dequeue();
             _waitingBytes -= read.Envelope.Length;
-            if (!CanReply)
+            if (!CanAnswer)
                 continue;
             if (_admission.HasRoom(read.Client, Now, charged: ReadAdmission.CostOf(read)))
                 Answer(read, prepared);

@@ -120,6 +120,17 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
     /// <summary>All 64 hexadecimal digits.</summary>
     public string ToHex() => $"{_a:x16}{_b:x16}{_c:x16}{_d:x16}";
 
+    /// <summary>Reads what <see cref="ToHex"/> writes.</summary>
+    internal static bool TryParse(string hex, out Digest digest)
+    {
+        Span<byte> bytes = stackalloc byte[Bytes];
+        var isDigest =
+            hex.Length == 2 * Bytes
+            && Convert.FromHexString(hex, bytes, out _, out _) == System.Buffers.OperationStatus.Done;
+        digest = isDigest ? new(bytes) : default;
+        return isDigest;
+    }
+
     /// <summary>The first eight hexadecimal digits, for people.</summary>
     public override string ToString() => $"{_a >> 32:x8}";
 }

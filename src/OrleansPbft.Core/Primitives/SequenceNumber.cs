@@ -10,6 +10,9 @@ public readonly record struct SequenceNumber(long Value) : IComparable<SequenceN
     /// <summary>n + 1.</summary>
     internal SequenceNumber Next => new(Value + 1);
 
+    /// <summary>The first multiple of <paramref name="interval"/> from this number on.</summary>
+    internal SequenceNumber RoundUp(int interval) => new((Value + interval - 1) / interval * interval);
+
     /// <inheritdoc/>
     public int CompareTo(SequenceNumber other) => Value.CompareTo(other.Value);
 

@@ -29,6 +29,9 @@ internal interface IClientList
     /// <summary>How many clients are in the cluster file. They always stay on the list, and may allow others.</summary>
     int PermanentClients { get; }
 
+    /// <summary>Replaces the clients that are in the cluster file. Those that leave take along whom they allowed.</summary>
+    void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients);
+
     /// <summary>The client that put this one on the list. Zero if it is in the cluster file, or not listed.</summary>
     ClientId AllowedBy(ClientId client);
 

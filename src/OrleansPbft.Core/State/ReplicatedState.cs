@@ -22,6 +22,7 @@ internal sealed class ReplicatedState
     private readonly IStateMachine[] _services;
     private readonly ICountedService[] _counted; // some of the services
     private readonly IClientList? _clients; // one of the services; null if all clients are served
+    private readonly IConfigurationService? _configuration; // the last service; null in a local cluster
     private SessionTable _sessions;
     private readonly Dictionary<ClientId, long> _workInBatch = [];
     private readonly HashSet<RequestId> _deferred = []; // in the last batch
@@ -57,12 +58,17 @@ internal sealed class ReplicatedState
         _services = services;
         _counted = [.. services.OfType<ICountedService>()];
         _clients = services.OfType<IClientList>().SingleOrDefault();
+        _configuration = services[^1] as IConfigurationService;
         _sessions = new(options);
-        Configuration = DigestOf(options, cluster);
+        // That service has the configuration in the state itself, whose digest must be the same in the next epoch.
+        Configuration = _configuration is null ? DigestOf(options, cluster) : Digest.Zero;
     }
 
     /// <summary>The last sequence number executed.</summary>
     public SequenceNumber LastExecuted { get; private set; }
+
+    /// <summary>True when the epoch has ended. <see cref="LastExecuted"/> is then its last checkpoint.</summary>
+    public bool HasEnded => _configuration?.HasEnded == true;
 
     /// <summary>The agreed time of the last batch that had requests.</summary>
     public Instant LastTimestamp { get; private set; }
@@ -178,6 +184,7 @@ internal sealed class ReplicatedState
     /// </summary>
     internal void Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
     {
+        Invariant.Require(!HasEnded, "nothing is executed after the end of an epoch");
         if (sequence != LastExecuted.Next)
         {
             throw new InvalidOperationException($"Batch {sequence} cannot follow {LastExecuted}.");
@@ -204,6 +211,10 @@ internal sealed class ReplicatedState
                 _deferred.Add(request.Id);
             position += request.Operations.Length;
         }
+
+        // The sequence numbers up to the next checkpoint are skipped, so that no batches are needed to get there.
+        if (HasEnded)
+            LastExecuted = sequence.RoundUp(_options.CheckpointInterval);
     }
 
     /// <summary>
@@ -286,7 +297,8 @@ internal sealed class ReplicatedState
         var before = _workInBatch.GetValueOrDefault(request.Id.Client);
         if (before >= _options.MaxClientWork)
             return null;
-        session ??= _sessions.TryOpen(request.Id, _clients);
+        var mayRun = _configuration?.IsProgramAgreed != false || request.Operations.All(IsForConfiguration);
+        session = mayRun ? session ?? _sessions.TryOpen(request.Id, _clients) : null;
         if (session is null)
             return Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
 
@@ -308,6 +320,9 @@ internal sealed class ReplicatedState
         _sessions.Record(session, reply);
         return ReplyOf(request, reply, view, self);
     }
+
+    private bool IsForConfiguration(ReadOnlyMemory<byte> operation) =>
+        ServiceAddress.IsFor(operation.Span, _services.Length - 1);
 
     private bool Become(in StateHeader header, StateTree[] trees, SequenceNumber sequence, in Digest digest)
     {
@@ -371,6 +386,8 @@ internal sealed class ReplicatedState
         try
         {
             var service = _services[ServiceAddress.Take(ref operation, _services.Length)];
+            if (_configuration?.IsProgramAgreed == false && service != _configuration)
+                throw new OperationRejectedException("The replicas have yet to agree on their program.");
             if (isRead)
                 service.Query(operation, context.Client, results);
             else

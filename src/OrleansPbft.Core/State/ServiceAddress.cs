@@ -22,6 +22,10 @@ internal static class ServiceAddress
         return services == 1 ? operation : (byte[])[(byte)(First + service), .. operation.Span];
     }
 
+    /// <summary>True if an operation is for the service at this place, in a cluster that has several.</summary>
+    public static bool IsFor(ReadOnlySpan<byte> operation, int service) =>
+        !operation.IsEmpty && operation[0] == First + service;
+
     /// <summary>Takes the address off an operation. Returns the place of the service.</summary>
     /// <exception cref="OperationRejectedException">There is no such service.</exception>
     internal static int Take(ref ReadOnlySpan<byte> operation, int services)

@@ -67,7 +67,7 @@ internal sealed class StateSnapshot
     }
 
     /// <summary>
-    /// Reads everything, chunk by chunk, with the header first. <see cref="StateSnapshotBuilder"/> takes these chunks.
+    /// Reads everything, chunk by chunk, with the header first. <c>StateReader</c> takes these chunks.
     /// </summary>
     /// <param name="maxBytes">
     /// The most bytes of a chunk. A single entry or session is one chunk, whatever its size.

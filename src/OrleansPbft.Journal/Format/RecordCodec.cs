@@ -34,6 +34,7 @@ internal sealed class RecordCodec(ClusterId cluster)
     )
     {
         MinCertificateSigners = 1,
+        Start = null,
     };
 
     /// <summary>

@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
 using OrleansPbft.Journal.Format;
 using OrleansPbft.Journal.Storage;
 
@@ -51,17 +52,19 @@ internal static class SnapshotFile
     /// <exception cref="JournalDamagedException">The file is damaged.</exception>
     public static StateSnapshot Load(IJournalStorage storage, SnapshotReference reference, ClusterId cluster)
     {
-        var builder = new StateSnapshotBuilder();
-        var isWhole = true;
-        foreach (var chunk in Read(storage, reference, cluster))
-            isWhole &= builder.TryAdd(chunk.Id, chunk.Bytes);
-        if (isWhole && builder.Build(reference.Sequence, reference.Digest) is { } snapshot)
-            return snapshot;
-        throw new JournalDamagedException(
-            JournalLayout.PathOf(storage, FileNames.OfSnapshot(reference.Sequence.Value)),
-            SnapshotHead.Bytes,
-            "its chunks are not those of the state that its head names"
-        );
+        try
+        {
+            using var reader = new StateReader(Read(storage, reference, cluster));
+            return reader.ToSnapshot(new(reference.Sequence, reference.Digest));
+        }
+        catch (InvalidDataException)
+        {
+            throw new JournalDamagedException(
+                JournalLayout.PathOf(storage, FileNames.OfSnapshot(reference.Sequence.Value)),
+                SnapshotHead.Bytes,
+                "its chunks are not those of the state that its head names"
+            );
+        }
     }
 
     private static (RecordHead Head, byte[] Body) ReadRecord(

@@ -18,11 +18,14 @@ internal sealed class DirectoryFile : IJournalFile
 
     public long Length { get; private set; }
 
-    public static IJournalFile Create(string path) =>
-        new DirectoryFile(
-            File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite, FileShare.Read | FileShare.Delete),
-            path
-        );
+    /// <summary>Makes a file that only its owner can read: it may have a key, or clients' data.</summary>
+    public static IJournalFile Create(string path)
+    {
+        var handle = File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite, FileShare.Read | FileShare.Delete);
+        if (!OperatingSystem.IsWindows())
+            File.SetUnixFileMode(handle, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        return new DirectoryFile(handle, path);
+    }
 
     public static IJournalFile Open(string path) =>
         new DirectoryFile(

@@ -57,6 +57,16 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
     public IJournalStorage Subdirectory(string name) => new DirectoryStorage(PathOf(name));
 
     /// <inheritdoc/>
+    /// <remarks>A subdirectory stays: it is the copy of a diverged replica's journal.</remarks>
+    public void DeleteAll()
+    {
+        foreach (var name in List())
+            Delete(name);
+        if (Directory.Exists(Name) && !Directory.EnumerateFileSystemEntries(Name).Any())
+            Directory.Delete(Name);
+    }
+
+    /// <inheritdoc/>
     public IDisposable? TryLock(string name)
     {
         MakeDirectory();

@@ -47,6 +47,14 @@ internal interface IJournalStorage
     /// <summary>Gets a directory inside this one. It is made with its first file.</summary>
     IJournalStorage Subdirectory(string name);
 
+    /// <summary>Deletes all files, and the directory if nothing else is in it. A crash may leave a part.</summary>
+    /// <exception cref="IOException">It cannot be deleted.</exception>
+    void DeleteAll()
+    {
+        foreach (var name in List())
+            Delete(name);
+    }
+
     /// <summary>
     /// Takes a lock that lasts until it is disposed of, or the process ends in whatever way. Null if somebody else has
     /// it.

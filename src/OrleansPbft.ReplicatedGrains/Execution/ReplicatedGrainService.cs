@@ -33,8 +33,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public override string Name => "ReplicatedGrains/2";
 
-    /// <summary>The clients that may give names and roles. They are part of the cluster's id.</summary>
-    public ImmutableArray<ClientId> RoleAuthority { get; init; } = [];
+    /// <summary>The clients that may give names and roles. They are part of the cluster's configuration.</summary>
+    public ImmutableArray<ClientId> RoleAuthority { get; set; } = [];
 
     public IGrainServiceObserver? Observer { get; init; }
 

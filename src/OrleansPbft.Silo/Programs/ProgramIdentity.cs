@@ -1,3 +1,6 @@
+using System.Globalization;
+using OrleansPbft.Cryptography;
+
 namespace OrleansPbft.Silo.Programs;
 
 /// <summary>
@@ -36,6 +39,19 @@ internal sealed class ProgramIdentity
         return string.Join(", ", changes.DefaultIfEmpty("its file 'program' was edited"));
     }
 
-    /// <summary>The text that a journal keeps.</summary>
+    /// <summary>Names it as a cluster's configuration does. Application code also depends on the runtime.</summary>
+    public Dictionary<string, string> ToSettings()
+    {
+        var settings = new Dictionary<string, string>(ClusterConfiguration.BuiltInProgram);
+        if (IsEmpty)
+            return settings;
+        settings[Setting.Program + "runtime"] = $".NET {Environment.Version.Major}";
+        settings[Setting.Program + "globalization"] = CultureInfo.InvariantCulture.CompareInfo.Compare("a", "B") > 0 ? "invariant" : "cultures";
+        foreach (var (name, digest) in _digests)
+            settings[$"{Setting.Program}code:{(System.Text.Ascii.IsValid(name) ? name : Uri.EscapeDataString(name))}"] = digest;
+        return settings;
+    }
+
+    /// <summary>The text that the journal of a local cluster keeps.</summary>
     public override string ToString() => string.Concat(_digests.Select(static one => $"{one.Value} {one.Key}\n"));
 }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -32,7 +33,8 @@ internal sealed class GrainMonitor(IServiceProvider services, FailureLog failure
     public JsonElement Inspect(GrainCall call) =>
         services
             .GetRequiredService<MachineHosts>()
-            .Inspect<ReplicatedGrainService, JsonElement>(grains => grains.Inspect(call));
+            .TryInspect<ReplicatedGrainService, StrongBox<JsonElement>>(grains => new(grains.Inspect(call)))
+            ?.Value ?? throw new OperationRejectedException("This silo runs no replica now. Ask another member.");
 
     public void OnEnded(GrainOperationTrace operation)
     {

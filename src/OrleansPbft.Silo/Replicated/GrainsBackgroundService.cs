@@ -10,7 +10,7 @@ namespace OrleansPbft.Silo.Replicated;
 /// </summary>
 internal sealed class GrainsBackgroundService(
     IServiceProvider services,
-    PbftCluster cluster,
+    CurrentEpoch epochs,
     ReminderClock clock,
     TimeProvider time,
     ILogger<GrainsBackgroundService> log
@@ -24,66 +24,20 @@ internal sealed class GrainsBackgroundService(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        if (!cluster.Replicates(GrainCall.Service))
+        if (!epochs.Cluster.Replicates(GrainCall.Service))
             return;
         var classes = services.GetRequiredService<GrainClasses>();
         var client = services.GetRequiredService<GrainClient>();
         if (classes.Uncounted.Length > 0)
             log.GrainsNotCounted(string.Join(", ", classes.Uncounted));
-        await Task.WhenAll(CompareAsync(classes, client, stoppingToken), RemindAsync(client, stoppingToken))
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    /// <summary>
-    /// Says so if most replicas have other grains than this silo. Its replica would answer differently.
-    /// </summary>
-    private async Task CompareAsync(GrainClasses classes, GrainClient client, CancellationToken stop)
-    {
-        if (cluster.IsLocal)
-            return;
-        while (true)
-        {
-            try
-            {
-                if (FindDifference(classes.Contracts, await client.DescribeAsync(stop)) is var (mine, theirs))
-                    log.GrainsDiffer(mine, theirs);
-                return;
-            }
-            // They are there, but no f + 1 of them gave the same list.
-            catch (PbftException failure) when (failure is PbftOperationException or PbftFaultyClusterException)
-            {
-                log.GrainsDisagree();
-                return;
-            }
-            catch (PbftException) // not enough replicas are there yet
-            {
-                await Task.Delay(Pause, time, stop);
-            }
-        }
-    }
-
-    /// <summary>Lists the methods and types that only one side has; null if both have the same.</summary>
-    internal static (string Mine, string Theirs)? FindDifference(GrainContract[] mine, GrainContract[] theirs)
-    {
-        var (here, there) = (Lines(mine), Lines(theirs));
-        return here.SetEquals(there)
-            ? null
-            : (string.Join("; ", here.Except(there)), string.Join("; ", there.Except(here)));
-
-        static HashSet<string> Lines(GrainContract[] grains) =>
-            [
-                .. grains.SelectMany(static grain =>
-                    grain.Methods.Select(method => $"{grain.Name}.{method}{(method.IsReadOnly ? ", read-only" : "")}")
-                ),
-                .. grains.SelectMany(static grain => grain.Types.Select(type => $"{grain.Name}: {type}")),
-            ];
+        await RemindAsync(client, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     private async Task RemindAsync(GrainClient client, CancellationToken stop)
     {
-        var turn = Stagger * cluster.Hosted[0].Index;
         while (true)
         {
+            var turn = Stagger * epochs.Cluster.Hosted.FirstOrDefault().Index;
             var (due, changed) = clock.Next;
             var wait = due == Instant.Never ? MaxWait : due.ToDateTimeOffset() + turn - time.GetUtcNow();
             if (wait > TimeSpan.Zero)

@@ -5,10 +5,10 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Silo.Replicated;
 
 /// <summary>Makes the calls of replicated grains that arrive through Orleans, signed with this silo's key.</summary>
-internal sealed class OrleansCaller(GrainClient client, PbftCluster cluster) : IGrainCaller
+internal sealed class OrleansCaller(GrainClient client, CurrentEpoch epochs) : IGrainCaller
 {
     public Task<JsonElement> CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken) =>
-        call.Id is null || cluster.Elsewhere.IsEmpty
+        call.Id is null || epochs.Cluster.Elsewhere.IsEmpty
             ? ((IGrainCaller)client).CallAsync(call, isReadOnly, cancellationToken)
             : throw new PbftOperationException(
                 OperationStatus.Rejected,

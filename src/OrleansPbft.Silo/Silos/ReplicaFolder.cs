@@ -8,49 +8,45 @@ using Microsoft.Extensions.Configuration.Memory;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
+using PublicKey = OrleansPbft.Cryptography.PublicKey;
 
 namespace OrleansPbft.Silo.Silos;
 
-/// <summary>
-/// The folder of one replica, after a check: its keys, its certificate, and the cluster file. <c>client keys init</c>
-/// makes one for each replica.
-/// </summary>
+/// <summary>The folder of one member, after a check: its keys, and the cluster file. <c>pbft keys member</c> makes one.</summary>
 internal sealed class ReplicaFolder
 {
-    private ReplicaFolder(
-        string path,
-        ClusterFile file,
-        ReplicaId replica,
-        KeyPair keys,
-        KeyPair clientKeys,
-        X509Certificate2 certificate
-    )
+    private volatile Credentials _credentials;
+
+    private ReplicaFolder(string path, ClusterFile file, Member first, KeyPair identity, KeyPair clientKeys)
     {
-        Path = path;
-        File = file;
-        Replica = replica;
-        Keys = keys;
-        ClientKeys = clientKeys;
-        Certificate = certificate;
+        (Path, File, Member, ClientKeys) = (path, file, first.Name, clientKeys);
+        Address = (file.Current.Find(Member) ?? first).Address;
+        _credentials = new(identity, TlsCertificate.Create(identity));
     }
 
     /// <summary>Where it is.</summary>
     public string Path { get; }
 
-    /// <summary>The members of the cluster, and what they have agreed on.</summary>
+    /// <summary>The cluster file as it was at the start.</summary>
     public ClusterFile File { get; }
 
-    /// <summary>The replica whose key the folder has.</summary>
-    public ReplicaId Replica { get; }
+    /// <summary>The name of its member.</summary>
+    public string Member { get; }
 
-    /// <summary>The replica's key.</summary>
-    public KeyPair Keys { get; }
+    /// <summary>The member's address as it was at the start.</summary>
+    public ReplicaAddress Address { get; }
+
+    /// <summary>The member's identity key.</summary>
+    public KeyPair Identity => _credentials.Key;
+
+    /// <summary>The key that is to replace <see cref="Identity"/>; null if there is none.</summary>
+    public PublicKey? NextIdentity => KeyFile.PublicKeyIn(ConfigFolder.NextOf(PathOf(ConfigFolder.IdentityKey)));
 
     /// <summary>The key that signs operations of the HTTP API.</summary>
     public KeyPair ClientKeys { get; }
 
-    /// <summary>The certificate, with its private key.</summary>
-    public X509Certificate2 Certificate { get; }
+    /// <summary>The certificate of <see cref="Identity"/>, with its private key.</summary>
+    public X509Certificate2 Certificate => _credentials.Certificate;
 
     /// <summary>
     /// Where the folder's settings put the HTTP API; null if they do not say. <see cref="Configure"/> reads it.
@@ -59,55 +55,27 @@ internal sealed class ReplicaFolder
 
     /// <summary>Reads a folder. If something is wrong with it, returns null and adds every problem.</summary>
     /// <param name="path">The folder.</param>
-    /// <param name="expected">The replica whose key it should have; null for any.</param>
-    /// <param name="now">The time, to find a certificate that is out of date.</param>
     /// <param name="problems">Receives a sentence for each problem.</param>
-    public static ReplicaFolder? Load(string path, int? expected, DateTimeOffset now, List<string> problems)
+    public static ReplicaFolder? Load(string path, List<string> problems)
     {
         var before = problems.Count;
         if (!Directory.Exists(path))
         {
-            problems.Add(
-                $"There is no folder '{path}'. '{Commands.Console} keys init' makes one for each organisation."
-            );
+            problems.Add($"There is no folder '{path}'. '{Commands.Console} keys init' makes one for each organisation.");
             return null;
         }
 
-        var file = Try(ConfigFolder.Cluster, ClusterFile.Load);
-        var keys = Try(ConfigFolder.ReplicaKey, KeyFile.Load);
+        var file = Try(ConfigFolder.Cluster, static file => ClusterFile.Load(file));
+        var member = Try(ConfigFolder.Member, MemberFile.Load)?.ToMember();
+        var wanted = member is null ? null : file?.Current.Find(member.Name)?.IdentityKey;
+        var identity = Try(ConfigFolder.IdentityKey, key => KeyFile.LoadCurrent(key, wanted));
         var clientKeys = Try(ConfigFolder.ClientKey, KeyFile.Load);
-        var certificate = Try(ConfigFolder.Certificate, ReplicaCertificate.Load);
         if (problems.Count > before)
             return null;
-
-        if (!file!.Membership.TryFind(keys!.PublicKey, out var replica))
-        {
-            problems.Add(
-                $"The key in {path} belongs to no replica in its {ConfigFolder.Cluster}. One of the two files is from another cluster."
-            );
-            return null;
-        }
-
-        if (expected is { } id && id != replica.Index)
-        {
-            problems.Add(
-                $"--replica {id}: the key in {path} belongs to replica {replica.Index}. Leave --replica out, or give the folder of replica {id}."
-            );
-        }
-
-        var problem = ReplicaCertificate.FindProblem(certificate, keys.PublicKey, now);
-        if (problem != CertificateProblem.None)
-        {
-            problems.Add(
-                $"{System.IO.Path.Combine(path, ConfigFolder.Certificate)}: {ReplicaCertificate.Describe(problem, certificate, "this silo", keys.PublicKey)} "
-                    + $"A new one: {Commands.Console} keys renew {path}"
-            );
-        }
-
-        if (problems.Count > before)
-            return null;
-        using (certificate)
-            return new(path, file, replica, keys, clientKeys!, ReplicaCertificate.WithKey(certificate!, keys));
+        if (wanted is null || wanted == identity!.PublicKey || file!.Configurations.Any(one => one.Find(member!.Name)?.IdentityKey == member.IdentityKey))
+            return new(path, file!, member!, identity!, clientKeys!);
+        problems.Add($"The keys in {path} are not those of {member!.Name} in its {ConfigFolder.Cluster}. That file is from another cluster.");
+        return null;
 
         T? Try<T>(string name, Func<string, T> load)
         {
@@ -122,6 +90,15 @@ internal sealed class ReplicaFolder
                 return default;
             }
         }
+    }
+
+    /// <summary>Switches to the next identity key if an epoch names it, and erases the retired one.</summary>
+    public void UseIdentityOf(ClusterConfiguration configuration)
+    {
+        if (configuration.Find(Member)?.IdentityKey is not { } wanted || wanted == Identity.PublicKey)
+            return;
+        var key = KeyFile.LoadCurrent(PathOf(ConfigFolder.IdentityKey), wanted);
+        _credentials = new(key, TlsCertificate.Create(key)); // connections under way may still use the old ones
     }
 
     private const string UrlsKey = "Urls";
@@ -161,14 +138,14 @@ internal sealed class ReplicaFolder
         sources.Insert(place, defaults);
         sources.Insert(place + 1, settings);
 
-        var values = ClusterParameters.ValuesOf(File.Options);
+        var values = ClusterParameters.ValuesOf(File.Current.Options);
         var authorityKey = KeyOf(nameof(PbftOptions.RoleAuthority));
         Dictionary<string, string?> shared = new(StringComparer.OrdinalIgnoreCase)
         {
-            [KeyOf(nameof(PbftOptions.Replicas))] = Text(File.Membership.Cluster.Replicas),
-            [KeyOf(nameof(PbftOptions.Service))] = File.Service,
-            [authorityKey] = RoleAuthorityList.Format(File.RoleAuthority.AsSpan()),
-            [KeyOf(nameof(ProtocolOptions.Authentication))] = File.Options.Authentication.ToString(),
+            [KeyOf(nameof(PbftOptions.Replicas))] = Text(File.Current.Membership.Cluster.Replicas),
+            [KeyOf(nameof(PbftOptions.Service))] = File.Current.Service,
+            [authorityKey] = RoleAuthorityList.Format(File.Current.RoleAuthority.AsSpan()),
+            [KeyOf(nameof(ProtocolOptions.Authentication))] = File.Current.Options.Authentication.ToString(),
         };
         for (var i = 0; i < values.Length; i++)
             shared.Add(KeyOf(ClusterParameters.Names[i]), Text(values[i]));
@@ -184,7 +161,7 @@ internal sealed class ReplicaFolder
             {
                 if (!provider.TryGet(key, out var other) || other == value)
                     continue;
-                if (key == authorityKey && RoleAuthorityList.Matches(other, File.RoleAuthority))
+                if (key == authorityKey && RoleAuthorityList.Matches(other, File.Current.RoleAuthority))
                     continue;
                 problems.Add(
                     $"{key} ('{other}') must be the same for all replicas, and the cluster file has '{value}'. Remove this setting."
@@ -197,4 +174,6 @@ internal sealed class ReplicaFolder
         static string KeyOf(string name) => $"{PbftOptions.Section}:{name}";
         static string Text(int value) => value.ToString(CultureInfo.InvariantCulture);
     }
+
+    private sealed record Credentials(KeyPair Key, X509Certificate2 Certificate);
 }

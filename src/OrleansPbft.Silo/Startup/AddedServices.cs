@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
 using OrleansPbft.Silo.Replicated;
@@ -26,7 +27,6 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
             provider.GetRequiredService<ReminderClock>()
         )
         {
-            RoleAuthority = provider.GetRequiredService<PbftCluster>().RoleAuthority,
             Observer = provider.GetRequiredService<GrainMonitor>(),
         }
     );
@@ -46,20 +46,28 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     /// <summary>The names, in the order in which the services were added.</summary>
     public IEnumerable<string> Names => _all.Select(static one => one.Name).Distinct(StringComparer.Ordinal);
 
-    /// <summary>Makes the services of one replica.</summary>
+    /// <summary>Makes all services of one replica.</summary>
     /// <param name="cluster">Has their names, which were checked before.</param>
     /// <param name="provider">Gives the services what they ask for.</param>
-    public IStateMachine[] Create(PbftCluster cluster, IServiceProvider provider) =>
-        [
-            .. cluster
-                .Service.Split(',')
-                .Select(name =>
-                    name == IClientList.ServiceName
-                        ? cluster.CreateRegister()
-                        // The last one of a name wins, as in any service collection.
-                        : _all.Last(one => one.Name == name).Create(provider)
-                ),
-        ];
+    public IStateMachine[] Create(PbftCluster cluster, IServiceProvider provider)
+    {
+        var own = CreateApplication(cluster, provider);
+        if (cluster.Configuration is not { } configuration)
+            return own;
+        var clients = configuration.Access == AccessMode.Listed ? cluster.CreateRegister() : null;
+        return [.. own, .. clients is null ? [] : new[] { clients }, new ConfigurationService(configuration, clients)];
+    }
+
+    /// <summary>Makes the services that the application has chosen.</summary>
+    /// <inheritdoc cref="Create"/>
+    public IStateMachine[] CreateApplication(PbftCluster cluster, IServiceProvider provider)
+    {
+        // The last one of a name wins, as in any service collection.
+        IStateMachine[] own = [.. (cluster.Configuration?.Service ?? cluster.Service).Split(',').Select(name => _all.Last(one => one.Name == name).Create(provider))];
+        foreach (var grains in own.OfType<ReplicatedGrainService>())
+            grains.RoleAuthority = cluster.RoleAuthority;
+        return own;
+    }
 
     /// <summary>Lists why the replicated grains cannot run. Orleans would run some of them whatever the replicas do.</summary>
     public IEnumerable<string> FindProblems() =>

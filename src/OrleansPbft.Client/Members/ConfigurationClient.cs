@@ -1,0 +1,30 @@
+using System.Text.Json;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.Client;
+
+/// <summary>Sends commands to the service that has a cluster's configuration.</summary>
+/// <remarks>Each method throws a <see cref="PbftException"/> as any call does, with the reason if the replicas refuse.</remarks>
+internal sealed class ConfigurationClient(IPbftClient client)
+{
+    private readonly IPbftClient _service = client.For(IConfigurationService.ServiceName);
+
+    public async Task<MemberRecord> ReadAsync(string member, CancellationToken cancellationToken) =>
+        Decode(await _service.QueryAsync([new ReadMember(member).Encode()], cancellationToken));
+
+    public async Task<MemberRecord> SubmitAsync(ConfigurationCommand command, CancellationToken cancellationToken) =>
+        Decode(await _service.SubmitAsync([command.Encode()], cancellationToken));
+
+    private static MemberRecord Decode(BundleOutcome outcome)
+    {
+        try
+        {
+            return MemberRecord.Decode(PbftOperationException.ThrowUnlessDone(outcome.Results[0]).Span);
+        }
+        catch (JsonException)
+        {
+            throw new PbftFaultyClusterException($"Replicas {outcome.Replicas} agreed on an answer that no correct replica gives.");
+        }
+    }
+}

@@ -1,0 +1,66 @@
+using System.Security.Cryptography;
+using System.Text;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Cryptography;
+
+/// <summary>Something that a member signs about the configuration. Its first word says which kind it is.</summary>
+internal readonly struct Statement
+{
+    private readonly Digest _hash;
+
+    private Statement(Digest hash) => _hash = hash;
+
+    /// <summary>By an administrator: we found this cluster.</summary>
+    public static Statement Founding(ClusterConfiguration founding) => Of("found", founding.Digest.ToHex());
+
+    /// <summary>By a new key: it belongs to this member. So nobody can claim a key that another member is about to use.</summary>
+    public static Statement Possession(string member) => Of("possess", member);
+
+    /// <summary>By an administrator, in one epoch: we propose and approve these changes.</summary>
+    public static Statement Proposal(ClusterConfiguration current, string id, ConfigurationChanges changes) =>
+        Of("propose", current.Digest.ToHex(), id, changes.Digest.ToHex());
+
+    /// <summary>By a member: its answer to a proposal, whose id never comes again in this cluster.</summary>
+    public static Statement Response(ClusterId cluster, ProposalResponse response, string id, ConfigurationChanges changes) =>
+        Of(response.ToString(), cluster.ToString(), id, changes.Digest.ToHex());
+
+    /// <summary>By an identity key: this voting key is to replace that one, which never comes again.</summary>
+    public static Statement Renewal(ClusterId cluster, PublicKey retired, PublicKey next) =>
+        Of("renew", cluster.ToString(), retired.ToString(), next.ToString());
+
+    /// <summary>By an identity key, in a new cluster: our silo has this program.</summary>
+    public static Statement Program(ClusterId cluster, ConfigurationChanges program) =>
+        Of("run", cluster.ToString(), program.Digest.ToHex());
+
+    /// <summary>What a replica signs with its CHECKPOINT.</summary>
+    public static Statement Checkpoint(ClusterId epoch, ReplicaId signer, CheckpointId id)
+    {
+        var checkpoint = new Checkpoint(id.Sequence, id.Digest, signer);
+        var signed = new byte[EnvelopeEncoding.HeaderBytes(checkpoint.Kind) + checkpoint.BodyBytes];
+        var writer = new WireWriter(signed);
+        EnvelopeEncoding.WriteHeader(ref writer, checkpoint.Kind, epoch, signer, checkpoint.BodyBytes);
+        checkpoint.WriteBody(ref writer);
+        return new(SigningHash.OfEnvelope(signed));
+    }
+
+    /// <summary>Returns the signature: r ‖ s, 64 bytes.</summary>
+    public byte[] Sign(KeyPair key)
+    {
+        var signature = new byte[EnvelopeEncoding.SignatureBytes];
+        key.Sign(_hash, signature);
+        return signature;
+    }
+
+    public bool IsSignedBy(PublicKey key, byte[]? signature)
+    {
+        Span<byte> hash = stackalloc byte[Digest.Bytes];
+        _hash.CopyTo(hash);
+        using var verifier = key.TryImport();
+        return signature is { Length: EnvelopeEncoding.SignatureBytes }
+            && verifier?.VerifyHash(hash, signature, DSASignatureFormat.IeeeP1363FixedFieldConcatenation) == true;
+    }
+
+    private static Statement Of(params string[] words) =>
+        new(Digest.Of(Encoding.UTF8.GetBytes($"OrleansPbft/1 statement\0{string.Join('\0', words)}")));
+}

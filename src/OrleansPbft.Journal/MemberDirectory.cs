@@ -1,0 +1,268 @@
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal.Format;
+using OrleansPbft.Journal.Storage;
+
+namespace OrleansPbft.Journal;
+
+/// <summary>What a member's voting key allows it to do in the current epoch.</summary>
+internal enum MemberStanding
+{
+    /// <summary>It has the epoch's voting key and its journal, so its replica may run.</summary>
+    Voting,
+
+    /// <summary>It is no member yet.</summary>
+    Joining,
+
+    /// <summary>It is a member that has lost its journal. It waits for an epoch with its new voting key.</summary>
+    Renewing,
+
+    /// <summary>Another process with its identity has replaced its voting key.</summary>
+    Superseded,
+
+    /// <summary>It is no member any more.</summary>
+    Removed,
+}
+
+/// <summary>
+/// A member's directory: its voting key, the cluster file up to its epoch, and the journal of that epoch (ADR 0049).
+/// </summary>
+/// <remarks>
+/// <para>The promise: a voting key signs in an epoch only beside the one journal of that epoch. The key is here, so it is
+/// lost with the journal. The cluster file is the pointer to that journal. It moves forward only, and only after the
+/// journal exists. So a journal that the pointer has not reached has no votes, and one that is missing was lost.</para>
+/// <para>One caller at a time. After an exception, dispose of it and open it again.</para>
+/// </remarks>
+internal sealed class MemberDirectory : IDisposable
+{
+    private const string RetiredFile = "retired";
+
+    private static readonly string NextKeyFile = ConfigFolder.NextOf(ConfigFolder.VotingKey);
+
+    private readonly IJournalStorage _storage;
+    private readonly JournalOptions _options;
+    private readonly Func<KeyPair> _createKey;
+    private readonly IDisposable _lock;
+    private readonly BootstrapMarker _isUnused; // the voting key has never signed anything
+
+    private MemberDirectory(IJournalStorage storage, string name, ClusterFile cluster, JournalOptions options, Func<KeyPair> createKey, IDisposable held)
+    {
+        (_storage, Name, Cluster, _options, _createKey, _lock) = (storage, name, cluster, options, createKey, held);
+        _isUnused = new(storage);
+    }
+
+    /// <summary>The member's name.</summary>
+    public string Name { get; }
+
+    /// <summary>The cluster, up to the epoch that this member is in.</summary>
+    public ClusterFile Cluster { get; private set; }
+
+    public MemberStanding Standing { get; private set; }
+
+    /// <summary>True if this opening found the journal lost, and made a new voting key.</summary>
+    public bool WasLost { get; private set; }
+
+    /// <summary>The directory of the current epoch's journal.</summary>
+    public IJournalStorage Journal => JournalOf(_storage, Cluster.Current.Epoch);
+
+    /// <summary>Gets the directory of an epoch's journal.</summary>
+    public static IJournalStorage JournalOf(IJournalStorage storage, long epoch) => storage.Subdirectory($"epoch-{epoch}");
+
+    /// <summary>Reads the cluster file of a member's directory; null if it has none.</summary>
+    /// <exception cref="JournalDamagedException">The file is damaged.</exception>
+    public static ClusterFile? ReadCluster(IJournalStorage storage)
+    {
+        try
+        {
+            return storage.ReadText(ConfigFolder.Cluster) is { } text ? ClusterFile.Parse(text) : null;
+        }
+        catch (InvalidDataException damaged)
+        {
+            throw new JournalDamagedException($"{storage.Name}/{ConfigFolder.Cluster}", 0, damaged.Message.TrimEnd('.'));
+        }
+    }
+
+    /// <summary>Keeps silos from using a member's directory, until the result is disposed of.</summary>
+    /// <exception cref="JournalInUseException">One does.</exception>
+    public static IDisposable Lock(IJournalStorage storage) =>
+        storage.TryLock(FileNames.Lock) ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
+
+    /// <summary>Makes the directory of a new member.</summary>
+    public static void Create(IJournalStorage storage, KeyPair votingKey)
+    {
+        new BootstrapMarker(storage).Create();
+        storage.WriteText(ConfigFolder.VotingKey, votingKey.ToPem());
+    }
+
+    /// <summary>Takes ownership of the directory, and finishes what a crash has interrupted.</summary>
+    /// <param name="storage">The directory.</param>
+    /// <param name="name">The member.</param>
+    /// <param name="known">The cluster. If the directory has a file already, it stays in the epoch of that.</param>
+    /// <param name="options">How journals are kept.</param>
+    /// <param name="loadStart">Loads the state at which a recovered cluster starts; null if it is not there.</param>
+    /// <param name="createKey">Makes a voting key; a random one by default.</param>
+    /// <exception cref="JournalException">It is in use, damaged, or of another cluster.</exception>
+    /// <exception cref="IOException">The storage cannot be used.</exception>
+    public static MemberDirectory Open(
+        IJournalStorage storage,
+        string name,
+        ClusterFile known,
+        JournalOptions options,
+        Func<StateSnapshot?>? loadStart = null,
+        Func<KeyPair>? createKey = null
+    )
+    {
+        var held = Lock(storage);
+        try
+        {
+            var own = ReadCluster(storage);
+            if (own is not null && own.Id != known.Id)
+            {
+                throw new JournalMismatchException(
+                    $"The journal in {storage.Name} is of cluster {own.Id}, and this is cluster {known.Id}. A new cluster needs new folders. Nothing was changed."
+                );
+            }
+
+            storage.WriteText(FileNames.Owner, options.Owner + "\n");
+            var directory = new MemberDirectory(storage, name, own ?? known, options, createKey ?? KeyPair.Create, held);
+            if (own is null || !directory.HasJournal)
+                directory.RenewIfLost(hasPointer: own is not null);
+            if (own is null)
+                directory.Enter(known, directory.Holds(known) ? loadStart?.Invoke() : null);
+            else
+                directory.Settle();
+            return directory;
+        }
+        catch
+        {
+            held.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Loads the voting key: the epoch's, or the one that waits to be installed. The caller disposes of it.</summary>
+    public KeyPair LoadVotingKey() => Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
+
+    /// <summary>Makes the key that is to replace the voting key, unless it is there. The caller disposes of it.</summary>
+    public KeyPair PrepareNextKey()
+    {
+        if (Load(NextKeyFile) is { } prepared)
+            return prepared;
+        var key = _createKey();
+        _storage.WriteText(NextKeyFile, key.ToPem());
+        return key;
+    }
+
+    /// <summary>
+    /// Moves to a later epoch. This is the only way into one. The replica of the current epoch must have stopped, and its
+    /// journal must be closed.
+    /// </summary>
+    /// <param name="cluster">The cluster, up to that epoch.</param>
+    /// <param name="state">The state with which the current epoch has ended; null if the replica did not get there.</param>
+    /// <exception cref="JournalException">There is no room, or the disk has failed.</exception>
+    /// <exception cref="IOException">The storage cannot be used.</exception>
+    public void Advance(ClusterFile cluster, StateSnapshot? state)
+    {
+        Invariant.Require(cluster.Current.Epoch > Cluster.Current.Epoch, "a member enters each epoch at most once");
+        Enter(cluster, state);
+    }
+
+    /// <summary>Deletes the journals of earlier epochs, once that of the current one has a state.</summary>
+    /// <returns>True if none is left to delete later.</returns>
+    public bool DeleteOldJournals()
+    {
+        if (Standing != MemberStanding.Voting || !Journal.List().Any(static name => FileNames.IsSnapshot(name, out _)))
+            return Standing != MemberStanding.Voting || Cluster.Current.Epoch == 0;
+        for (var epoch = 0L; epoch < Cluster.Current.Epoch; epoch++)
+            JournalOf(_storage, epoch).DeleteAll();
+        return true;
+    }
+
+    public void Dispose() => _lock.Dispose();
+
+    private bool HasJournal => Journal.List().Any(static name => FileNames.IsSegment(name, out _));
+
+    private void Enter(ClusterFile cluster, StateSnapshot? state)
+    {
+        if (Holds(cluster))
+        {
+            // What is there is left from a crash before the pointer moved, so it has no votes.
+            var journal = JournalOf(_storage, cluster.Current.Epoch);
+            journal.DeleteAll();
+            var isStart = state is not null && new CheckpointId(state.Sequence, state.Digest) == cluster.Start;
+            JournalDirectory.Create(journal, cluster.Current.Membership.Id, cluster.Current.ReplicaOf(Name)!.Value, isStart ? state : null, _options);
+        }
+
+        _storage.WriteText(ConfigFolder.Cluster, cluster.ToJson());
+        Cluster = cluster;
+        Settle();
+    }
+
+    /// <summary>Replaces a voting key that may have signed something which no journal records.</summary>
+    private void RenewIfLost(bool hasPointer)
+    {
+        var isWaiting = hasPointer && !Holds(Cluster); // so there is no journal to miss
+        var hasKey = KeyIn(ConfigFolder.VotingKey) is not null;
+        if (_storage.ReadText(RetiredFile) is not null || (hasKey && (_isUnused.Exists || isWaiting)))
+            return;
+        _storage.Delete(ConfigFolder.VotingKey);
+        _storage.Delete(NextKeyFile);
+        _storage.FlushDirectory(); // first, so that the marker never stands beside the old key
+        using var key = _createKey();
+        Create(_storage, key);
+        WasLost = true;
+    }
+
+    /// <summary>Makes the keys fit the epoch, and erases those that are retired. It can be repeated.</summary>
+    private void Settle()
+    {
+        var member = Cluster.Current.Find(Name);
+        if (member is not null && KeyIn(NextKeyFile) == member.VotingKey)
+        {
+            _storage.Rename(NextKeyFile, ConfigFolder.VotingKey);
+            _storage.FlushDirectory();
+        }
+
+        var key = KeyIn(ConfigFolder.VotingKey);
+        if (member is not null && key == member.VotingKey)
+        {
+            _isUnused.Delete();
+            Standing = MemberStanding.Voting;
+        }
+        else if (key is { } waiting && !Cluster.Configurations.Any(one => one.Find(Name)?.VotingKey == waiting))
+        {
+            Standing = member is null ? MemberStanding.Joining : MemberStanding.Renewing;
+        }
+        else
+        {
+            // Without this file the next start would take it for a lost disk, and take the identity back.
+            _storage.WriteText(RetiredFile, "The voting key of this directory was retired, and is erased. No replica runs from here again.\n");
+            _storage.Delete(ConfigFolder.VotingKey);
+            _storage.Delete(NextKeyFile);
+            _storage.FlushDirectory();
+            Standing = member is null ? MemberStanding.Removed : MemberStanding.Superseded;
+        }
+    }
+
+    /// <summary>True if this directory has the voting key of the cluster's current epoch.</summary>
+    private bool Holds(ClusterFile cluster) =>
+        cluster.Current.Find(Name)?.VotingKey is { } key && (KeyIn(ConfigFolder.VotingKey) == key || KeyIn(NextKeyFile) == key);
+
+    private PublicKey? KeyIn(string file)
+    {
+        using var key = Load(file);
+        return key?.PublicKey;
+    }
+
+    private KeyPair? Load(string file)
+    {
+        try
+        {
+            return _storage.ReadText(file) is { } pem ? KeyPair.FromPem(pem) : null;
+        }
+        catch (System.Security.Cryptography.CryptographicException)
+        {
+            throw new JournalDamagedException($"{_storage.Name}/{file}", 0, "it has no key");
+        }
+    }
+}

@@ -1,0 +1,72 @@
+using Microsoft.AspNetCore.Mvc;
+using OrleansPbft.Client;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Silo.Epochs;
+
+namespace OrleansPbft.Silo.Api;
+
+/// <summary><c>/v1/members</c>, <c>/v1/epochs</c> and <c>/v1/backup</c>: what only a cluster of several processes has.</summary>
+internal static class MembersApi
+{
+    public static void MapMembersApi(this IEndpointRouteBuilder endpoints)
+    {
+        var group = endpoints.MapGroup("").WithTags("Members").AddEndpointFilter(RequireMembersAsync);
+        group
+            .MapGet(MembersDocument.Path, Describe)
+            .Produces<MembersDocument>()
+            .WithSummary("The members, the open proposals and the past epochs, as this silo knows them.");
+        group
+            .MapGet(ClusterFile.EpochsPath, static (PbftCluster cluster, long from = 0) =>
+                TypedResults.Bytes(EpochCertificate.EncodePage(cluster.File?.PageFrom(from) ?? []), "application/json")
+            )
+            .WithSummary($"The certificates of up to {ClusterFile.PageSize} epochs, beginning with 'from'. They prove themselves, so anybody may ask.");
+        group
+            .MapPost(MemberPaths.VotingKey, RenewAsync)
+            .WithSummary("Has an epoch replace the voting key of this silo's member. The answer is the new key's fingerprint.");
+        group
+            .MapPost(MemberPaths.Backup, BackUpAsync)
+            .WithSummary($"The certified state, as a file. The header {MemberPaths.MissingHeader} says how many executed batches it lacks.");
+    }
+
+    private static ValueTask<object?> RequireMembersAsync(EndpointFilterInvocationContext invocation, EndpointFilterDelegate next) =>
+        invocation.HttpContext.RequestServices.GetRequiredService<PbftCluster>().IsLocal
+            ? new(
+                ProblemMapper.Answer(
+                    StatusCodes.Status404NotFound,
+                    "local-cluster",
+                    "A local cluster has no members and no epochs. To back it up, stop it and copy its JournalDirectory."
+                )
+            )
+            : next(invocation);
+
+    private static IResult Describe(PbftCluster cluster, [FromServices] MemberAgent? agent) =>
+        TypedResults.Json(
+            MembersDocument.Of(cluster.Configuration!, agent!.Proposals, cluster.File) with { Self = agent.Member, Inactive = cluster.Inactive },
+            MembersJson.Default.MembersDocument
+        );
+
+    private static async Task<IResult> RenewAsync([FromServices] MemberAgent? agent, CancellationToken cancelled) =>
+        TypedResults.Text((await agent!.RenewVotingKeyAsync(cancelled)).Fingerprint);
+
+    private static async Task<IResult> BackUpAsync([FromServices] MemberAgent? agent, HttpResponse response, CancellationToken cancelled)
+    {
+        if (await agent!.BackUpAsync(cancelled) is not var (bytes, missing))
+        {
+            return ProblemMapper.Answer(
+                StatusCodes.Status409Conflict,
+                "no-state",
+                "This silo has no certified state: nothing was written yet, or its replica is behind or does not run. Ask another member."
+            );
+        }
+
+        response.Headers[MemberPaths.MissingHeader] = $"{missing}";
+        return TypedResults.Stream(
+            async stream =>
+            {
+                foreach (var piece in bytes)
+                    await stream.WriteAsync(piece, cancelled);
+            },
+            "application/octet-stream"
+        );
+    }
+}

@@ -1,0 +1,153 @@
+using System.Security.Cryptography;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal;
+using OrleansPbft.Links;
+using OrleansPbft.Silo.Api;
+using OrleansPbft.Silo.Clients;
+using OrleansPbft.Silo.Hosts;
+using OrleansPbft.Silo.Silos;
+
+namespace OrleansPbft.Silo.Epochs;
+
+/// <summary>
+/// Says to the cluster what a member's silo says without its administrator: which program it has, that it is ready for a
+/// proposal, and that it has a new voting key. It also makes backups.
+/// </summary>
+internal sealed class MemberAgent(
+    MemberHost host,
+    CurrentEpoch epochs,
+    MachineHosts machines,
+    ReplicaFolder folder,
+    IServiceProvider services,
+    TimeProvider time,
+    ILogger<MemberAgent> log
+) : BackgroundService
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan AfterRefusal = TimeSpan.FromSeconds(2);
+
+    private readonly Lazy<ConfigurationClient> _client = new(() => new(services.GetRequiredService<SiloClient>()));
+    private readonly HashSet<string> _said = []; // so that the log has each sentence once
+
+    /// <summary>The name of this silo's member.</summary>
+    public string Member => folder.Member;
+
+    /// <summary>The open proposals, as this silo's replica has them.</summary>
+    public Proposal[] Proposals => ReadState(static service => service.HasEnded ? [] : service.Proposals.ToArray()) ?? [];
+
+    /// <summary>Has an epoch install a new voting key, and erase the old one.</summary>
+    /// <returns>The new key.</returns>
+    /// <exception cref="PbftException">The cluster refuses, or does not answer.</exception>
+    public async Task<PublicKey> RenewVotingKeyAsync(CancellationToken cancellationToken)
+    {
+        var current = epochs.Cluster.Configuration!;
+        if (host.Standing is not (MemberStanding.Voting or MemberStanding.Renewing))
+            throw new PbftOperationException(OperationStatus.Rejected, epochs.Cluster.Inactive!);
+        using var key = host.PrepareVotingKey();
+        await _client.Value.SubmitAsync(RenewVotingKey.Of(current, current.Find(Member)!, key, folder.Identity), cancellationToken);
+        return key.PublicKey;
+    }
+
+    /// <summary>Makes a backup of the newest certified state. First it has the cluster reach a checkpoint, if that works.</summary>
+    /// <returns>Its bytes, and how many executed batches it lacks. Null if the replica has no certified state.</returns>
+    public async Task<(IEnumerable<ReadOnlyMemory<byte>> Bytes, long Missing)?> BackUpAsync(CancellationToken cancellationToken)
+    {
+        var wanted = machines.Own?.Gauges.LastExecuted ?? 0;
+        try
+        {
+            // Each of these is a batch that changes nothing. A lagging replica is not waited for longer than a window.
+            for (var left = epochs.Cluster.Options.LogWindow; left > 0 && machines.Own?.Gauges.StableCheckpoint < wanted; left--)
+                await _client.Value.SubmitAsync(new ReadMember(Member), cancellationToken);
+        }
+        catch (PbftException failure)
+        {
+            log.BackupIsOlder(failure.Message);
+        }
+
+        if (machines.Own is not { Halted: null } replica || replica.Inspect(static machine => (machine.StableState, machine.Stable)) is not ({ } state, var certificate))
+            return null;
+        var cluster = machines.Cluster;
+        var certified = CertifiedState.Of(cluster.Configuration!, certificate, state.Header, cluster.KeyOf(replica.Id));
+        return (BackupFile.Encode(cluster.File!, certified, state.ReadAll()), Math.Max(0, wanted - state.Sequence.Value));
+    }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using var timer = new PeriodicTimer(Interval, time);
+        while (await timer.WaitForNextTickAsync(stoppingToken))
+        {
+            try
+            {
+                await SpeakAsync(epochs.Cluster, stoppingToken);
+            }
+            catch (Exception failure) when (failure is PbftException or IOException or InvalidDataException or CryptographicException or UnauthorizedAccessException)
+            {
+                // Other refusals are usual, such as when the others have just decided without this silo.
+                var matters = host.Standing == MemberStanding.Renewing || failure is not PbftException;
+                if (_said.Add(failure.Message))
+                    log.NotSaid(matters ? LogLevel.Warning : LogLevel.Debug, failure.Message);
+                await Task.Delay(AfterRefusal, time, stoppingToken);
+            }
+        }
+    }
+
+    private async Task SpeakAsync(PbftCluster cluster, CancellationToken stop)
+    {
+        var current = cluster.Configuration!;
+        if (host.Standing == MemberStanding.Renewing)
+        {
+            await RenewVotingKeyAsync(stop);
+            await Task.Delay(AfterRefusal, time, stop); // until this silo has heard of the epoch
+        }
+        else if (host.Standing == MemberStanding.Removed)
+        {
+            await ReportSafeToStopAsync(cluster, stop);
+        }
+        else if (current.Program.IsEmpty)
+        {
+            var program = ConfigurationChanges.Of(host.OwnProgram);
+            if (ReadState(service => service.HasEnded ? null : service.RecordOf(Member)) is { } record && record.Program != program.Digest.ToHex())
+                await _client.Value.SubmitAsync(DeclareProgram.Of(current, Member, program, folder.Identity), stop);
+        }
+        else
+        {
+            foreach (var proposal in Proposals.Where(one => !one.Ready.Contains(Member) && IsReady(current, one)))
+                await _client.Value.SubmitAsync(Respond.Of(current, Member, proposal, ProposalResponse.Ready, folder.Identity), stop);
+        }
+    }
+
+    private bool IsReady(ClusterConfiguration current, Proposal proposal)
+    {
+        var next = current.Next(proposal.Changes);
+        if (next.Find(Member) is not { } member || machines.Own?.Gauges.State != nameof(ReplicaCondition.Normal))
+            return false;
+        var obstacle =
+            member.IdentityKey != folder.Identity.PublicKey && member.IdentityKey != folder.NextIdentity
+                ? $"The new identity key is not in {folder.Path}."
+            : next.DescribeDifference(host.OwnProgram) is not null && next.DescribeDifference(NextProgram.Load(folder.Path) ?? host.OwnProgram) is { } difference
+                ? $"The proposed program is not installed here: {difference}. Install it, and run 'pbft upgrade check'."
+            : host.FindProblemWithOptions(next);
+        if (obstacle is not null && _said.Add(proposal.Id + obstacle))
+            log.NotReady(proposal.Id, obstacle);
+        return obstacle is null;
+    }
+
+    /// <summary>A removed member may be the only one with the certificate, until a quorum of the new members has it.</summary>
+    private async Task ReportSafeToStopAsync(PbftCluster cluster, CancellationToken stop)
+    {
+        if (_said.Contains(nameof(MemberStanding.Removed)))
+            return;
+        var status = services.GetService<ReplicaLinks>() is null
+            ? await ActivatorUtilities.CreateInstance<ClusterStatus>(services).ReadAsync(stop)
+            : await StatusDocument.FetchAsync(cluster.Configuration!, stop);
+        if (status.Replicas.Count(one => one.Epoch >= cluster.Info.Epoch && one.State == nameof(ReplicaCondition.Normal)) < status.Quorum)
+            return;
+        _said.Add(nameof(MemberStanding.Removed));
+        log.SafeToStop(cluster.Info.Epoch);
+    }
+
+    private T? ReadState<T>(Func<ConfigurationService, T?> read)
+        where T : class => machines.TryInspect(read);
+}

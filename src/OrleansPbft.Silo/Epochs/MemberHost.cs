@@ -1,0 +1,284 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal;
+using OrleansPbft.Journal.Storage;
+using OrleansPbft.Links;
+using OrleansPbft.Silo.Federation;
+using OrleansPbft.Silo.Hosts;
+using OrleansPbft.Silo.Programs;
+using OrleansPbft.Silo.Silos;
+
+namespace OrleansPbft.Silo.Epochs;
+
+/// <summary>Runs one member's replica, epoch after epoch (ADR 0049).</summary>
+/// <remarks>
+/// Each epoch has a new replica and a new journal. When the replica has certified the end of its epoch, or a peer proves
+/// it, this stops the replica, lets the <see cref="MemberDirectory"/> advance, and starts from there as after a restart.
+/// </remarks>
+internal sealed class MemberHost(
+    ReplicaFolder folder,
+    CurrentEpoch epochs,
+    MachineHosts machines,
+    ReplicaJournals journals,
+    AddedServices services,
+    IServiceProvider provider,
+    IOptions<PbftOptions> options,
+    IHostApplicationLifetime lifetime,
+    TimeProvider time,
+    ILogger<MemberHost> log
+) : IHostedLifecycleService, IDisposable
+{
+    /// <summary>The exit code of a silo that has ended because the cluster has switched to another program.</summary>
+    public const int UpgradeExitCode = 3;
+
+    /// <summary>How often it looks for work that nobody tells it of.</summary>
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>How long it waits after its disk has failed, and before it ends for an upgrade. Peers may need its certificate.</summary>
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
+
+    private readonly ReplicaLinks? _links = provider.GetService<ReplicaLinks>();
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly SemaphoreSlim _wake = new(0);
+    private readonly Lock _gate = new(); // guards the directory's files, and _newest
+    private MemberDirectory? _directory;
+    private ClusterFile _newest = folder.File;
+    private KeyPair? _votingKey; // while the replica runs
+    private Task _running = Task.CompletedTask;
+    private bool _hasOldJournals;
+
+    /// <summary>The application code of this process.</summary>
+    public ApplicationProgram Program => field ??= new(provider, services.CreateApplication(epochs.Cluster, provider));
+
+    /// <summary>The settings that name <see cref="Program"/>.</summary>
+    public IReadOnlyDictionary<string, string> OwnProgram => field ??= Program.Identify().ToSettings();
+
+    public MemberStanding Standing { get; private set; }
+
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        journals.Guard(Open);
+        return Task.CompletedTask;
+    }
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        _running = Task.Run(RunAsync, CancellationToken.None);
+        return Task.CompletedTask;
+    }
+
+    public async Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        await _stopping.CancelAsync();
+        await _running.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>Takes a verified cluster file that may know later epochs.</summary>
+    /// <exception cref="InvalidDataException">It is of another history.</exception>
+    public void Learn(ClusterFile file)
+    {
+        lock (_gate)
+        {
+            if (_newest.Newest(file) == _newest)
+                return;
+            _newest = file;
+        }
+
+        _wake.Release();
+    }
+
+    /// <summary>
+    /// Gets the key that is to become the member's voting key: the one made for a lost journal, or else a new one.
+    /// The caller disposes of it.
+    /// </summary>
+    public KeyPair PrepareVotingKey()
+    {
+        lock (_gate)
+            return Standing == MemberStanding.Renewing ? _directory!.LoadVotingKey() : _directory!.PrepareNextKey();
+    }
+
+    /// <summary>Says why this silo's own settings do not allow it to run a configuration; null if they do.</summary>
+    public string? FindProblemWithOptions(ClusterConfiguration configuration)
+    {
+        var merged = ClusterParameters.Merge(options.Value.Protocol, configuration.Options);
+        var problems = merged.Problems() is { Count: > 0 } found ? found : _links?.FindProblems(new(merged)) ?? [];
+        return problems.Count == 0 ? null : $"Its own settings do not fit the agreed options. {string.Join(' ', problems)} Change them, and restart it.";
+    }
+
+    public void Dispose()
+    {
+        _directory?.Dispose();
+        _votingKey?.Dispose();
+        _wake.Dispose();
+        _stopping.Dispose();
+    }
+
+    private void Open()
+    {
+        lock (_gate)
+        {
+            _directory?.Dispose();
+            _directory = MemberDirectory.Open(new DirectoryStorage(options.Value.JournalDirectory), folder.Member, folder.File, new(), LoadRecoveredState);
+            _newest = _directory.Cluster.Newest(_newest);
+        }
+
+        if (_directory.WasLost)
+            log.VotingKeyLost(options.Value.JournalDirectory);
+        Start();
+    }
+
+    /// <summary>Starts the replica of the directory's epoch, or says why there is none.</summary>
+    private void Start()
+    {
+        var (file, directory) = (_directory!.Cluster, _directory);
+        Standing = directory.Standing;
+        if (file.TryUpdate(folder.PathOf(ConfigFolder.Cluster)) is { } unsaved)
+            log.ClusterFileNotUpdated(unsaved);
+        folder.UseIdentityOf(file.Current);
+        var inactive = FindObstacle(file.Current);
+        _votingKey = inactive is null ? directory.LoadVotingKey() : null;
+        var cluster = PbftCluster.CreateMember(file, folder.Member, options.Value.Protocol, isOneOrleansCluster: _links is null, _votingKey, inactive);
+        var epoch = new SiloEpoch(cluster, provider);
+        if (inactive is null)
+        {
+            journals.Open(cluster, directory.Journal);
+            machines.Start(epoch, services.Create(cluster, provider), onEnded: () => _wake.Release());
+            _links?.Connect(
+                new(cluster.Hosted[0], cluster.Membership, [.. file.Current.Members.Select(static one => one.Address)], folder.Certificate, cluster.Verifier.Limits),
+                new PeerInbox(machines.Own!, epoch)
+            );
+            log.EpochEntered(file.Current.Epoch, cluster.Hosted[0], cluster.Options.Cluster, file.Start.Sequence);
+        }
+        else
+        {
+            _links?.Disconnect();
+            log.NoReplica(Standing is MemberStanding.Voting or MemberStanding.Superseded ? LogLevel.Error : LogLevel.Warning, file.Current.Epoch, inactive);
+        }
+
+        _hasOldJournals = true;
+        epochs.Set(epoch);
+    }
+
+    private string? FindObstacle(ClusterConfiguration configuration) =>
+        Standing switch
+        {
+            MemberStanding.Joining => $"{folder.Member} is no member yet. It joins by itself once a proposal has added it.",
+            MemberStanding.Removed => $"{folder.Member} was removed, and its voting key is erased. The log says when this silo is safe to stop.",
+            MemberStanding.Superseded =>
+                $"Another process has the identity of {folder.Member}, and has replaced the voting key of this one. Stop one of the two. "
+                    + $"To go on with this one, stop the other, move {options.Value.JournalDirectory} away, and restart it.",
+            _ when configuration.Find(folder.Member)!.IdentityKey != folder.Identity.PublicKey =>
+                $"The identity key of {folder.Member} is {configuration.Find(folder.Member)!.IdentityKey.Fingerprint}, which is not in {folder.Path}. "
+                    + "Put it there and restart, or have it replaced: pbft members rotate identity",
+            MemberStanding.Renewing => "Its journal was lost. It waits for an epoch with its new voting key, which needs a quorum of the other members.",
+            _ when configuration.DescribeDifference(OwnProgram) is { } difference =>
+                $"It has another program than the agreed one: {difference}. Start the agreed build. If an upgrade to this one is under way, it joins by itself.",
+            _ => FindProblemWithOptions(configuration),
+        };
+
+    /// <summary>Loads the state with which a recovered cluster begins. Without the file it is fetched from the others.</summary>
+    private StateSnapshot? LoadRecoveredState()
+    {
+        var path = folder.PathOf(ConfigFolder.RecoveredState);
+        if (folder.File.Current.Epoch > 0 || folder.File.Start == default)
+            return null;
+        if (!File.Exists(path))
+            throw new JournalMismatchException($"This cluster was recovered, and begins with the state in {ConfigFolder.RecoveredState}. Put that file into {folder.Path}.");
+        try
+        {
+            using var backup = BackupFile.Open(path, isCertified: false);
+            var state = backup.Id == folder.File.Start ? backup.ToSnapshot() : throw new InvalidDataException("It is not the state that the founding document names.");
+            return Program.FindLosses(state) is [_, ..] losses
+                ? throw new JournalMismatchException($"This build would lose some of the recovered state:{string.Concat(losses.Select(static loss => $"\n  * {loss}"))}")
+                : state;
+        }
+        catch (InvalidDataException damaged)
+        {
+            throw new JournalMismatchException($"{path} cannot be used. {damaged.Message} Get it again.");
+        }
+    }
+
+    private async Task RunAsync()
+    {
+        var isBroken = false;
+        while (!_stopping.IsCancellationRequested)
+        {
+            try
+            {
+                if (isBroken)
+                    await RestartAsync(next: null);
+                isBroken = false;
+                await StepAsync();
+                await _wake.WaitAsync(Interval, _stopping.Token);
+            }
+            catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+            {
+                return;
+            }
+            catch (Exception failure) // a full disk, for example. The directory can go on from any point
+            {
+                log.EpochNotEntered(failure);
+                isBroken = true;
+                await Task.Delay(Pause, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
+    private async Task StepAsync()
+    {
+        var current = _directory!.Cluster;
+        var replica = machines.Own;
+        // After a restart it first executes its journal, which may lead to the state that the next epoch needs.
+        if (replica is { HasStarted: false, Halted: null })
+            return;
+        if (replica?.Inspect(static machine => (machine.FinalState, machine.Stable)) is ({ } final, var stable) && stable.Sequence == final.Sequence)
+            Learn(current.With(ConfigurationService.Certify(current.Current, stable, final, _votingKey!)));
+        ClusterFile newest;
+        lock (_gate)
+        {
+            newest = _newest;
+            _hasOldJournals = _hasOldJournals && !_directory.DeleteOldJournals();
+        }
+
+        if (newest.Current.Epoch == current.Current.Epoch)
+            return;
+        await RestartAsync(newest);
+        if (replica is not null && Standing == MemberStanding.Voting && newest.Current.DescribeDifference(OwnProgram) is not null)
+        {
+            log.StopsForUpgrade(newest.Current.Epoch, UpgradeExitCode);
+            await Task.Delay(Pause, time, _stopping.Token);
+            Environment.ExitCode = UpgradeExitCode;
+            lifetime.StopApplication();
+        }
+    }
+
+    /// <summary>Stops the replica, and starts that of a later epoch, or the same one from its journal.</summary>
+    private async Task RestartAsync(ClusterFile? next)
+    {
+        var replica = machines.Own;
+        await machines.StopAsync().WaitAsync(_stopping.Token);
+        var state = replica is { Halted: null } ? replica.Inspect(static machine => machine.FinalState) : null;
+        await journals.DisposeAsync();
+        var retired = _votingKey;
+        if (next is null)
+        {
+            Open();
+        }
+        else
+        {
+            lock (_gate)
+                _directory!.Advance(next, state);
+            Start();
+        }
+
+        retired?.Dispose(); // not earlier: the last messages of the old replica may still have been on their way
+        await machines.ActivateAsync().WaitAsync(_stopping.Token);
+    }
+}
