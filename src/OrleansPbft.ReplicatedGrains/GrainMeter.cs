@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -31,6 +32,10 @@ public static class GrainMeter
 
     /// <summary>True if this thread runs code that must have the same result at every replica.</summary>
     internal static bool IsReplicated => _count is { Outer: null };
+
+    /// <summary>True if the build has woven the assembly.</summary>
+    internal static bool IsCounted(Assembly assembly) =>
+        assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Any(static one => one.Key == "OrleansPbft.Counted");
 
     /// <summary>At the beginning of each method.</summary>
     /// <returns>How deep it is, for <see cref="Leave"/> and <see cref="Catch"/>.</returns>
@@ -177,6 +182,7 @@ public static class GrainMeter
 internal sealed class GrainCount(int stepsTaken = 0)
 {
     private readonly int _maxSteps = GrainMeter.MaxSteps - stepsTaken;
+    private Dictionary<object, int>? _numbers;
 
     /// <summary>How many steps it took.</summary>
     public int Steps { get; private set; }
@@ -206,6 +212,14 @@ internal sealed class GrainCount(int stepsTaken = 0)
     /// Why the call was stopped. The code cannot catch it for long, because it cannot take another step.
     /// </summary>
     public Exception? Problem { get; private set; }
+
+    /// <summary>Numbers the objects that the call hashes by reference.</summary>
+    public int NumberOf(object value)
+    {
+        _numbers ??= new(ReferenceEqualityComparer.Instance);
+        _numbers.TryAdd(value, _numbers.Count);
+        return _numbers[value];
+    }
 
     public void Take(int steps)
     {

@@ -135,4 +135,11 @@ internal static class CecilExtensions
             "AssemblyMetadataAttribute" => attribute.ConstructorArguments[0].Value is "OrleansPbft.Library",
             _ => false,
         };
+
+    /// <summary>True for <c>base(...)</c> and for <c>base.Method(...)</c> of a virtual method.</summary>
+    public static bool CallsBaseClass(this Instruction call) =>
+        call.OpCode == OpCodes.Call
+        && ((MethodReference)call.Operand).Resolve()
+            is { DeclaringType: { IsValueType: false, IsSealed: false } } method
+        && (method.IsConstructor || method.IsVirtual);
 }

@@ -30,6 +30,9 @@ public sealed class TesterTests
         Assert.Equal(nameof(ICareless), await careless.Use("type"));
         await careless.Use("record's hash");
         await careless.Use("tuple's hash");
+        await careless.Use("other keys' hashes");
+        await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("type as text"));
+        Assert.Equal("[42] no money", (await Assert.ThrowsAsync<CodedException>(() => careless.Use("code"))).Message);
         Assert.Contains("'GrainReference'", await careless.Use("failed cast"));
     }
 
@@ -75,6 +78,11 @@ public sealed class TesterTests
         Task<string> Use(string what);
     }
 
+    public sealed class CodedException(int code, string message) : Exception(message)
+    {
+        public override string Message => $"[{code}] {base.Message}";
+    }
+
     [Trusted]
     public sealed class Careless(Fees fees, ILogger<Careless> log) : ReplicatedGrain, ICareless
     {
@@ -89,6 +97,10 @@ public sealed class TesterTests
                     "type" => GrainFactory.GetGrain<ICareless>("b").GetType().Name,
                     "record's hash" => $"{new Rung(1, what).GetHashCode()} {HashCode.Combine(what, 1)}",
                     "tuple's hash" => HashOfKey((new Rung(1, what), what)) + HashOfKey(new Pair(new(1, what), what)),
+                    "other keys' hashes" => HashOfKey((new ClientId(7), (nint)1, fees, new object()))
+                        + HashCode.Combine(GrainFactory.GetGrain<ICareless>(what)),
+                    "type as text" => $"{GrainFactory.GetGrain<ICareless>("b").GetType()}",
+                    "code" => throw new CodedException(42, "no money"),
                     "failed cast" => MessageOfCast(GrainFactory.GetGrain<ICareless>("b")),
                     "large" => new('x', 200_000),
                     "ignores" => $"{GrainFactory.GetGrain<ICareless>("b").Use("exhausts").IsFaulted}",

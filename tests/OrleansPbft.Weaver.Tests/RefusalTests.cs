@@ -43,14 +43,16 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
-    public void A_hash_code_of_ones_own_must_be_the_same_in_every_process() =>
+    public void Hash_codes_and_base_calls_that_the_build_cannot_replace_are_refused() =>
         _project.Check(
             TestProject.Grain(
-                "_ = new HashSet<object> { new Stable(text, number), new Seeded(text), new Added(text) };",
+                "_ = new HashSet<object?> { new Stable(text, number), new Seeded(text), new Added(text), new Tag(), default(Clock)?.Stamp() };",
                 """
                 sealed record Stable(string Name, int Size) { public override int GetHashCode() => HashCode.Combine(Name) ^ Size.GetHashCode(); }
                 sealed record Seeded(string Name) { public override int GetHashCode() => Name.GetHashCode(); } // PBFT007
                 sealed record Added(string Name) { public override int GetHashCode() => new HashCode().ToHashCode(); } // PBFT007
+                sealed class Tag : IEquatable<Tag> { public bool Equals(Tag? other) => true; } // PBFT007
+                sealed class Clock : TimeProvider { public DateTimeOffset Stamp() => base.GetUtcNow(); } // PBFT011
                 """
             )
         );

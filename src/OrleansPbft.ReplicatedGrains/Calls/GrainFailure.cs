@@ -89,6 +89,22 @@ internal static class GrainFailure
         ValueReader reader
     )
     {
+        // An overridden Message adds its own words to that of its base class, and the message has them already.
+        const string Placeholder = "\u0001";
+        var fields = (object?[])reader.ReadAll(FieldsOf(type), details.Fields, "The exception")!;
+        if (
+            !TypeNames.IsOfPlatform(type.GetProperty(nameof(Exception.Message))!.DeclaringType!)
+            && Create(type, fields, Placeholder, inner).Message?.Split(Placeholder) is [var before, var after]
+            && message.Length >= before.Length + after.Length
+            && message.StartsWith(before, StringComparison.Ordinal)
+            && message.EndsWith(after, StringComparison.Ordinal)
+        )
+            message = message[before.Length..^after.Length];
+        return Create(type, fields, message, inner);
+    }
+
+    private static Exception Create(Type type, object?[] fields, string message, Exception inner)
+    {
         var exception = (Exception)RuntimeHelpers.GetUninitializedObject(type);
         // Its message ends with the name of the parameter, which it appends again.
         if (
@@ -98,8 +114,7 @@ internal static class GrainFailure
             InitializeArgument.Invoke(exception, [text, parameter, inner]);
         else
             Initialize.Invoke(exception, [message, inner]);
-        var fields = FieldsOf(type);
-        fields.Members.Assign(exception, (object?[])reader.ReadAll(fields, details.Fields, "The exception")!);
+        FieldsOf(type).Members.Assign(exception, fields);
         return exception;
     }
 

@@ -89,10 +89,7 @@ internal sealed class GrainClass
     public (GrainMethod Method, AccessRule Rule)[] Methods { get; }
 
     /// <summary>False if nothing stops an endless loop in its code, because the build did not change that.</summary>
-    public bool IsCounted =>
-        Type
-            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-            .Any(static one => one.Key == "OrleansPbft.Counted");
+    public bool IsCounted => GrainMeter.IsCounted(Type.Assembly);
 
     /// <summary>All types that it stores, takes or returns, each with the path that leads to it.</summary>
     public IEnumerable<(string Path, Codec Codec)> Values =>

@@ -22,15 +22,14 @@ internal sealed class StableEqualityComparer<T> : IEqualityComparer<T>
     public int GetHashCode(T obj) => StableHashes.Of(obj);
 
     private static bool IsNeededFor(Type type) =>
-        type == typeof(object) || (IsHashedByMembers(type) && StableHashes.FieldsOf(type).Any(MayCount));
+        type == typeof(object)
+        || (type.IsInterface && !type.IsAssignableTo(typeof(IAddressable)))
+        || (IsHashedByFields(type) && StableHashes.FieldsOf(type).Any(static one => MayCount(one.FieldType)));
 
-    private static bool IsHashedByMembers(Type type) =>
-        (type.IsValueType || type.IsAssignableTo(typeof(ITuple)))
-        && type is { IsPrimitive: false, IsEnum: false }
-        && !StableHashes.HasOwnHashCode(type);
+    private static bool IsHashedByFields(Type type) =>
+        type.IsAssignableTo(typeof(ITuple))
+        || (type is { IsValueType: true, IsEnum: false } && StableHashes.SourceOf(type) == HashSource.Fields);
 
-    private static bool MayCount(System.Reflection.FieldInfo member) =>
-        member.FieldType is { IsEnum: false } type
-        && !type.IsAssignableTo(typeof(IAddressable))
-        && (type.IsInterface || !TypeNames.IsOfPlatform(type) || IsNeededFor(type));
+    private static bool MayCount(Type type) =>
+        type.IsInterface || TypeNames.IsOfPlatform(type) ? IsNeededFor(type) : !type.IsEnum;
 }

@@ -19,7 +19,7 @@ public static class StableHashes
     private const int Basis = unchecked((int)2166136261); // FNV-1a
     private const int Prime = 16777619;
 
-    private static readonly ConcurrentDictionary<Type, bool> OwnHashCodes = new();
+    private static readonly ConcurrentDictionary<Type, HashSource> Sources = new();
 
     /// <summary>Replaces <see cref="EqualityComparer{T}.GetHashCode(T)"/>, which records call for each member.</summary>
     public static int StableHash<T>(EqualityComparer<T> comparer, T value) =>
@@ -82,19 +82,38 @@ public static class StableHashes
             null => 0,
             string text => OfText(text),
             BigInteger number => (int)(uint)(number & uint.MaxValue),
-            Uri or IAddressable => 0, // equal ones can be spelled differently
+            GrainProxy grain => OfText(grain.Path.ToString()),
             ITuple tuple => Combine([.. Enumerable.Range(0, tuple.Length).Select(i => Of(tuple[i]))]),
-            IConvertible or Guid or DateTimeOffset or DateOnly or TimeOnly or TimeSpan => value.GetHashCode(),
-            _ when HasOwnHashCode(value.GetType()) => value.GetHashCode(),
-            ValueType => Combine([.. FieldsOf(value.GetType()).Select(member => Of(member.GetValue(value)))]),
-            _ => 0, // what else .NET has hashes its address, or with a seed of the process
+            Enum or decimal or DateTime or Guid or DateTimeOffset or DateOnly or TimeOnly or TimeSpan =>
+                value.GetHashCode(),
+            _ => SourceOf(value.GetType()) switch
+            {
+                HashSource.Own => value.GetHashCode(),
+                HashSource.Fields => OfFields(value),
+                HashSource.Identity => GrainMeter.Current?.NumberOf(value) ?? RuntimeHelpers.GetHashCode(value),
+                _ => 0,
+            },
         };
 
-    /// <summary>True if the type's <c>GetHashCode</c> is code that the build has checked, and not that of .NET.</summary>
-    internal static bool HasOwnHashCode(Type type) =>
-        OwnHashCodes.GetOrAdd(type, static type =>
-            !TypeNames.IsOfPlatform(type.GetMethod(nameof(GetHashCode), Type.EmptyTypes)!.DeclaringType!)
-        );
+    internal static HashSource SourceOf(Type type) => Sources.GetOrAdd(type, FindSource);
+
+    private static HashSource FindSource(Type type)
+    {
+        var method = type.GetMethod(nameof(GetHashCode), Type.EmptyTypes)!;
+        return type.IsPrimitive || GrainMeter.IsCounted(method.Module.Assembly) ? HashSource.Own
+            : method.IsDefined(typeof(CompilerGeneratedAttribute)) ? HashSource.Fields
+            : type.IsValueType && TypeNames.IsOfPlatform(method.DeclaringType!) ? HashSource.Fields
+            : method.DeclaringType == typeof(object) ? HashSource.Identity
+            : HashSource.None;
+    }
+
+    private static int OfFields(object value)
+    {
+        var depth = GrainMeter.Enter(); // records can form long chains
+        var hash = Combine([.. FieldsOf(value.GetType()).Select(member => Of(member.GetValue(value)))]);
+        GrainMeter.Leave(depth);
+        return hash;
+    }
 
     internal static IEnumerable<FieldInfo> FieldsOf(Type type) =>
         type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic)
@@ -115,4 +134,20 @@ public static class StableHashes
             hash = unchecked((int.RotateLeft(hash, 13) ^ part) * Prime);
         return hash;
     }
+}
+
+/// <summary>Where the stable hash code of a type comes from.</summary>
+internal enum HashSource
+{
+    /// <summary>Nowhere: it has an equality that the build has not checked, so all its values collide.</summary>
+    None,
+
+    /// <summary>Its <c>GetHashCode</c>, which is that of a number or was checked by the build.</summary>
+    Own,
+
+    /// <summary>Its fields, by which it is compared: a struct, or a record of a library that is not woven.</summary>
+    Fields,
+
+    /// <summary>The order in which a call first hashes its objects, which are compared by reference.</summary>
+    Identity,
 }

@@ -37,6 +37,11 @@ public static class TextCosts
                     Print(tuple[i]);
                 GrainMeter.Leave(depth);
                 break;
+            case Type type when TypeNames.Visible(type) != type:
+                GrainMeter.Refuse(
+                    "The call converted the class of a grain reference to a string, which differs between replicas. Use its Name."
+                );
+                break;
             case Exception:
                 GrainMeter.Refuse(
                     "The call converted an exception to a string. Its stack trace differs between replicas. "

@@ -77,7 +77,7 @@ internal sealed class SequenceCodec<T>(Type type, Type created, Codecs codecs) :
     private readonly Func<List<T>, IReadOnlyCollection<T>> _create = created.Name.Split('`')[0] switch
     {
         nameof(List<>) => static items => items,
-        nameof(HashSet<>) => static items => items.Aggregate(new HashSet<T>(StableEqualityComparer<T>.IfNeeded), Added),
+        nameof(HashSet<>) => static items => items.Aggregate(new HashSet<T>(ArgumentFilters.Stable<T>(null)), Added),
         nameof(SortedSet<>) => static items => items.Aggregate(new SortedSet<T>(Order), Added),
         nameof(Queue<>) => static items => new Queue<T>(items),
         nameof(Stack<>) => static items => new Stack<T>(Enumerable.Reverse(items)),
@@ -124,7 +124,7 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
     {
         nameof(SortedDictionary<,>) => static () => new SortedDictionary<TKey, TValue>(Order),
         nameof(SortedList<,>) => static () => new SortedList<TKey, TValue>(Order),
-        _ => static () => new Dictionary<TKey, TValue>(StableEqualityComparer<TKey>.IfNeeded),
+        _ => static () => new Dictionary<TKey, TValue>(ArgumentFilters.Stable<TKey>(null)),
     };
 
     private Codec Key => field ??= codecs.Of(typeof(TKey));

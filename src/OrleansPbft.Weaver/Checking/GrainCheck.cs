@@ -75,6 +75,7 @@ internal sealed class GrainCheck
 
     private void Read(MethodDefinition method)
     {
+        Report(method, OriginOf(method), PlatformRules.CheckEquality(method));
         foreach (var parameter in method.Parameters)
             Report(method, OriginOf(method), PlatformRules.CheckType(parameter.ParameterType));
         foreach (var instruction in method.Body.Instructions)

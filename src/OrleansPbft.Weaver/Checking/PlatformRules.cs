@@ -61,9 +61,33 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
         var called = (MethodReference)call.Operand;
         if (MethodGroups.IsMethodGroup(call) && !MethodGroups.CanWrap(call, plan))
             return Rules.Refuse(Rules.Uncounted, called, "Call it in a lambda, instead of passing the method itself.");
-        return plan.Replacement is not null && called.Name == ".ctor" && call.OpCode == OpCodes.Call
+        // Whoever reads the overriding Message gets the replacement.
+        if (plan.Replacement is null || !call.CallsBaseClass() || called.Name == "get_Message")
+            return null;
+        return called.Name == ".ctor"
             ? Rules.Refuse(Rules.Random, called)
-            : null;
+            : Rules.Refuse(Rules.Unknown, called, "The build cannot replace a call through 'base'. Call it without.");
+    }
+
+    /// <summary>Refuses an <c>Equals</c> whose class keeps the hash code of .NET, so that look-ups find it by chance.</summary>
+    public static Violation? CheckEquality(MethodDefinition method)
+    {
+        if (!method.IsVirtual || method.Parameters.Count != 1 || method.Name.Split('.')[^1] != nameof(Equals))
+            return null;
+        for (var type = method.DeclaringType; type?.Module.IsPlatform() == false; type = type.BaseType?.Resolve())
+        {
+            if (
+                type.IsInterface
+                || type.Methods.Any(static one => one is { Name: nameof(GetHashCode), IsVirtual: true })
+            )
+                return null;
+        }
+
+        return new(
+            Rules.HashOrder,
+            $"{method.DeclaringType.PlainName()} has its own Equals but no GetHashCode, so sets and dictionaries would treat it "
+                + "differently in each process. Override GetHashCode with HashCode.Combine, or use a record."
+        );
     }
 
     /// <summary>True for the agreed time and random values, which only a call has.</summary>

@@ -21,7 +21,7 @@ internal sealed class CallRewriter(MethodBody body, CallPlan plan)
     public void Rewrite(Instruction call)
     {
         var called = (MethodReference)call.Operand;
-        if (plan.Replacement is not null && call.OpCode == OpCodes.Call && IsOfBaseClass(called))
+        if (plan.Replacement is not null && call.CallsBaseClass())
             return; // a replacement could not run the constructor, and would call the override again
 
         StoreArguments();
@@ -36,10 +36,6 @@ internal sealed class CallRewriter(MethodBody body, CallPlan plan)
             (prefix.OpCode, prefix.Operand) = (OpCodes.Nop, null);
         body.GetILProcessor().Expand(call, _code);
     }
-
-    private static bool IsOfBaseClass(MethodReference called) =>
-        called.Resolve() is { DeclaringType: { IsValueType: false, IsSealed: false } } method
-        && (method.IsConstructor || method.IsVirtual);
 
     private void StoreArguments()
     {
