@@ -46,7 +46,7 @@ public sealed class RefusalTests : IDisposable
     public void Hash_codes_and_base_calls_that_the_build_cannot_replace_are_refused() =>
         _project.Check(
             TestProject.Grain(
-                "_ = new HashSet<object?> { new Stable(text, number), new Seeded(text), new Added(text), new Tag(), default(Clock)?.Stamp() };",
+                "_ = new HashSet<object?> { new Stable(text, number), new Seeded(text), new Added(text), new Tag(), new Clock().Stamp() }; // PBFT001",
                 """
                 sealed record Stable(string Name, int Size) { public override int GetHashCode() => HashCode.Combine(Name) ^ Size.GetHashCode(); }
                 sealed record Seeded(string Name) { public override int GetHashCode() => Name.GetHashCode(); } // PBFT007
