@@ -80,7 +80,7 @@ internal static class StatusView
         {
             { Fault: not null } => Screen.Bad,
             { State: "Normal" } => Screen.Good,
-            { State: "ViewChanging" or "Behind" or "Recovering" } => Screen.Doubtful,
+            { State: "ViewChanging" or "Behind" } => Screen.Doubtful,
             _ => Screen.Bad,
         };
 
@@ -89,16 +89,9 @@ internal static class StatusView
         var how = replica.State == ReplicaStatusDocument.OutOfSpace ? "sends nothing" : "stopped for good";
         if (replica.HaltedBecause is { } cause)
             yield return $"replica {replica.Id} {how}: {cause}";
-        if (replica.State == "Recovering")
-            yield return $"replica {replica.Id} lost its journal and is silent: {Outlook(replica)}";
         foreach (var evidence in replica.Evidence.Distinct(StringComparer.Ordinal))
             yield return $"replica {replica.Id} accuses: {evidence}";
     }
-
-    private static string Outlook(ReplicaStatusDocument recovering) =>
-        recovering.SilentUpTo is { } bound
-            ? $"it takes part again after stable checkpoint {bound}, and is now at {recovering.StableCheckpoint}"
-            : "it asks the others what it may have sent before";
 
     private static string? FindContradiction(StatusDocument status)
     {

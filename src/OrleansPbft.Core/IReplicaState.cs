@@ -71,14 +71,6 @@ internal interface IReplicaState
 
     bool HasPendingRequests { get; }
 
-    // IncarnationTracker
-
-    /// <summary>True while this replica does not vote, because it has lost the journal of its earlier votes.</summary>
-    bool IsRecovering { get; }
-
-    /// <summary>True for a recovering replica whose state is beyond everything that it could have voted on.</summary>
-    bool IsPastOldVotes { get; }
-
     // All components together
 
     /// <summary>True while something is under way that this replica or its peers may have missed.</summary>

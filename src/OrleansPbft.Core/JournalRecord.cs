@@ -30,11 +30,6 @@ internal enum JournalRecordKind : byte
     ViewEntered,
 
     /// <summary>
-    /// What this replica knows of its own incarnation and its peers' incarnations. The newest record holds everything.
-    /// </summary>
-    Incarnations,
-
-    /// <summary>
     /// The state at the stable checkpoint n was fetched. The records before it do not lead there, so it is saved at
     /// once. The replica says nothing that relies on it before <see cref="InputKind.StateSaved"/>.
     /// </summary>
@@ -66,8 +61,7 @@ internal enum JournalRecordKind : byte
 /// What the record has beside these numbers, by <see cref="JournalRecordKind"/>. A <see cref="PrePrepare"/> for
 /// PrePrepared, and for a Committed whose batch no earlier record has. The <see cref="ViewChange"/> for ViewLeft. The
 /// <see cref="NewView"/> for ViewEntered. The <see cref="StableCheckpoint"/> for Certificate. The
-/// <see cref="StateSnapshot"/> for StableState and StateFetched. The <see cref="KnownIncarnations"/> for Incarnations.
-/// Otherwise null.
+/// <see cref="StateSnapshot"/> for StableState and StateFetched. Otherwise null.
 /// </param>
 internal readonly record struct JournalRecord(
     JournalRecordKind Kind,

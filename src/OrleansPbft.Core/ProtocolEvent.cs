@@ -76,22 +76,6 @@ internal enum ProtocolEventKind : byte
     BatchFetched,
 
     /// <summary>
-    /// This replica is recovering: it began without its journal. It follows the others, and is silent.
-    /// </summary>
-    RecoveryStarted,
-
-    /// <summary>
-    /// The recovering replica knows that it cannot have spoken beyond n. Beyond that it will take part again.
-    /// </summary>
-    RecoveryBounded,
-
-    /// <summary>
-    /// The recovering replica takes part, beyond n; <see cref="ProtocolEvent.Amount"/> is the
-    /// <see cref="IncarnationStage"/>: Original if it never spoke before.
-    /// </summary>
-    RecoveryCompleted,
-
-    /// <summary>
     /// This replica's state was wrong at n. <see cref="ProtocolEvent.Detail"/> names entries that differ from the state
     /// that it fetched instead.
     /// </summary>
@@ -133,12 +117,6 @@ internal enum SuspicionCause : byte
 
     /// <summary>The new view did not begin, or made no progress, in time.</summary>
     NewViewOverdue,
-
-    /// <summary>
-    /// A recovering replica could take part again, but so many have given up this view that it may have left it before
-    /// it lost its journal.
-    /// </summary>
-    MayHaveLeft,
 
     /// <summary>The primary has given up its own view, usually because it is shutting down.</summary>
     PrimaryResigned,

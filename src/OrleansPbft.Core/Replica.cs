@@ -22,7 +22,6 @@ internal sealed class Replica : IReplicaState
     private readonly Synchronizer _synchronizer;
     private readonly BatchFetcher _batchFetcher;
     private readonly StateTransfer _stateTransfer;
-    private readonly IncarnationTracker _incarnations;
     private readonly ReplicaComponent[] _components;
 
     /// <summary>Makes a replica in view 0 with nothing executed.</summary>
@@ -50,7 +49,6 @@ internal sealed class Replica : IReplicaState
             _checkpointer = new(_context),
             _stateTransfer = new(_context, state),
             _reads = new(_context, state),
-            _incarnations = new(_context),
             _leader = new(_context),
             _requests = new(_context),
             _pacemaker = new(_context),
@@ -84,18 +82,8 @@ internal sealed class Replica : IReplicaState
 
     public int Sessions => _executor.Sessions;
 
-    public bool IsRecovering => _incarnations.IsRecovering;
-
-    /// <inheritdoc cref="IncarnationTracker.IsFounder"/>
-    public bool IsFounder
-    {
-        get => _incarnations.IsFounder;
-        set => _incarnations.IsFounder = value;
-    }
-
     public ReplicaCondition Condition =>
         _checkpointer.IsDiverged ? ReplicaCondition.Diverged
-        : IsRecovering ? ReplicaCondition.Recovering
         : !IsActive ? ReplicaCondition.ViewChanging
         : _checkpointer.NeedsState ? ReplicaCondition.Behind
         : ReplicaCondition.Normal;
@@ -120,17 +108,13 @@ internal sealed class Replica : IReplicaState
 
     bool IReplicaState.HasPendingRequests => Pending > 0;
 
-    bool IReplicaState.IsPastOldVotes => _incarnations.IsPastOldVotes;
-
     bool IReplicaState.HasOpenWork => Array.Exists(_components, static component => component.HasOpenWork);
 
     Status IReplicaState.Status =>
         new(View, IsActive, StableCheckpoint, LastExecuted, _context.Self)
         {
             ViewsGivenUp = _pacemaker.WantedView.Number - View.Number,
-            HighestPrepared = HighestPrepared,
             HighestOpen = _agreement.Log.HighestOpen,
-            Incarnation = _incarnations.RecoveringIncarnation,
         };
 
     Slot? IReplicaState.FindSlot(SequenceNumber sequence) => _agreement.Log.Find(sequence);
@@ -140,9 +124,6 @@ internal sealed class Replica : IReplicaState
     Reply? IReplicaState.FindReply(Request request) => _executor.FindReply(request);
 
     bool IReplicaState.IsAllowed(ClientId client) => _executor.IsAllowed(client);
-
-    /// <inheritdoc cref="IncarnationTracker.Join"/>
-    public void Join(long incarnation) => _incarnations.Join(incarnation);
 
     /// <summary>
     /// Restores what was durable before a restart, so that no vote is ever cast twice differently. The host calls it
@@ -177,9 +158,6 @@ internal sealed class Replica : IReplicaState
                 case JournalRecordKind.ViewsGivenUp:
                     _pacemaker.Recover(record);
                     break;
-                case JournalRecordKind.Incarnations:
-                    _incarnations.Recover(record);
-                    break;
                 case JournalRecordKind.Certificate
                 or JournalRecordKind.StableState
                 or JournalRecordKind.StateFetched
@@ -204,7 +182,6 @@ internal sealed class Replica : IReplicaState
         _leader.Start();
         _viewChanger.Start();
         _agreement.Resume();
-        _incarnations.Start();
         RunToCompletion();
     }
 
@@ -240,8 +217,7 @@ internal sealed class Replica : IReplicaState
             InFlight,
             Sessions,
             _context.Accusations,
-            _executor.AgreedTime,
-            IsRecovering ? _incarnations.SilentUpTo : null
+            _executor.AgreedTime
         );
 
     /// <summary>
@@ -287,7 +263,6 @@ internal sealed class Replica : IReplicaState
                 break;
             case InputKind.Status:
                 _pacemaker.OnHeard(input.Status.Sender, input.Status.WantedView);
-                _incarnations.OnStatus(input.Status);
                 _batchFetcher.OnStatus(input.Status);
                 _synchronizer.OnStatus(input.Status);
                 break;
@@ -389,7 +364,6 @@ internal sealed class Replica : IReplicaState
 
             case ReplicaEvent.RetransmissionRequested { Status: var status }:
                 var before = _context.Outbox.Count;
-                _incarnations.Answer(status);
                 _viewChanger.Retransmit(status);
                 _checkpointer.Retransmit(status);
                 _synchronizer.Retransmit(status, sentBefore: _context.Outbox.Count - before);
@@ -401,17 +375,6 @@ internal sealed class Replica : IReplicaState
                 _viewChanger.OnStalled();
                 _batchFetcher.OnStalled();
                 _leader.OnStalled();
-                break;
-
-            case ReplicaEvent.ViewForfeited:
-                _pacemaker.GiveUpView();
-                break;
-            case ReplicaEvent.RecoveryCompleted:
-                _pacemaker.OnRecoveryCompleted();
-                _leader.Start();
-                _viewChanger.Resume();
-                _agreement.Resume();
-                _requests.OnPrimaryChanged();
                 break;
         }
     }

@@ -62,13 +62,10 @@ internal abstract class ReplicaComponent(ReplicaContext context)
     /// <summary>The last view that was active here. Replies name it, so that clients find the primary.</summary>
     protected View LastActiveView => Replica.LastNewView?.View ?? View.Initial;
 
-    /// <summary>True while this replica must say nothing that others count on.</summary>
-    protected bool IsSilent => Replica.IsDiverged || Replica.IsRecovering;
-
     /// <summary>
     /// True when this replica may reply to clients: its state is right, and no crash can take it back.
     /// </summary>
-    protected bool CanReply => !IsSilent && Replica.IsStateDurable;
+    protected bool CanReply => !Replica.IsDiverged && Replica.IsStateDurable;
 
     /// <summary>
     /// Does what is due in the current state. It is called after each input, and again after each event.

@@ -55,12 +55,4 @@ internal abstract record ReplicaEvent
 
     /// <summary>There is open work, and nothing was executed for a status interval.</summary>
     public sealed record Stalled : ReplicaEvent;
-
-    /// <summary>
-    /// A lost incarnation of this replica may have given up the current view, so this one must give it up too.
-    /// </summary>
-    public sealed record ViewForfeited : ReplicaEvent;
-
-    /// <summary>This replica was recovering, and votes from now on.</summary>
-    public sealed record RecoveryCompleted : ReplicaEvent;
 }

@@ -18,11 +18,6 @@ internal enum ReplicaCondition
 
     /// <summary>It has left its last view, and waits for the NEW-VIEW of the one that it names.</summary>
     ViewChanging,
-
-    /// <summary>
-    /// It began without its journal, and does not know what it may have said. It follows the others, and is silent.
-    /// </summary>
-    Recovering,
 }
 
 /// <summary>Where one replica stands, for status pages. Nothing in the protocol depends on it.</summary>
@@ -38,10 +33,6 @@ internal enum ReplicaCondition
 /// <param name="Sessions">Open sessions.</param>
 /// <param name="Evidence">How much evidence against peers it has reported since it started.</param>
 /// <param name="AgreedTime">The agreed time of the last executed batch with requests; zero before the first.</param>
-/// <param name="SilentUpTo">
-/// For a recovering replica: the sequence number beyond which it takes part again. Null until it knows that, and for
-/// all other replicas.
-/// </param>
 internal sealed record ReplicaSnapshot(
     ReplicaId Id,
     ReplicaCondition Condition,
@@ -54,6 +45,5 @@ internal sealed record ReplicaSnapshot(
     int InFlight,
     int Sessions,
     int Evidence,
-    Instant AgreedTime,
-    SequenceNumber? SilentUpTo = null
+    Instant AgreedTime
 );

@@ -35,18 +35,6 @@ internal static partial class ProtocolLog
             case ProtocolEventKind.ViewEntered:
                 log.ViewEntered(replica, what.View, what.About, what.Sequence, what.Amount);
                 break;
-            case ProtocolEventKind.RecoveryStarted:
-                log.RecoveryStarted(replica);
-                break;
-            case ProtocolEventKind.RecoveryBounded:
-                log.RecoveryBounded(replica, what.Sequence);
-                break;
-            case ProtocolEventKind.RecoveryCompleted when what.Amount == (long)IncarnationStage.Original:
-                log.RecoveryCompleted(replica);
-                break;
-            case ProtocolEventKind.RecoveryCompleted:
-                log.TookPartAgain(replica, what.Sequence, what.View);
-                break;
             case ProtocolEventKind.StatesDiffer:
                 log.StatesDiffer(replica, what.Sequence);
                 break;
@@ -130,26 +118,6 @@ internal static partial class ProtocolLog
         ReplicaId donor,
         SequenceNumber sequence
     );
-
-    [LoggerMessage(
-        2012,
-        LogLevel.Information,
-        "{Replica} has no journal of earlier votes. It asks its peers whether it ever voted, and is silent until then"
-    )]
-    private static partial void RecoveryStarted(this ILogger log, ReplicaId replica);
-
-    [LoggerMessage(
-        2013,
-        LogLevel.Warning,
-        "{Replica} may have sent messages before it lost its journal. It takes part again beyond {Sequence}"
-    )]
-    private static partial void RecoveryBounded(this ILogger log, ReplicaId replica, SequenceNumber sequence);
-
-    [LoggerMessage(2014, LogLevel.Information, "{Replica} takes part, because it never sent anything before")]
-    private static partial void RecoveryCompleted(this ILogger log, ReplicaId replica);
-
-    [LoggerMessage(2015, LogLevel.Warning, "{Replica} takes part again beyond {Sequence}, from {View} on")]
-    private static partial void TookPartAgain(this ILogger log, ReplicaId replica, SequenceNumber sequence, View view);
 
     /// <summary>Says where a replica stands once it has read its journal.</summary>
     public static void Began(

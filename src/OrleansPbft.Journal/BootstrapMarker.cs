@@ -2,10 +2,10 @@ using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Journal;
 
-/// <summary>A file in a journal's directory that lets its replica help to found the cluster, once.</summary>
+/// <summary>A file in a journal's directory that says that its replica has not had a journal yet.</summary>
 /// <remarks>
-/// It is made with the keys, and deleted when the replica first votes. So an empty directory without it means a lost
-/// journal, and no number of such replicas begins a second history.
+/// It is made with the keys, and deleted as soon as the journal has been created. So an empty directory without it
+/// means a lost journal.
 /// </remarks>
 /// <param name="directory">The directory of one replica's journal.</param>
 internal sealed class BootstrapMarker(string directory)
@@ -24,7 +24,7 @@ internal sealed class BootstrapMarker(string directory)
     public void Create() =>
         _storage.WriteText(
             Name,
-            "This file lets the replica found its cluster. The silo deletes it once it has.\n"
+            "This file says that the replica is new. The silo deletes it once it has created the journal.\n"
                 + "Move it to where the journal is kept, but never copy it: replicas that start from copies would begin a second history.\n"
         );
 

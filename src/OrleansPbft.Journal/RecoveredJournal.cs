@@ -23,9 +23,7 @@ internal sealed class RecoveredJournal
     public IEnumerable<JournalRecord> Records { get; }
 
     /// <summary>
-    /// True if the journal contains nothing of this replica: it never ran here, or its journal was lost. It may have
-    /// voted in an incarnation that it knows nothing of, so it joins as a recovering replica:
-    /// <see cref="Replica.Join"/>.
+    /// True if the journal contains nothing of this replica: it never wrote here, or its journal was lost.
     /// </summary>
     public bool IsNew { get; }
 

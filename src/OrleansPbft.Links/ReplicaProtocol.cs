@@ -14,7 +14,7 @@ internal static class ReplicaProtocol
     public const string Path = "/pbft/v1/replica";
 
     /// <summary>The name of this version of the protocol. Version 2 added giving up a view (ADR 0034).</summary>
-    public const string Subprotocol = "orleans-pbft.replica.v2";
+    public const string Subprotocol = "orleans-pbft.replica.v3";
 
     /// <summary>The header with the reason for a refusal.</summary>
     public const string RefusedHeader = "Pbft-Refused";

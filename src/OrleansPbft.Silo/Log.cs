@@ -42,9 +42,8 @@ internal static partial class Log
     [LoggerMessage(
         1005,
         LogLevel.Warning,
-        "{Replica} found neither its journal nor a bootstrap marker in {Directory}, so it waits for the state of the others. "
-            + "That is right after a lost disk. If its journal is elsewhere, stop the silo, and mount the volume or correct JournalDirectory. "
-            + "If the cluster is new, stop the silo, and move the file 'founding', which 'keys init' made below the folder 'journal', into this directory. Leave the other files here"
+        "{Replica} found neither its journal nor a bootstrap marker in {Directory}, so it starts with an empty journal and fetches the state of the others. "
+            + "It has forgotten its votes, and counts among the f faulty replicas until the next checkpoints"
     )]
     public static partial void JournalMissing(this ILogger log, ReplicaId replica, string directory);
 

@@ -20,7 +20,6 @@ internal sealed class CheckedObserver : Observer
     private readonly RealTimeChecker _realTime = new();
     private readonly DoubleVoteChecker _doubleVotes;
     private readonly ViewChangeVotesChecker _accounts;
-    private readonly IncarnationChecker _incarnations;
     private readonly ViewSynchronizationChecker _company;
     private readonly ReplyChecker _replies;
     private readonly LinearizabilityChecker _linearizability;
@@ -53,15 +52,8 @@ internal sealed class CheckedObserver : Observer
         _linearizability = new(report);
         _doubleVotes = new(report);
         _accounts = new(report);
-        _incarnations = new(report);
         _company = new(plan.Options.Cluster, IsHonest);
-        Shadows = new(
-            plan.Options,
-            cluster,
-            hasIncarnations: plan.DiskLoss is { IsCorruption: false },
-            _accounts,
-            report
-        );
+        Shadows = new(plan.Options, cluster, _accounts, report);
         for (var i = 0; i < plan.Options.Cluster.Replicas; i++)
         {
             _applied[new(i)] = [];
@@ -77,7 +69,8 @@ internal sealed class CheckedObserver : Observer
     /// <summary>Tries restarts of replicas without restarting them.</summary>
     public ShadowChecker Shadows { get; }
 
-    public bool IsHonest(ReplicaId replica) => !_plan.Faults.TryGetValue(replica, out var fault) || fault.IsHonest();
+    public bool IsHonest(ReplicaId replica) =>
+        _plan.Faults.TryGetValue(replica, out var fault) ? fault.IsHonest() : !_plan.IsFaulty(replica);
 
     /// <summary>True if the replica is honest and its state never becomes corrupt.</summary>
     private bool MustBeRight(ReplicaId replica) =>
@@ -101,17 +94,12 @@ internal sealed class CheckedObserver : Observer
 
     public override void OnEffect(SimulatedReplica replica, in Effect effect)
     {
-        if (effect.Kind is EffectKind.Broadcast or EffectKind.Send && IsHonest(replica.Id))
-            _incarnations.Says(replica.Id, effect.AsInput());
         if (effect.Kind == EffectKind.Persist && IsHonest(replica.Id))
             _company.Writes(replica.Id, effect.Record);
         switch (effect.Kind)
         {
             case EffectKind.Report:
                 OnReported(replica, effect.Event);
-                break;
-            case EffectKind.Reply or EffectKind.AnswerRead when IsHonest(replica.Id):
-                _incarnations.Answers(replica.Id);
                 break;
             case EffectKind.Accuse when IsHonest(replica.Id):
                 _accusations.Accused(replica.Id, effect.Evidence);
@@ -161,7 +149,6 @@ internal sealed class CheckedObserver : Observer
         _accounts.Sent(new(from), message);
         if (message.Kind == InputKind.Checkpoint)
             Shadows.Vouched(new(from), message.Checkpoint.Sequence, $"{message.Checkpoint}");
-        _incarnations.Sent(new(from), message);
     }
 
     public override void OnRestarted(SimulatedReplica replica)
@@ -192,7 +179,7 @@ internal sealed class CheckedObserver : Observer
     /// in contrast, finds everything that was written.</remarks>
     public override void OnRecovered(SimulatedReplica replica)
     {
-        if (!_plan.Faults.ContainsKey(replica.Id))
+        if (!_plan.IsFaulty(replica.Id))
             Shadows.RequireRebuilt(replica.Id, replica.Machine.LastExecuted);
     }
 
@@ -376,7 +363,7 @@ internal sealed class CheckedObserver : Observer
                 OnSuspected((SuspicionCause)what.Amount);
                 break;
             case ProtocolEventKind.ViewChangeStarted when IsHonest(replica.Id):
-                if (_plan.Changes.IsCalm == true && !_plan.Faults.ContainsKey(replica.Id))
+                if (_plan.Changes.IsCalm == true && !_plan.IsFaulty(replica.Id))
                 {
                     throw new SimulationFailedException(
                         $"False alarm: {replica.Id} left the view of a healthy primary."
@@ -391,12 +378,6 @@ internal sealed class CheckedObserver : Observer
                 _report.Count(Occurrence.ViewsEntered);
                 if (what.Amount > 0)
                     _report.Count(Occurrence.ChoicesCarriedOver);
-                break;
-            case ProtocolEventKind.RecoveryStarted when IsHonest(replica.Id):
-                _incarnations.Joined(replica.Id);
-                break;
-            case ProtocolEventKind.RecoveryCompleted when IsHonest(replica.Id):
-                _incarnations.RecoveryCompleted(replica.Id, (IncarnationStage)what.Amount, what.View, what.Sequence);
                 break;
             case ProtocolEventKind.BatchFetched:
                 _report.Count(Occurrence.BatchesFetched);
@@ -414,8 +395,6 @@ internal sealed class CheckedObserver : Observer
     private void OnSuspected(SuspicionCause cause)
     {
         _wasSuspected = true;
-        if (cause == SuspicionCause.MayHaveLeft)
-            return; // takes more lost disks than a run has
         _report.Count(
             cause switch
             {

@@ -3,9 +3,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Simulation;
 
 /// <summary>
-/// Sets one replica back. Either it loses its disk and its memory, and starts again as a recovering replica. Or its
-/// state becomes corrupt, until it notices and repairs it. Until it takes part again, it counts as one of the f faulty
-/// replicas. After that it must be correct.
+/// Sets one replica back. Either it loses its disk and its memory, and votes again at once: then it is one of the f
+/// faulty replicas for the whole run. Or its state becomes corrupt: then it is one of them until it has repaired its
+/// state, and must be correct after that.
 /// </summary>
 /// <param name="At">When it happens.</param>
 /// <param name="For">How long the replica is down.</param>
@@ -13,8 +13,8 @@ namespace OrleansPbft.Simulation;
 /// <param name="IsCorruption">
 /// True if its state becomes corrupt. Then its disk is fine, and it does not go down.
 /// </param>
-/// <param name="DownAgain">How long after its return it crashes again; null if it does not.</param>
-/// <param name="HeldBack">A replica whose fault must wait until this one takes part again, because f others
+/// <param name="DownAgain">How long after the repair it crashes again; null if it does not.</param>
+/// <param name="HeldBack">A replica whose fault must wait until this one is repaired, because f others
 /// would be faulty at the same time; null if fewer are.</param>
 internal sealed record DiskLoss(
     TimeSpan At,
@@ -54,6 +54,9 @@ internal sealed record DiskLoss(
         ReplicaId? heldBack = null;
         if (faults.Count == options.Cluster.MaxFaulty)
         {
+            if (!isCorruption)
+                return null;
+
             // A slow disk or a wrong clock cannot begin later.
             var canWait = faults
                 .Where(static fault => fault.Value is not (FaultKind.Slow or FaultKind.ClockFarOff))
@@ -67,11 +70,10 @@ internal sealed record DiskLoss(
 
         while (faults.ContainsKey(new(drawn)))
             drawn = (drawn + 1) % options.Cluster.Replicas;
-        return new(at, span, new(drawn), isCorruption, downAgain, heldBack);
+        return new(at, span, new(drawn), isCorruption, isCorruption ? downAgain : null, heldBack);
     }
 
-    // A recovering replica may have to pass up to four checkpoints before it takes part, and each of them takes this
-    // many batches.
+    // A corrupt state is noticed only at a checkpoint, which takes this many batches.
     private const int MaxInterval = 8;
 
     public override string ToString() =>

@@ -1,6 +1,5 @@
 using OrleansPbft.Core;
 using OrleansPbft.Services;
-using OrleansPbft.Simulation.Checkers;
 using OrleansPbft.Simulation.Cluster;
 using OrleansPbft.Simulation.Network;
 using OrleansPbft.Simulation.Tracing;
@@ -13,7 +12,6 @@ internal sealed class FaultSchedule(
     SimulatedCluster cluster,
     RandomLinks links,
     IReadOnlyList<SimulatedClient> clients,
-    ShadowChecker shadows,
     Prng sharedRandom,
     TraceObserver? trace
 )
@@ -21,11 +19,10 @@ internal sealed class FaultSchedule(
     private readonly VirtualTime _time = cluster.Time;
     private readonly SimulationReport _report = cluster.Report;
     private readonly DiskFaults _disks = new(plan, cluster, line => trace?.Note(line));
-    private bool _isSetBack; // the replica of the plan's DiskLoss
+    private bool _isCorrupted; // the replica of the plan's DiskLoss
 
     /// <summary>The replicas that the plan never makes faulty.</summary>
-    public IEnumerable<SimulatedReplica> Correct =>
-        cluster.Replicas.Where(replica => !plan.Faults.ContainsKey(replica.Id));
+    public IEnumerable<SimulatedReplica> Correct => cluster.Replicas.Where(replica => !plan.IsFaulty(replica.Id));
 
     /// <summary>Schedules the beginning of each fault and incident.</summary>
     public void Start()
@@ -99,19 +96,16 @@ internal sealed class FaultSchedule(
         if (loss.IsCorruption)
         {
             replica.Service.Corrupt();
-        }
-        else
-        {
-            _report.Count(Occurrence.DisksLost);
-            if (!replica.IsCrashed)
-                replica.Crash();
-            replica.Disk.Lose();
-            shadows.LostDisk(replica.Id);
-            _time.After(loss.For, () => Restart(replica));
+            _isCorrupted = true;
+            AwaitReturn(loss, replica);
+            return;
         }
 
-        _isSetBack = true;
-        AwaitReturn(loss, replica);
+        _report.Count(Occurrence.DisksLost);
+        if (!replica.IsCrashed)
+            replica.Crash();
+        replica.Disk.Lose();
+        _time.After(loss.For, () => Restart(replica));
     }
 
     private void AwaitReturn(DiskLoss loss, SimulatedReplica replica)
@@ -122,8 +116,7 @@ internal sealed class FaultSchedule(
             return;
         }
 
-        if (loss.IsCorruption)
-            _report.Count(Occurrence.StatesRepaired);
+        _report.Count(Occurrence.StatesRepaired);
         if (loss.DownAgain is not { } after)
             return;
         _report.Count(Occurrence.CrashedAfterReturn);
@@ -131,7 +124,7 @@ internal sealed class FaultSchedule(
     }
 
     /// <summary>
-    /// While a replica is set back, f replicas are faulty. So the last fault waits until that replica takes part again.
+    /// While a state is corrupt, f replicas are faulty. So the last fault waits until that state is repaired.
     /// From then on its votes are needed.
     /// </summary>
     private void SpoilAfterReturn(SimulatedReplica replica, FaultKind kind, Prng random)
@@ -148,21 +141,15 @@ internal sealed class FaultSchedule(
     }
 
     /// <summary>
-    /// True if no replica still has to be set back or to return. It has returned when it takes part again and
+    /// True if no state still has to be corrupted or repaired. A replica has returned when it takes part again and
     /// everything is on its disk, because it could still forget the rest.
     /// </summary>
     public bool HasReturned =>
-        plan.DiskLoss is not { } loss
+        plan.DiskLoss is not { IsCorruption: true } loss
         || (
-            _isSetBack
+            _isCorrupted
             && cluster.Replicas[loss.Replica.Index]
-                is {
-                    IsCrashed: false,
-                    IsFlushing: false,
-                    Disk.IsWriting: false,
-                    Machine.IsRecovering: false,
-                    Service.IsCorrupted: false
-                } replica
+                is { IsCrashed: false, IsFlushing: false, Disk.IsWriting: false, Service.IsCorrupted: false } replica
             && replica.Machine.Condition != ReplicaCondition.Diverged
         );
 

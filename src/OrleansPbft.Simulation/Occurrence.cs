@@ -279,22 +279,14 @@ internal enum Occurrence
     /// <summary>A replica lost its disk and everything on it.</summary>
     DisksLost,
 
-    /// <summary>A recovering replica took part at once, because it had never sent anything before.</summary>
-    IncarnationsOriginal,
-
     /// <summary>
-    /// A recovering replica took part again, beyond everything that it could have sent before it lost its journal.
-    /// </summary>
-    IncarnationsReturned,
-
-    /// <summary>
-    /// A replica became faulty after one that had lost its disk was back. Now f replicas were faulty, and the votes of
+    /// A replica became faulty after one that had a corrupt state was back. Now f replicas were faulty, and the votes of
     /// the returned one were needed.
     /// </summary>
     FaultyAfterReturn,
 
     /// <summary>
-    /// A deceiver sent a vote to some peers only. The occurrences up to <see cref="FalseStatusesToRecovering"/> are its
+    /// A deceiver sent a vote to some peers only. The occurrences up to <see cref="LaterViewsClaimed"/> are its
     /// other tricks.
     /// </summary>
     VotesToSomeOnly,
@@ -331,9 +323,6 @@ internal enum Occurrence
 
     /// <summary>It told a peer that it is in a later view.</summary>
     LaterViewsClaimed,
-
-    /// <summary>It sent a recovering replica a false STATUS.</summary>
-    FalseStatusesToRecovering,
 
     /// <summary>A faulty primary ordered an old request again.</summary>
     RequestsReplayed,

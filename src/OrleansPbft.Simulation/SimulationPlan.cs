@@ -81,10 +81,12 @@ internal sealed record SimulationPlan
     /// <summary>What happens to the cluster while the network is bad, each with its number.</summary>
     internal IReadOnlyList<(int Number, Incident Incident)> Incidents { get; init; } = [];
 
-    /// <summary>
-    /// The replica that is set back; null if none is. If one loses its disk, all replicas start as recovering replicas.
-    /// </summary>
+    /// <summary>The replica that is set back; null if none is.</summary>
     internal DiskLoss? DiskLoss { get; init; }
+
+    /// <summary>True if the replica has a fault or loses its disk, so that it is one of the f.</summary>
+    internal bool IsFaulty(ReplicaId replica) =>
+        Faults.ContainsKey(replica) || (DiskLoss is { IsCorruption: false } loss && loss.Replica == replica);
 
     internal NetworkConditions Conditions { get; init; } = NetworkConditions.Good;
 

@@ -17,7 +17,7 @@ internal sealed class SimulationRun : IDisposable
     private static readonly TimeSpan LivenessPhase = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan Afterwards = TimeSpan.FromSeconds(2);
 
-    // After this many rounds of requests, there are pauses between them, so that a recovering replica can catch up.
+    // After this many rounds of requests, there are pauses between them, so that a replica can repair its state.
     private const int RoundsAtFullSpeed = 200;
     private static readonly TimeSpan Breather = TimeSpan.FromMilliseconds(50);
 
@@ -77,10 +77,7 @@ internal sealed class SimulationRun : IDisposable
                 plan.Disks is null
                     ? new SimulatedDisk(_time, plan.StateWriting)
                     : new JournalDisk(wire.Cluster, id, plan.Disks, disks.Fork())
-        )
-        {
-            HasIncarnations = plan.DiskLoss is { IsCorruption: false },
-        };
+        );
         _clients =
         [
             .. Enumerable
@@ -100,7 +97,7 @@ internal sealed class SimulationRun : IDisposable
                     _random.Fork()
                 )),
         ];
-        _faults = new(plan, _cluster, links, _clients, _observer.Shadows, _random, _trace);
+        _faults = new(plan, _cluster, links, _clients, _random, _trace);
     }
 
     /// <summary>Runs the plan of a seed and checks every property.</summary>
@@ -234,7 +231,7 @@ internal sealed class SimulationRun : IDisposable
         for (var i = random.Between(1, 4); i > 0; i--)
         {
             var replica = _cluster.Replicas[random.Between(0, _cluster.Replicas.Count - 1)];
-            if (_plan.Faults.ContainsKey(replica.Id))
+            if (_plan.IsFaulty(replica.Id))
                 continue;
             _time.After(random.Between(TimeSpan.Zero, _plan.SafetyPhase), () =>
             {
@@ -245,11 +242,11 @@ internal sealed class SimulationRun : IDisposable
     }
 
     /// <summary>
-    /// A recovering replica needs traffic to take part again. So clients send requests until it does, and some more
-    /// after that.
+    /// A replica needs traffic to notice that its state is corrupt. So clients send requests until it is repaired, and
+    /// some more after that.
     /// </summary>
     /// <remarks>
-    /// After a while there are pauses between the requests. A recovering replica on a slower machine could never catch
+    /// After a while there are pauses between the requests. A replica on a slower machine could never catch
     /// up with a load that does not end, and the protocol does not promise that it does.
     /// </remarks>
     private void AskUntilReturned(Instant deadline)

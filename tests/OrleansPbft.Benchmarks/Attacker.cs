@@ -194,7 +194,7 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
                             $"wss://{address}{ReplicaLinkExtensions.Path}?cluster={cluster.Id}&from={self.Index}&to={to}"
                         );
                         var messages = what == "garbage" ? [new byte[64 << 10]] : Pack(envelopes, to);
-                        return AgainAsync(link, "orleans-pbft.replica.v2", messages, stop);
+                        return AgainAsync(link, "orleans-pbft.replica.v3", messages, stop);
                     }
                 )
             );

@@ -56,7 +56,7 @@ public sealed class CredentialTests
         foreach (var (own, reason) in ((X509Certificate2?, string)[])[(certificate, "Key"), (null, "NoCertificate")])
         {
             using var socket = new ClientWebSocket();
-            socket.Options.AddSubProtocol("orleans-pbft.replica.v2");
+            socket.Options.AddSubProtocol("orleans-pbft.replica.v3");
             socket.Options.CollectHttpResponseDetails = true;
             socket.Options.RemoteCertificateValidationCallback = static (_, certificate, _, _) =>
                 certificate is not null;

@@ -106,8 +106,8 @@ public sealed record ReplicaStatusDocument
     public required int Id { get; init; }
 
     /// <summary>
-    /// Normal, ViewChanging, Behind, Diverged, Recovering, OutOfSpace or Halted. Or Silent, if it did not answer in
-    /// time and the rest is unknown.
+    /// Normal, ViewChanging, Behind, Diverged, OutOfSpace or Halted. Or Silent, if it did not answer in time and the
+    /// rest is unknown.
     /// </summary>
     public required string State { get; init; }
 
@@ -160,12 +160,6 @@ public sealed record ReplicaStatusDocument
 
     /// <summary>What it does wrong on purpose, such as <c>lie</c>; null if nothing.</summary>
     public string? Fault { get; init; }
-
-    /// <summary>
-    /// If the state is Recovering: the sequence number after which it takes part again. Null until it knows, and in all
-    /// other states.
-    /// </summary>
-    public long? SilentUpTo { get; init; }
 }
 
 /// <summary>Reads and writes the JSON of statuses.</summary>

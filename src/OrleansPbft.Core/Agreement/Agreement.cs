@@ -51,8 +51,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
             return;
         }
 
-        // A recovering replica skips this: its journal does not have what its lost incarnation proposed.
-        if (proposal.Sender == Self && proposal.View < View && !Replica.IsRecovering)
+        if (proposal.Sender == Self && proposal.View < View)
             NoteLateProposal(proposal);
         if (!IsCurrent(proposal.View, proposal.Sequence, proposal.Sender))
             return;
@@ -121,19 +120,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     }
 
     /// <summary>Makes a batch that the NEW-VIEW re-proposes the proposal of its slot.</summary>
-    public void OnReproposal(Slot slot, Batch batch)
-    {
-        var proposal = new PrePrepare(View, slot.Sequence, batch, Primary);
-        if (Replica.IsRecovering)
-        {
-            slot.Buffered = proposal;
-            Advance(slot);
-        }
-        else
-        {
-            Accept(slot, proposal);
-        }
-    }
+    public void OnReproposal(Slot slot, Batch batch) => Accept(slot, new(View, slot.Sequence, batch, Primary));
 
     /// <summary>Drops the log up to h, and votes for the proposals that were ahead of the window.</summary>
     public void OnCheckpointStable()
@@ -155,7 +142,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// </remarks>
     public void OnStalled()
     {
-        if (IsSilent || Log.Find(Replica.LastExecuted.Next) is not { Proposal: { Envelope.IsEmpty: false } ours } slot)
+        if (
+            Replica.IsDiverged
+            || Log.Find(Replica.LastExecuted.Next) is not { Proposal: { Envelope.IsEmpty: false } ours } slot
+        )
             return;
         if (slot.Commits.Agreed(Cluster.WeakQuorum) is not { } theirs || theirs == ours.Digest)
             return;
@@ -263,8 +253,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         return reason == IgnoreReason.None;
     }
 
-    private bool MayAccept(Slot slot) =>
-        IsActive && slot.Proposal is null && slot.Sequence <= Log.HighWatermark && !Replica.IsRecovering;
+    private bool MayAccept(Slot slot) => IsActive && slot.Proposal is null && slot.Sequence <= Log.HighWatermark;
 
     /// <summary>
     /// Returns true when the proposed time is near our clock, or when others have already agreed to it.
@@ -371,7 +360,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>Sends a PREPARE or a COMMIT, once in a view.</summary>
     private void Cast(Slot slot, VotePhase phase, Digest digest)
     {
-        if (slot.Votes(phase).Voters.Contains(Self) || IsSilent)
+        if (slot.Votes(phase).Voters.Contains(Self) || Replica.IsDiverged)
             return;
         Invariant.Require(
             slot.Sequence <= Log.HighWatermark && slot.HasAccepted(digest),

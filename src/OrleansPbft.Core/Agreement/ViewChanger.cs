@@ -32,9 +32,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
 
     private bool IsActive => agreement.IsActive;
 
-    /// <summary>
-    /// Our VIEW-CHANGE for the view that has not begun yet. Null if a view is active, or we are recovering.
-    /// </summary>
+    /// <summary>Our VIEW-CHANGE for the view that has not begun yet. Null if a view is active.</summary>
     private ViewChange? OwnViewChange =>
         !IsActive && _viewChanges[Self.Index] is { } own && own.View == View ? own : null;
 
@@ -47,6 +45,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         _missing.Clear();
         Report(ProtocolEventKind.ViewChangeStarted, Replica.LastExecuted);
         Raise(new ReplicaEvent.ViewChangeStarted());
+        SendViewChange();
         Resume();
     }
 
@@ -55,14 +54,12 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     {
         if (IsActive)
             return;
-        if (OwnViewChange is null && !Replica.IsRecovering)
-            SendViewChange();
 
         // VIEW-CHANGEs for later views count too. Their senders will never send one for this view.
         if (_viewChanges.Count(one => one?.View >= View) < Cluster.Quorum)
             return;
         Raise(new ReplicaEvent.ViewChangeQuorumReached());
-        if (IsPrimary && !IsSilent)
+        if (IsPrimary && !Replica.IsDiverged)
             TryBeginView();
     }
 
@@ -185,14 +182,14 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
 
     public void OnStalled()
     {
-        if (OwnViewChange is { } own && !IsSilent)
+        if (OwnViewChange is { } own && !Replica.IsDiverged)
             Emit(Effect.Broadcast(own));
     }
 
     /// <summary>Sends a peer what brings it to our view.</summary>
     public void Retransmit(Status peer)
     {
-        if (IsSilent)
+        if (Replica.IsDiverged)
             return;
         if (!IsActive)
             RelayDisproof(peer.Sender);
@@ -230,7 +227,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         var prePrepared = slots.SelectMany(static slot => slot.PrePrepared.OrderBy(static entry => entry.Digest));
         var own = _viewChanges[Self.Index] = new(View, Replica.Stable, [.. prepared], [.. prePrepared], Self);
         Emit(Effect.Persist(JournalRecordKind.ViewLeft, View, LowWatermark, default, own));
-        if (!IsSilent)
+        if (!Replica.IsDiverged)
             Emit(Effect.Broadcast(own));
     }
 

@@ -200,7 +200,7 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     /// <summary>Sends a peer the certificate and the CHECKPOINTs that it may lack.</summary>
     public void Retransmit(Status peer)
     {
-        if (peer.StableCheckpoint < Stable.Sequence && !IsSilent)
+        if (peer.StableCheckpoint < Stable.Sequence && !IsDiverged)
             Emit(Effect.Send(peer.Sender, new StableCheckpoint(Stable, Self)));
         foreach (var own in OwnCheckpoints())
         {
@@ -210,7 +210,7 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     }
 
     private IEnumerable<Checkpoint> OwnCheckpoints() =>
-        IsSilent
+        IsDiverged
             ? []
             : _snapshots
                 .Where(one => one.Sequence > Stable.Sequence)
@@ -222,8 +222,7 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         if (IsDiverged || snapshot.Sequence <= Stable.Sequence)
             return;
         var own = new Checkpoint(snapshot.Sequence, snapshot.Digest, Self);
-        if (!IsSilent)
-            Emit(Effect.Broadcast(own));
+        Emit(Effect.Broadcast(own));
         Count(own);
     }
 

@@ -17,10 +17,9 @@ internal static class MessageEncoding
     public const int CheckpointBodyBytes = sizeof(long) + Digest.Bytes;
 
     /// <summary>
-    /// Bytes of a STATUS body: view ‖ active ‖ stable checkpoint ‖ last executed ‖ highest prepared ‖ highest open ‖
-    /// incarnation ‖ echo ‖ vouches.
+    /// Bytes of a STATUS body: view ‖ given up ‖ active ‖ stable checkpoint ‖ last executed ‖ highest open.
     /// </summary>
-    public const int StatusBodyBytes = (8 * sizeof(long)) + (2 * sizeof(byte));
+    public const int StatusBodyBytes = (5 * sizeof(long)) + sizeof(byte);
 
     /// <summary>Bytes of a SUSPECT body: view ‖ time.</summary>
     public const int SuspectBodyBytes = (2 * sizeof(long)) + sizeof(byte);
@@ -59,7 +58,7 @@ internal static class MessageEncoding
             MessageKind.PrePrepare or MessageKind.Prepare or MessageKind.Commit => ProposalBodyBytes,
             MessageKind.Checkpoint => CheckpointBodyBytes,
             MessageKind.Reply => MinReplyBodyBytes + limits.MaxResultsBytes + Digest.Bytes,
-            MessageKind.Status => StatusBodyBytes + (limits.Replicas * sizeof(long)),
+            MessageKind.Status => StatusBodyBytes,
             MessageKind.Suspect => SuspectBodyBytes,
             MessageKind.StableCheckpoint => limits.MaxCertificateBytes,
             MessageKind.ViewChange => limits.MaxViewChangeBodyBytes,
@@ -126,7 +125,7 @@ internal static class MessageEncoding
             case MessageKind.Checkpoint:
                 return TryReadCheckpoint(frame, out input);
             case MessageKind.Status:
-                return TryReadStatus(frame, limits, out input);
+                return TryReadStatus(frame, out input);
             case MessageKind.Suspect:
                 return TryReadSuspect(frame, out input);
             case MessageKind.FetchBatch:
@@ -317,7 +316,7 @@ internal static class MessageEncoding
         return RejectReason.None;
     }
 
-    private static RejectReason TryReadStatus(in EnvelopeFrame frame, WireLimits limits, out Input input)
+    private static RejectReason TryReadStatus(in EnvelopeFrame frame, out Input input)
     {
         input = default;
         var reader = new WireReader(frame.Body);
@@ -329,34 +328,13 @@ internal static class MessageEncoding
             || active > 1
             || !reader.TryReadNumber(min: 0, out var stableCheckpoint)
             || !reader.TryReadNumber(min: 0, out var lastExecuted)
-            || !reader.TryReadNumber(min: 0, out var prepared)
             || !reader.TryReadNumber(min: 0, out var open)
-            || !reader.TryReadNumber(min: 0, out var incarnation)
-            || !reader.TryReadNumber(min: 0, out var echo)
-            || !reader.TryReadByte(out var vouches)
-            || vouches > (echo > 0 ? 1 : 0)
-            || (reader.Remaining > 0 && (vouches == 0 || reader.Remaining != limits.Replicas * sizeof(long)))
+            || reader.Remaining > 0
         )
             return RejectReason.Malformed;
 
-        var incarnations = ImmutableArray.CreateBuilder<long>(reader.Remaining / sizeof(long));
-        while (reader.Remaining > 0)
-        {
-            if (!reader.TryReadNumber(min: 0, out var known))
-                return RejectReason.Malformed;
-            incarnations.Add(known);
-        }
-
         var status = new Status(new(view), active == 1, new(stableCheckpoint), new(lastExecuted), frame.Replica);
-        status = status with
-        {
-            ViewsGivenUp = givenUp,
-            HighestPrepared = new(prepared),
-            HighestOpen = new(open),
-            Incarnation = incarnation,
-            Echo = echo,
-        };
-        input = Input.Of(status with { Vouches = vouches == 1, Incarnations = incarnations.ToImmutable() });
+        input = Input.Of(status with { ViewsGivenUp = givenUp, HighestOpen = new(open) });
         return RejectReason.None;
     }
 

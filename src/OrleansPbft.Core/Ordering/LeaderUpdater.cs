@@ -11,7 +11,7 @@ internal sealed class LeaderUpdater(ReplicaContext context) : ReplicaComponent(c
     private List<RequestId>? _evicted;
     private HashSet<RequestId>? _deferred;
 
-    private bool Leads => IsPrimary && Replica.IsActive && !IsSilent && _divergedIn != Replica.View;
+    private bool Leads => IsPrimary && Replica.IsActive && !Replica.IsDiverged && _divergedIn != Replica.View;
 
     /// <summary>
     /// Has the leader continue after what it proposed before a restart, so that no number is proposed twice.

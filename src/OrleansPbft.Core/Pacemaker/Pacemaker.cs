@@ -123,21 +123,14 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         _timers.OnHeard(Primary, Now);
     }
 
-    /// <summary>
-    /// Restarts the wait, because the primary is not to blame for the time in which this replica did not vote.
-    /// </summary>
-    public void OnRecoveryCompleted() => _timers.SetWaiting(false, Now);
-
     /// <summary>Gives up the view if this replica leads it. That makes the others suspect it at once.</summary>
     public void Resign()
     {
-        if (!IsPrimary || !Replica.IsActive || IsSilent || HasGivenUp || Cluster.Replicas == 1)
+        if (!IsPrimary || !Replica.IsActive || Replica.IsDiverged || HasGivenUp || Cluster.Replicas == 1)
             return;
-        GiveUpView();
+        GiveUpBefore(Replica.View.Next);
         _repeatAt = Now;
     }
-
-    public void GiveUpView() => GiveUpBefore(Replica.View.Next);
 
     public override void Poll()
     {
@@ -148,7 +141,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         _timers.SetWaiting(isWaiting && !Replica.NeedsState && Replica.IsStateDurable, Now);
 
         var isSuspicionDue = UpdateSuspicion();
-        var isSuspected = !Replica.IsRecovering && CountSuspecting() >= Cluster.WeakQuorum;
+        var isSuspected = CountSuspecting() >= Cluster.WeakQuorum;
         if (
             isSuspected
             && (IsViewOver ? ViewWantedBy(Cluster.WeakQuorum) : Replica.View.Next) is var wanted
@@ -168,10 +161,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>Why this replica suspects the current view now.</summary>
     private SuspicionCause FindCause()
     {
-        // Only this view keeps it from voting.
-        if (Replica.IsPastOldVotes && Replica.IsActive)
-            return SuspicionCause.MayHaveLeft;
-        if (IsSilent || Cluster.Replicas == 1)
+        if (Replica.IsDiverged || Cluster.Replicas == 1)
             return SuspicionCause.None;
         if (_primaryEquivocated)
             return SuspicionCause.Equivocation;

@@ -55,7 +55,7 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     {
         var slot = Replica.FindSlot(fetch.Sequence);
         var batch = fetch.Digest == FetchBatch.AnyProposal ? slot?.Proposal?.Batch : slot?.FindBatch(fetch.Digest);
-        if (IsSilent || batch is null)
+        if (Replica.IsDiverged || batch is null)
         {
             Ignore(IgnoreReason.NotWanted, fetch.Sender);
         }

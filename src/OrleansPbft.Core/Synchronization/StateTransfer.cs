@@ -80,7 +80,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         }
 
         var items = ImmutableArray.CreateBuilder<Chunk>();
-        if (!IsSilent && Replica.FindSnapshot(fetch.Sequence) is { } snapshot)
+        if (!Replica.IsDiverged && Replica.FindSnapshot(fetch.Sequence) is { } snapshot)
         {
             for (var (i, bytes) = (0, 0); i < fetch.Ids.Length && bytes < Chunks.BytesAim; i++)
             {
@@ -90,7 +90,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
                 bytes += chunk.Length;
             }
         }
-        else if (!IsSilent && LowWatermark > fetch.Sequence)
+        else if (!Replica.IsDiverged && LowWatermark > fetch.Sequence)
         {
             Emit(Effect.Send(fetch.Sender, new StableCheckpoint(Replica.Stable, Self)));
         }

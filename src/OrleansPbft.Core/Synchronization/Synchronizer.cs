@@ -32,7 +32,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     /// <summary>Postpones the next STATUS, unless this replica lacks something that execution does not bring.</summary>
     public void OnExecuted()
     {
-        if (IsSilent)
+        if (Replica.IsDiverged)
             return;
         _spokeAt = Now; // it has just voted
         if (Replica.IsActive && !Replica.IsViewOver)
@@ -55,8 +55,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
         answeredAt = Now;
 
         // The sender may wait for others to give up this view too, who have not heard that we did.
-        var isRecovering = peer.Incarnation != 0;
-        if (Replica.WantedView > Replica.View && (peer.View > Replica.View || isRecovering))
+        if (Replica.WantedView > Replica.View && peer.View > Replica.View)
             BroadcastStatus();
         Raise(new ReplicaEvent.RetransmissionRequested(peer));
     }
@@ -73,7 +72,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
             peer.View > Replica.View
             || peer.LastExecuted > Replica.LastExecuted
             || peer.StableCheckpoint > LowWatermark;
-        if (isAhead && peer.Incarnation == 0)
+        if (isAhead)
             Emit(Effect.Send(peer.Sender, Replica.Status));
 
         var keepsOurVotes =
@@ -130,7 +129,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     /// </remarks>
     private void ResendVotes(ReplicaId peer, SequenceNumber executed)
     {
-        if (IsSilent || !Replica.IsActive)
+        if (Replica.IsDiverged || !Replica.IsActive)
             return;
         var left = MaxResentSlots;
         for (var n = SequenceNumber.Max(executed, LowWatermark).Next; left > 0 && n <= Replica.HighestOpen; n = n.Next)

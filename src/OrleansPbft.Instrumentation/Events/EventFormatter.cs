@@ -36,8 +36,6 @@ internal static class EventFormatter
             SuspicionCause.TermEnded => "its primary's term is over",
             SuspicionCause.Equivocation => "its primary was caught equivocating",
             SuspicionCause.NewViewOverdue => "it did not begin or make progress in time",
-            SuspicionCause.MayHaveLeft =>
-                "it may have left it before it lost its journal, and so cannot take part in it",
             SuspicionCause.PrimaryResigned => "its primary has resigned",
             SuspicionCause.PrimaryGone => "its primary's process is gone",
             SuspicionCause.PrimarySilent => "nothing comes from its primary",
@@ -80,12 +78,6 @@ internal static class EventFormatter
             EventKind.ViewEntered => $"entered view {what.View}, led by replica {what.About}",
             EventKind.Rotated => $"entered view {what.View}, led by replica {what.About}, in the planned rotation",
             EventKind.BatchFetched => $"asks replica {what.About} for the batch at n {what.Sequence}",
-            EventKind.RecoveryStarted =>
-                "is recovering, and sends nothing until it cannot contradict what it may have sent before",
-            EventKind.RecoveryBounded => $"stays silent up to n {what.Sequence}, and then takes part again",
-            EventKind.RecoveryCompleted when what.Amount == (long)IncarnationStage.Original =>
-                "takes part, because it never sent anything before",
-            EventKind.RecoveryCompleted => $"takes part again beyond n {what.Sequence}",
             EventKind.StatesDiffer =>
                 $"sees that more than f replicas have different states at n {what.Sequence}, so the window cannot move. "
                     + "Probably an operation since the last stable checkpoint is not deterministic: it may use only the command, its state and the context",
@@ -130,8 +122,7 @@ internal static class EventFormatter
             or EventKind.DonorDropped
             or EventKind.Suspected
             or EventKind.ViewGivenUp
-            or EventKind.ViewChangeStarted
-            or EventKind.RecoveryStarted => EventDocument.Warning,
+            or EventKind.ViewChangeStarted => EventDocument.Warning,
             _ => EventDocument.Info,
         };
 }

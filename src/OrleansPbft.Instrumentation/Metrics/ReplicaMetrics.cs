@@ -148,7 +148,7 @@ internal sealed class ReplicaMetrics : IDisposable
                         new("pbft.state", replica.State)
                     )),
             "{replica}",
-            "1 for the state that a replica is in: Normal, Behind, ViewChanging, Recovering, Diverged, OutOfSpace, Halted."
+            "1 for the state that a replica is in: Normal, Behind, ViewChanging, Diverged, OutOfSpace, Halted."
         );
         Meter.CreateObservableGauge(
             "pbft.peer.lag",

@@ -25,7 +25,6 @@ internal sealed class MaintenanceSpans(
     private readonly ActivitySource _source = PbftTelemetry.SourceOf(timelines.Replica);
     private (ViewTimeline Timeline, List<ActivityLink> Delayed)? _viewChange; // null if no view change is under way
     private PendingSpan? _transfer;
-    private PendingSpan? _learning;
     private string? _diverged; // the digest of a wrong state, until the transfer that repairs it begins
 
     /// <summary>Writes the span of a recovery from the journal.</summary>
@@ -75,20 +74,6 @@ internal sealed class MaintenanceSpans(
                 break;
             case ProtocolEventKind.TransferCompleted:
                 OnTransferCompleted(what, now);
-                break;
-            case ProtocolEventKind.RecoveryStarted:
-                _learning = Begin(SpanNames.Recovery, now, nameof(IncarnationStage.Recovering));
-                break;
-            case ProtocolEventKind.RecoveryBounded:
-                _learning?.Add(
-                    "bounded",
-                    now,
-                    (PbftTelemetry.Sequence, what.Sequence.Value),
-                    (PbftTelemetry.View, what.View.Number)
-                );
-                break;
-            case ProtocolEventKind.RecoveryCompleted:
-                OnTookPart(what, now);
                 break;
         }
     }
@@ -203,17 +188,6 @@ internal sealed class MaintenanceSpans(
             (PbftTelemetry.Sequence, what.Sequence.Value),
             ("pbft.bytes", what.Amount)
         );
-    }
-
-    private void OnTookPart(in ProtocolEvent what, Instant now)
-    {
-        _learning?.Write(
-            TraceSampling.Always(),
-            now,
-            (PbftTelemetry.Sequence, what.Sequence.Value),
-            (PbftTelemetry.View, what.View.Number)
-        );
-        _learning = null;
     }
 
     private PendingSpan Begin(string name, Instant now, string? cause) =>

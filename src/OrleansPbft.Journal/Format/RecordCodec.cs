@@ -5,7 +5,7 @@ namespace OrleansPbft.Journal.Format;
 
 /// <summary>
 /// The bodies of a replica's records: view (i64) ‖ sequence (i64) ‖ digest (32 bytes) ‖ the message, as its envelope
-/// (docs/reference/wire-format.md), or the incarnations.
+/// (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
 /// A message of this replica may have no tag yet. It is stored with tag type 0, and the replica authenticates it again
@@ -48,7 +48,7 @@ internal sealed class RecordCodec(ClusterId cluster)
         bodyBytes =
             HeadBytes
             + (
-                message is null ? (record.Subject as KnownIncarnations)?.EncodedBytes ?? 0
+                message is null ? 0
                 : message.Envelope is { IsEmpty: false } envelope ? envelope.Length
                 : UnsignedBytes(message)
             );
@@ -64,8 +64,6 @@ internal sealed class RecordCodec(ClusterId cluster)
         writer.WriteInt64(record.View.Number);
         writer.WriteInt64(record.Sequence.Value);
         writer.WriteDigest(record.Digest);
-        if (record.Subject is KnownIncarnations incarnations)
-            incarnations.Write(ref writer);
         if (message is null)
             return;
         if (message.Envelope is { IsEmpty: false } envelope)
@@ -108,14 +106,7 @@ internal sealed class RecordCodec(ClusterId cluster)
                     or JournalRecordKind.ViewLeft
                     or JournalRecordKind.ViewEntered
                     or JournalRecordKind.Certificate
-                    or JournalRecordKind.Incarnations
                 );
-        }
-
-        if (kind == JournalRecordKind.Incarnations)
-        {
-            record = record with { Subject = KnownIncarnations.Read(envelope) };
-            return record.Subject is not null;
         }
 
         if (EnvelopeFrame.TryRead(envelope, Limits, out var frame) != RejectReason.None || frame.Cluster != cluster)

@@ -37,7 +37,6 @@ internal static class RecordKinds
                 or JournalRecordKind.ViewEntered
                 or JournalRecordKind.Certificate
                 or JournalRecordKind.ViewsGivenUp
-                or JournalRecordKind.Incarnations
                 or JournalRecordKind.StateFetched
             );
 

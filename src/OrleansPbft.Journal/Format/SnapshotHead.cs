@@ -22,7 +22,7 @@ internal readonly record struct SnapshotHead(
 {
     public const int Bytes = SegmentHead.Bytes;
 
-    public const int Version = 4;
+    public const int Version = 5;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSNAP"u8;
 

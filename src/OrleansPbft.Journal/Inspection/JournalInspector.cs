@@ -146,7 +146,6 @@ internal sealed class JournalInspector
                     + $"from {newView.Sender}{OwnMessageNote(newView.Envelope)}",
             StableCheckpoint stable =>
                 $"signed by replicas {string.Join(", ", stable.Certificate.Checkpoints.Select(static one => one.Sender.Index))}",
-            KnownIncarnations incarnations => incarnations.ToString(),
             _ => "",
         };
 

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Journal.Writing;
 
 /// <summary>
-/// The records that every segment begins with: what is known of incarnations, the last checkpoint certificate, the last
-/// NEW-VIEW that the replica entered, the view that it left since, and the views that it gave up.
+/// The records that every segment begins with: the last checkpoint certificate, the last NEW-VIEW that the replica
+/// entered, the view that it left since, and the views that it gave up.
 /// </summary>
 /// <remarks>
 /// So old segments can be deleted without losing these. And the records of a kept segment are read in the view in which
@@ -22,9 +22,6 @@ internal sealed class ViewRecords
 
     /// <summary>The body of the last Certificate record; null if there is none.</summary>
     public byte[]? Certificate { get; private set; }
-
-    /// <summary>The body of the last Incarnations record; null if there is none.</summary>
-    public byte[]? Incarnations { get; private set; }
 
     /// <summary>The body of the last ViewsGivenUp record; null if there is none.</summary>
     public byte[]? GivenUp { get; private set; }
@@ -47,17 +44,12 @@ internal sealed class ViewRecords
             case JournalRecordKind.Certificate:
                 Certificate = body.ToArray();
                 break;
-            case JournalRecordKind.Incarnations:
-                Incarnations = body.ToArray();
-                break;
         }
     }
 
     /// <summary>The records to repeat, in order.</summary>
     public IEnumerable<(byte Kind, byte[] Body)> All()
     {
-        if (Incarnations is not null)
-            yield return ((byte)JournalRecordKind.Incarnations, Incarnations);
         if (Certificate is not null)
             yield return ((byte)JournalRecordKind.Certificate, Certificate);
         if (Entered is not null)

@@ -102,9 +102,6 @@ internal sealed class MachineHosts : IDisposable
                     observer,
                     replicaLog
                 )
-                {
-                    OnVoting = () => journals.DeleteBootstrapMarker(id),
-                }
             );
         }
 

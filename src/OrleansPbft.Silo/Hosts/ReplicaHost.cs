@@ -117,7 +117,6 @@ internal sealed class ReplicaHost : MachineHost
                 AgreedTime = snapshot is { AgreedTime.Microseconds: > 0 }
                     ? snapshot.AgreedTime.ToDateTimeOffset()
                     : null,
-                SilentUpTo = snapshot?.SilentUpTo?.Value,
             };
         }
     }
@@ -138,9 +137,6 @@ internal sealed class ReplicaHost : MachineHost
         lock (_loop.Stepping)
             return read();
     }
-
-    /// <summary>Called when the replica has recovered, and its journal says so.</summary>
-    public required Action OnVoting { get; init; }
 
     /// <summary>True if the queue has room for more messages of a peer.</summary>
     public bool HasRoom(ReplicaId from) => _loop.HasRoom(from);
@@ -233,8 +229,6 @@ internal sealed class ReplicaHost : MachineHost
             _ignored[(int)what.Amount]++;
         else if (what.Kind == ProtocolEventKind.RefusedBusy)
             _refusedBusy++;
-        else if (what.Kind == ProtocolEventKind.RecoveryCompleted)
-            OnVoting();
     }
 
     private ImmutableDictionary<string, long> IgnoredByReason()

@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
@@ -52,19 +51,24 @@ internal sealed class ReplicaJournals(
             Access(replica, () => RequireCompatible(cluster, replica, program, identity));
         foreach (var replica in present)
             Open(replica);
-        RequireEnough(cluster);
+        var lost = cluster.Hosted.Except(present).Where(replica => !IsNew(replica)).ToArray();
+        RequireEnough(cluster, lost);
+        foreach (var replica in lost)
+            log.JournalMissing(replica, PathOf(replica));
         foreach (var replica in cluster.Hosted.Except(present))
         {
             Acquire(cluster.Id, replica);
             Open(replica);
         }
 
+        foreach (var replica in cluster.Hosted)
+            Access(replica, new BootstrapMarker(PathOf(replica)).Delete);
         foreach (var (replica, directory) in _directories)
             Access(replica, () => Record(directory, identity));
         HasProgram = !identity.IsEmpty;
     }
 
-    /// <summary>Restores a replica from its journal, or begins an incarnation if the journal is new.</summary>
+    /// <summary>Restores a replica from its journal.</summary>
     /// <returns>The journal to go on with. It keeps nothing if durability is off.</returns>
     /// <exception cref="JournalException">
     /// The journal is damaged, or was written with another service or other options.
@@ -80,13 +84,6 @@ internal sealed class ReplicaJournals(
         try
         {
             machine.Recover(recovered.Records);
-            if (recovered.IsNew)
-                machine.Join(DrawIncarnation());
-            if (!machine.IsRecovering)
-                DeleteBootstrapMarker(replica); // a crash may have come between its first vote and that
-            machine.IsFounder = IsFounder(replica);
-            if (machine is { IsRecovering: true, IsFounder: false })
-                log.JournalMissing(replica, PathOf(replica));
             return recovered.Journal;
         }
         catch (ArgumentException refused)
@@ -96,10 +93,6 @@ internal sealed class ReplicaJournals(
             );
         }
     }
-
-    /// <summary>Deletes the bootstrap marker of a replica that votes now.</summary>
-    public void DeleteBootstrapMarker(ReplicaId replica) =>
-        Access(replica, new BootstrapMarker(PathOf(replica)).Delete);
 
     /// <summary>
     /// True if the journals name application code, so that a clean stop should save the state for its next version.
@@ -146,13 +139,6 @@ internal sealed class ReplicaJournals(
             );
         }
     }
-
-    /// <summary>
-    /// Draws a random number for an incarnation. No two incarnations of a replica may have the same number, and a clock
-    /// cannot promise that.
-    /// </summary>
-    private static long DrawIncarnation() =>
-        1 + (BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & (WireLimits.MaxNumber >> 1));
 
     private static void Record(JournalDirectory directory, ProgramIdentity identity)
     {
@@ -210,12 +196,9 @@ internal sealed class ReplicaJournals(
     /// Refuses a local cluster that has lost more than f journals, because confirmed requests may be gone with them.
     /// Fewer are fetched from the others.
     /// </summary>
-    private void RequireEnough(PbftCluster cluster)
+    private void RequireEnough(PbftCluster cluster, ReplicaId[] lost)
     {
         var size = cluster.Options.Cluster;
-        var lost = cluster
-            .Hosted.Where(replica => _recovered.GetValueOrDefault(replica)?.IsNew != false && !IsFounder(replica))
-            .ToArray();
         if (!cluster.IsLocal || lost.Length <= size.MaxFaulty)
             return;
         throw new JournalLostException(
@@ -242,7 +225,7 @@ internal sealed class ReplicaJournals(
             MediumOf(replica).List().Any(static name => name.EndsWith(".segment", StringComparison.Ordinal))
         );
 
-    private bool IsFounder(ReplicaId replica) => Access(replica, () => new BootstrapMarker(PathOf(replica)).Exists);
+    private bool IsNew(ReplicaId replica) => Access(replica, () => new BootstrapMarker(PathOf(replica)).Exists);
 
     private void Access(ReplicaId replica, Action action) => Access(replica, () =>
         {

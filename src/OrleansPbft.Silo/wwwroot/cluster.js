@@ -9,7 +9,6 @@ const signs = {
   ViewChanging: '◐',
   Behind: '◔',
   Diverged: '≠',
-  Recovering: '◌',
   OutOfSpace: '▣',
   Halted: '✕',
   Silent: '○',
@@ -186,7 +185,6 @@ class ReplicaRow {
         + `${count(replica.refusedBusy)} refused as busy.`,
       replica.stateDigest ? `State digest ${replica.stateDigest}.` : 'State digest not known.',
       ...(replica.haltedBecause ? [`It stopped: ${replica.haltedBecause}`] : []),
-      ...(replica.state === 'Recovering' ? [`Recovering: silent up to n ${replica.silentUpTo ?? 'not yet known'}.`] : []),
       ...counters('Envelopes dropped', replica.rejected),
       ...counters('Inputs ignored', replica.ignored),
     ];

@@ -10,13 +10,11 @@ namespace OrleansPbft.Simulation.Checkers;
 /// <remarks>To check this, a shadow of the replica starts from what is durable now.</remarks>
 /// <param name="options">The cluster's options.</param>
 /// <param name="cluster">The cluster's id.</param>
-/// <param name="hasIncarnations">True if a replica with an empty disk starts as a recovering replica.</param>
 /// <param name="accounts">Knows what each replica has sent.</param>
 /// <param name="report">Counts the shadows.</param>
 internal sealed class ShadowChecker(
     ProtocolOptions options,
     ClusterId cluster,
-    bool hasIncarnations,
     ViewChangeVotesChecker accounts,
     SimulationReport report
 )
@@ -31,9 +29,6 @@ internal sealed class ShadowChecker(
             _vouched[replica] = (sequence, said);
     }
 
-    /// <summary>Notes that the replica lost its disk. It can no longer prove anything that it sent before.</summary>
-    public void LostDisk(ReplicaId replica) => _vouched.Remove(replica);
-
     /// <summary>
     /// Starts a shadow of the replica, makes it leave its view, and checks the VIEW-CHANGE that it then sends.
     /// </summary>
@@ -42,14 +37,10 @@ internal sealed class ShadowChecker(
         var disk = replica.Disk.Copy();
         disk.Crash();
         disk.Open(out var records);
-        if (hasIncarnations && !records.Any())
-            return; // a recovering replica sends nothing that needs proof
         var shadow = new Replica(replica.Id, options, new(options, cluster, new KeyValueStore()));
         shadow.Recover(records);
         var outbox = new Outbox();
         shadow.Start(now, outbox);
-        if (shadow.IsRecovering)
-            return;
         RequireRebuilt(replica.Id, shadow.LastExecuted);
 
         var view = shadow.View;

@@ -18,7 +18,7 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
     public void Restarted(ReplicaId replica)
     {
         var account = Of(replica);
-        account.Incarnations++;
+        account.Restarts++;
         account.KnowOwnProposals();
         account.Proven.IntersectWith(account.Prepared.Keys); // it may have forgotten what it knew but had not sent
     }
@@ -57,9 +57,9 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
                     throw Failed(replica, $"sent {vote} after its VIEW-CHANGE for {account.Left}");
                 var entry = new LogEntry(vote.Sequence, vote.Digest, vote.View);
                 if (vote.Phase == VotePhase.Prepare)
-                    account.Proposed.TryAdd(entry, account.Incarnations);
+                    account.Proposed.TryAdd(entry, account.Restarts);
                 else if (account.Proven.Contains(entry))
-                    account.Prepared.TryAdd(entry, account.Incarnations);
+                    account.Prepared.TryAdd(entry, account.Restarts);
                 break;
             case InputKind.PrePrepare when message.PrePrepare.Sender == replica:
                 account.OwnProposals.Add(
@@ -98,9 +98,7 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
             replica,
             account,
             viewChange,
-            account.Proposed.Concat(
-                account.OwnProposals.Select(entry => KeyValuePair.Create(entry, account.Incarnations))
-            )
+            account.Proposed.Concat(account.OwnProposals.Select(entry => KeyValuePair.Create(entry, account.Restarts)))
         );
     }
 
@@ -118,12 +116,12 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
                 replica,
                 $"has its stable checkpoint at {viewChange.StableCheckpoint} again, after {account.Stable}"
             );
-        foreach (var (entry, incarnation) in proposed)
-            Require(IsInQ(viewChange, entry), "PREPARE or PRE-PREPARE", "Q", entry, incarnation);
-        foreach (var (entry, incarnation) in account.Prepared)
-            Require(IsInP(viewChange, entry), "COMMIT", "P", entry, incarnation);
+        foreach (var (entry, restarts) in proposed)
+            Require(IsInQ(viewChange, entry), "PREPARE or PRE-PREPARE", "Q", entry, restarts);
+        foreach (var (entry, restarts) in account.Prepared)
+            Require(IsInP(viewChange, entry), "COMMIT", "P", entry, restarts);
 
-        void Require(bool isThere, string said, string where, in LogEntry entry, int incarnation)
+        void Require(bool isThere, string said, string where, in LogEntry entry, int restarts)
         {
             if (entry.Sequence <= viewChange.StableCheckpoint)
                 return;
@@ -133,9 +131,7 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
                     $"left a {said} {entry.View} {entry.Sequence} d:{entry.Digest}, and {where} of its {viewChange} does not account for it"
                 );
             report.Count(
-                incarnation == account.Incarnations
-                    ? Occurrence.VotesAccountedFor
-                    : Occurrence.VotesAccountedForAfterRestart
+                restarts == account.Restarts ? Occurrence.VotesAccountedFor : Occurrence.VotesAccountedForAfterRestart
             );
         }
     }
@@ -183,7 +179,7 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
     /// <summary>What one replica sent. The numbers say after which restart it first sent it.</summary>
     private sealed class Account
     {
-        public int Incarnations { get; set; }
+        public int Restarts { get; set; }
 
         /// <summary>The view of the last VIEW-CHANGE that it sent.</summary>
         public View Left { get; set; }
@@ -208,7 +204,7 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
             foreach (var entry in OwnProposals)
             {
                 if (view is null || (entry.View == view && entry.Sequence == sequence))
-                    Proposed.TryAdd(entry, Incarnations);
+                    Proposed.TryAdd(entry, Restarts);
             }
         }
 

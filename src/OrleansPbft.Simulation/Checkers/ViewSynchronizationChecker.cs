@@ -12,7 +12,7 @@ namespace OrleansPbft.Simulation.Checkers;
 /// </param>
 internal sealed class ViewSynchronizationChecker(ClusterSize cluster, Func<ReplicaId, bool> isHonest)
 {
-    // In any of its incarnations, each replica gave up the views before this one.
+    // Each replica gave up the views before this one.
     private readonly View[] _wanted = new View[cluster.Replicas];
 
     /// <summary>Checks a record that an honest replica writes to its journal.</summary>

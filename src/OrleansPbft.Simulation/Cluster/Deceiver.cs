@@ -24,7 +24,6 @@ internal sealed class Deceiver : Behaviour
     private readonly int _falseStatusPerMille;
     private readonly int _nothingPerMille; // how often it answers a request for chunks with none
     private readonly int _damagedPerMille;
-    private ImmutableArray<long> _incarnations = []; // those that it truly knows
     private NewView? _late; // a NEW-VIEW that it holds back until its earlier proposals have arrived
 
     public Deceiver(BehaviourContext context, ProtocolOptions options, Func<Instant> now, SimulationReport report)
@@ -286,17 +285,12 @@ internal sealed class Deceiver : Behaviour
         };
     }
 
-    /// <summary>Lies about where it stands, and about what it knows of recovering replicas.</summary>
+    /// <summary>Lies about where it stands.</summary>
     private Status StatusFor(ReplicaId to, Status truth)
     {
-        if (!truth.Incarnations.IsEmpty)
-            _incarnations = truth.Incarnations;
         if (!Context.Random.Chance(_falseStatusPerMille))
             return truth;
-        if (truth.Echo != 0)
-            Count(Occurrence.FalseStatusesToRecovering);
         var ahead = Context.Random.Pick(0, 1, 4, 1000) * _options.CheckpointInterval;
-        var vouches = truth.Echo != 0 && !_incarnations.IsEmpty && Context.Random.Chance(500);
         var isAhead = _claimsLaterViews && Favours(to, OtherTopics + 3, truth.View.Number);
         if (isAhead)
             Count(Occurrence.LaterViewsClaimed);
@@ -307,10 +301,7 @@ internal sealed class Deceiver : Behaviour
             IsActive = Context.Random.Chance(500),
             StableCheckpoint = truth.StableCheckpoint.Plus(ahead),
             LastExecuted = truth.LastExecuted.Plus(ahead),
-            HighestPrepared = Context.Random.Chance(500) ? SequenceNumber.Zero : truth.HighestPrepared.Plus(ahead),
             HighestOpen = truth.HighestOpen.Plus(ahead),
-            Vouches = vouches,
-            Incarnations = vouches ? _incarnations.SetItem(to.Index, truth.Echo) : [],
         };
     }
 

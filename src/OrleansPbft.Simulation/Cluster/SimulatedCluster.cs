@@ -7,7 +7,6 @@ namespace OrleansPbft.Simulation.Cluster;
 internal sealed class SimulatedCluster : IDisposable
 {
     private readonly Dictionary<ClientId, int> _addresses = [];
-    private long _incarnations;
 
     public SimulatedCluster(
         ProtocolOptions options,
@@ -61,14 +60,6 @@ internal sealed class SimulatedCluster : IDisposable
     public SimulationReport Report { get; }
 
     public IList<SimulatedReplica> Replicas { get; }
-
-    /// <summary>
-    /// True if a replica that starts with an empty disk joins as a recovering replica. Otherwise it takes part at once.
-    /// </summary>
-    public bool HasIncarnations { get; init; }
-
-    /// <summary>Returns a new number for an incarnation.</summary>
-    public long NextIncarnation() => ++_incarnations;
 
     public int? AddressOf(ClientId client) => _addresses.TryGetValue(client, out var address) ? address : null;
 

@@ -92,10 +92,7 @@ internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing =
             {
                 JournalRecordKind.StateFetched or JournalRecordKind.StableState or JournalRecordKind.Certificate =>
                     one.Sequence < covered,
-                JournalRecordKind.ViewLeft
-                or JournalRecordKind.ViewEntered
-                or JournalRecordKind.Incarnations
-                or JournalRecordKind.ViewsGivenUp => false,
+                JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered or JournalRecordKind.ViewsGivenUp => false,
                 _ => one.Sequence <= covered,
             }
         );

@@ -95,8 +95,6 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
 
     public void Start()
     {
-        if (_cluster.HasIncarnations && !_recovered.Any())
-            Machine.Join(_cluster.NextIncarnation());
         _replicaDriver.Start(_replicaLoop);
         _leaderDriver.Start(_leaderLoop);
     }

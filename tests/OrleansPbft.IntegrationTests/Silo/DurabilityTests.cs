@@ -71,51 +71,32 @@ public sealed class DurabilityTests : IDisposable
         await (await StartAsync()).DisposeAsync();
     }
 
-    /// <summary>
-    /// A replica without its journal could contradict its own votes. It joins as a recovering replica, says so, and
-    /// takes part again after more requests.
-    /// </summary>
-    [Trait("Category", "Long")]
     [Fact]
-    public async Task A_replica_that_lost_its_journal_is_recovering_until_it_cannot_contradict_itself()
+    public async Task The_bootstrap_markers_are_gone_once_the_journals_exist()
+    {
+        await (await StartAsync()).DisposeAsync();
+
+        Assert.Empty(_directory.GetFiles(BootstrapMarker.Name, SearchOption.AllDirectories));
+        await (await StartAsync()).DisposeAsync(); // journals without a record are not lost
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(2)]
+    public async Task A_replica_that_lost_its_journal_starts_with_an_empty_one_and_catches_up(int replica)
     {
         await using (var silo = await StartAsync())
         {
-            var client = silo.Connect();
-            await client.SubmitAsync([0]);
+            await silo.Connect().SubmitAsync([0]);
             await silo.Converge(silo.Cluster.Options.Cluster.All);
         }
 
-        Directory.Delete(Path.Combine(_directory.FullName, "replica-2"), recursive: true);
-        var bound = 0L;
-        for (var start = 0; start < 2; start++)
-        {
-            await using var silo = await StartAsync(); // it is still recovering after the next start
-            await TestSilo.Eventually(async () => (await silo.StatusOf(2)).SilentUpTo is not null);
-            var recovering = await silo.StatusOf(2);
-            Assert.Equal("Recovering", recovering.State);
-            Assert.All(await silo.Converge(silo.Cluster.Options.Cluster.All.Without(new(2))), static status =>
-                Assert.Equal(("Normal", null), (status.State, status.SilentUpTo))
-            );
-            bound = recovering.SilentUpTo!.Value;
-            Assert.Equal(24, bound); // the checkpoint of the clean stop, plus L
-            if (start == 0)
-                continue;
-
-            var client = silo.Connect();
-            await TestSilo.Eventually(async () =>
-            {
-                Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([1])).Reply.Status);
-                return (await silo.StatusOf(2)).State == "Normal";
-            });
-            Assert.True((await silo.StatusOf(2)).StableCheckpoint >= bound);
-        }
+        Directory.Delete(Path.Combine(_directory.FullName, $"replica-{replica}"), recursive: true);
 
         await using var again = await StartAsync();
-        // And stays normal.
-        Assert.All(await again.Converge(again.Cluster.Options.Cluster.All), static status =>
-            Assert.Equal("Normal", status.State)
-        );
+        Assert.Equal(ReplyStatus.Executed, (await again.Connect().SubmitAsync([1])).Reply.Status);
+        var statuses = await again.Converge(again.Cluster.Options.Cluster.All);
+        Assert.Single(statuses.Select(static status => status.StateDigest).Distinct());
     }
 
     /// <summary>If more than f journals are lost, acknowledged operations may be lost with them.</summary>

@@ -32,7 +32,7 @@ public sealed class SerializerTests : IDisposable
         var status = new ReplicaStatusDocument
         {
             Id = 2,
-            State = "Recovering",
+            State = "Behind",
             View = 3,
             LastExecuted = 5,
             StableCheckpoint = 4,
@@ -47,7 +47,6 @@ public sealed class SerializerTests : IDisposable
             Evidence = ["it lied"],
             HaltedBecause = "no room",
             Fault = "lie",
-            SilentUpTo = 13,
             AgreedTime = DateTimeOffset.UnixEpoch.AddDays(14),
         };
         var fault = new FaultDocument

@@ -244,9 +244,9 @@ public sealed class SharingTests : IAsyncDisposable
                 results.EndResult(operation[0] == '!' ? OperationStatus.Rejected : OperationStatus.Done);
                 onDone(operation);
             }
-            catch (ResultTooLargeException)
+            catch (ResultTooLargeException tooLarge)
             {
-                results.EndMisfit();
+                results.EndMisfit(tooLarge.Sizes);
             }
         }
 

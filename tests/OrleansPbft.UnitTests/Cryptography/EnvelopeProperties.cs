@@ -83,15 +83,7 @@ public sealed class EnvelopeProperties : IDisposable
                 signer.Sign(new Vote(VotePhase.Commit, view, sequence, digest, R1)),
                 signer.Sign(new Checkpoint(sequence, digest, R1)),
                 signer.Sign(
-                    new Status(view, s.status % 2 == 0, sequence, sequence, R1)
-                    {
-                        HighestPrepared = new(s.view),
-                        HighestOpen = new(s.view / 2),
-                        Incarnation = s.status % 3 == 0 ? s.view : 0,
-                        Echo = s.sequence,
-                        Vouches = s.status > 4,
-                        Incarnations = s.status > 5 ? [1, 0, s.view, 2] : [],
-                    }
+                    new Status(view, s.status % 2 == 0, sequence, sequence, R1) { HighestOpen = new(s.view / 2) }
                 ),
                 signer.Sign(new StableCheckpoint(certificate, R1)),
                 signer.Sign(new Suspect(view, R1)),

@@ -26,15 +26,7 @@ public sealed class RoundTripTests : IDisposable
     public void A_checkpoint_and_a_status_open_as_they_were_authenticated()
     {
         var checkpoint = new Checkpoint(new(128), Digest.Of("state"u8), R1);
-        var status = new Status(new(2), false, new(128), new(140), R1)
-        {
-            ViewsGivenUp = 3,
-            HighestPrepared = new(151),
-            HighestOpen = new(153),
-            Incarnation = 5,
-            Echo = 6,
-            Vouches = true,
-        };
+        var status = new Status(new(2), false, new(128), new(140), R1) { ViewsGivenUp = 3, HighestOpen = new(153) };
 
         Assert.Equal(
             RejectReason.None,
@@ -52,13 +44,6 @@ public sealed class RoundTripTests : IDisposable
             _cluster.Verifier().TryVerify(_cluster.Signer(R1).Sign(status with { IsActive = true }), out var third)
         );
         Assert.Equal(status with { IsActive = true }, third.Status);
-        Assert.Equal(
-            RejectReason.None,
-            _cluster
-                .Verifier()
-                .TryVerify(_cluster.Signer(R1).Sign(status with { Incarnations = [3, 0, 6, 4] }), out var fourth)
-        );
-        Assert.Equal([3, 0, 6, 4], fourth.Status.Incarnations);
     }
 
     [Fact]

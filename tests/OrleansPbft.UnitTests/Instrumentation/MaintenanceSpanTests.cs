@@ -138,26 +138,6 @@ public sealed class MaintenanceSpanTests : IDisposable
     }
 
     [Fact]
-    public void The_span_of_a_recovering_replica_lasts_from_joining_to_taking_part()
-    {
-        _replica.Happen(ProtocolEventKind.RecoveryStarted, at: 100);
-        _replica.Happen(ProtocolEventKind.RecoveryBounded, at: 200, sequence: 40, view: 2);
-        _replica.Happen(
-            ProtocolEventKind.RecoveryCompleted,
-            at: 300,
-            sequence: 48,
-            view: 2,
-            amount: (long)IncarnationStage.Returned
-        );
-
-        Assert.Equal(
-            ("recovery", "Recovering", 48L, 200),
-            (Span.OperationName, Tag("pbft.cause"), Tag("pbft.sequence"), (int)Span.Duration.TotalMicroseconds)
-        );
-        Assert.Equal("bounded", Assert.Single(Span.Events).Name);
-    }
-
-    [Fact]
     public void A_replica_that_recovers_from_its_journal_has_a_recovery_span()
     {
         new MaintenanceSpans(_replica.Timelines, Cluster, _replica.Metrics, static _ => { }).OnRecovered(

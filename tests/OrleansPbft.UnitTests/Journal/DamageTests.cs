@@ -324,10 +324,10 @@ public sealed class DamageTests
     [Fact]
     public void A_newer_version_of_the_format_is_refused()
     {
-        var storage = JournalOfVersion(5);
+        var storage = JournalOfVersion(6);
 
         Assert.Contains(
-            "version 5",
+            "version 6",
             Assert.Throws<JournalDamagedException>(() => Disk.Open(storage)).Message,
             StringComparison.Ordinal
         );

@@ -77,16 +77,9 @@ public sealed class RecoveryTests
         else
             Assert.Equal(expected.Replica.Snapshot(), actual.Replica.Snapshot());
         Assert.Equal(
-            (
-                expected.Replica.View,
-                expected.Replica.IsActive,
-                expected.Replica.StableCheckpoint,
-                expected.Replica.IsRecovering
-            ),
-            (actual.Replica.View, actual.Replica.IsActive, actual.Replica.StableCheckpoint, actual.Replica.IsRecovering)
+            (expected.Replica.View, expected.Replica.IsActive, expected.Replica.StableCheckpoint),
+            (actual.Replica.View, actual.Replica.IsActive, actual.Replica.StableCheckpoint)
         );
-        if (actual.Replica.IsRecovering)
-            return 0; // a recovering replica sends nothing
         Assert.Equal(Leave(expected), Leave(actual));
         var snapshot = read.FirstOrDefault(static one => one.Subject is StateSnapshot).Sequence;
         return isBehind ? -1

@@ -26,7 +26,6 @@ public sealed class ReplicaJournalTests
         for (var start = 1; start <= 3; start++)
         {
             var recovered = Disk.Open(storage);
-            // A recovering replica that crashed is still recovering.
             Assert.Equal((true, start), (recovered.IsNew, recovered.Journal.FencingToken));
             // And starting takes no additional room.
             Assert.Single(storage.List(), static name => name.EndsWith(".segment", StringComparison.Ordinal));
@@ -131,10 +130,10 @@ public sealed class ReplicaJournalTests
     }
 
     /// <summary>
-    /// The latest known incarnations, and the views that were given up, are read again, whatever segments were deleted.
+    /// The views that were given up are read again, whatever segments were deleted.
     /// </summary>
     [Fact]
-    public void Known_incarnations_are_recovered_after_old_segments_were_deleted()
+    public void Views_that_were_given_up_are_recovered_after_old_segments_were_deleted()
     {
         var solo = new TestCluster(replicas: 1).Start();
         solo.Submit(Make.Ping());
@@ -142,10 +141,6 @@ public sealed class ReplicaJournalTests
             solo.Submit(Make.Put(i, "key"));
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1)).Journal;
-        journal.Save(
-            Incarnations(new(7, IncarnationStage.Recovering, [0])),
-            Incarnations(new(7, IncarnationStage.Original, [9]))
-        );
         journal.Save(new JournalRecord(JournalRecordKind.ViewsGivenUp, new(400), default, default, null));
         var left = Enumerable.Range(3, 300).Select(v => Make.Left(v, solo.Records[0])).ToList();
 
@@ -155,22 +150,12 @@ public sealed class ReplicaJournalTests
 
         Assert.DoesNotContain("0000000001.segment", storage.List());
         var repeated = new JournalInspector(storage).Records().TakeWhile(static one => one.IsRepeated).ToArray();
-        Assert.Equal(
-            ["Incarnations", "Certificate", "ViewLeft", "ViewsGivenUp"],
-            repeated.Select(static one => one.Kind)
-        );
-        Assert.Equal("incarnation 7, Original, 1 others known", repeated[0].Detail);
+        Assert.Equal(["Certificate", "ViewLeft", "ViewsGivenUp"], repeated.Select(static one => one.Kind));
         var records = Disk.Reread(ref storage);
         Assert.Equal(
             new View(400),
             Assert.Single(records, static one => one.Kind == JournalRecordKind.ViewsGivenUp).View
         );
-        var read = Assert.Single(records, static one => one.Kind == JournalRecordKind.Incarnations);
-        var known = (KnownIncarnations)read.Subject!;
-        Assert.Equal((7, IncarnationStage.Original, 9), (known.Own, known.Stage, known.Known[0]));
-
-        static JournalRecord Incarnations(KnownIncarnations incarnations) =>
-            new(JournalRecordKind.Incarnations, View.Initial, SequenceNumber.Zero, Digest.Zero, incarnations);
     }
 
     [Fact]

@@ -73,47 +73,6 @@ public sealed class CheckerTests
             Fails("Agreed time", () => checker.Executed(new(1), batch, now));
     }
 
-    [Fact]
-    public void Incarnation_fails_when_a_recovering_replica_speaks_or_takes_part_too_early()
-    {
-        var checker = new IncarnationChecker(_report);
-        Input vote = Input.Of(new Vote(VotePhase.Commit, View.Initial, new(8), default, R1));
-        checker.Sent(R1, vote);
-        checker.Sent(R1, Input.Of(new PrePrepare(View.Initial, new(9), BatchOf(), R1)));
-        checker.Sent(R1, Input.Of(new PrePrepare(View.Initial, new(40), BatchOf(), R2))); // passed on for R2
-        checker.Sent(R1, vote);
-        checker.Says(R1, vote);
-        checker.Answers(R1);
-        checker.Joined(R1);
-        checker.Says(R1, Input.Of(new Status(View.Initial, true, new(0), new(0), R1)));
-        checker.Says(R1, Input.Of(new Chunks(new(8), [], R1)));
-
-        Fails("Incarnation", () => checker.Says(R1, vote));
-        Fails("Incarnation", () => checker.Says(R1, Input.Of(new Checkpoint(new(8), default, R1))));
-        Fails("Incarnation", () =>
-            checker.Says(R1, Input.Of(new Chunks(new(8), [new(ChunkId.Header, new byte[1])], R1)))
-        );
-        Fails("Incarnation", () => checker.Answers(R1));
-        Fails("Incarnation", () => checker.RecoveryCompleted(R1, IncarnationStage.Original, View.Initial, new(0)));
-        Fails("Incarnation", () => checker.RecoveryCompleted(R1, IncarnationStage.Returned, View.Initial, new(8)));
-        checker.RecoveryCompleted(R1, IncarnationStage.Returned, View.Initial, new(9));
-        checker.Says(R1, vote);
-        checker.RecoveryCompleted(R2, IncarnationStage.Original, View.Initial, new(0));
-        Assert.Equal((1, 1), (_report[Occurrence.IncarnationsReturned], _report[Occurrence.IncarnationsOriginal]));
-    }
-
-    [Fact]
-    public void A_recovering_replica_that_takes_part_in_a_view_that_it_had_left_is_noticed()
-    {
-        var checker = new IncarnationChecker(_report);
-        checker.Sent(R1, Input.Of(new ViewChange(new(2), Stable(0), [], [], R1)));
-        checker.Joined(R1);
-
-        Fails("Incarnation", () => checker.Says(R1, Input.Of(new Suspect(new(1), R1) { IsFinal = true })));
-        Fails("Incarnation", () => checker.RecoveryCompleted(R1, IncarnationStage.Returned, new(1), new(9)));
-        checker.RecoveryCompleted(R1, IncarnationStage.Returned, new(2), new(9));
-    }
-
     /// <summary>Replica 3 lies, so two correct ones must have given up the view.</summary>
     [Fact]
     public void A_replica_that_leaves_a_view_without_company_is_noticed()
@@ -201,7 +160,7 @@ public sealed class CheckerTests
     }
 
     /// <summary>
-    /// A VIEW-CHANGE must name everything that the replica sent before, in whatever incarnation, unless its stable
+    /// A VIEW-CHANGE must name everything that the replica sent before, across restarts, unless its stable
     /// checkpoint covers it.
     /// </summary>
     [Fact]
@@ -255,15 +214,13 @@ public sealed class CheckerTests
     public void Proof_fails_when_a_replica_could_not_rebuild_what_it_said()
     {
         var accounts = new ViewChangeVotesChecker(_report);
-        var checker = new ShadowChecker(new() { Cluster = new(4) }, default, hasIncarnations: false, accounts, _report);
+        var checker = new ShadowChecker(new() { Cluster = new(4) }, default, accounts, _report);
         checker.Vouched(R1, new(8), "a CHECKPOINT");
         checker.Vouched(R1, new(7), "an answer");
 
         checker.RequireRebuilt(R1, new(8));
         checker.RequireRebuilt(R2, new(0)); // this replica sent nothing
         Fails("Proof", () => checker.RequireRebuilt(R1, new(7)));
-        checker.LostDisk(R1);
-        checker.RequireRebuilt(R1, new(0));
 
         accounts.Sent(R1, Input.Of(new PrePrepare(new(0), new(9), BatchOf(), R1)));
         accounts.Made(R1, new(new(1), Stable(8), [], [], R1)); // the replica need not know the proposal yet

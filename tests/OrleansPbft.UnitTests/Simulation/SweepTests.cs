@@ -23,24 +23,19 @@ public sealed class SweepTests(ITestOutputHelper output)
             Assert.Empty(total.Missing); // a few seeds need not cover everything
     }
 
-    /// <summary>
-    /// A replica that loses its disk does not contradict its earlier messages, and takes part again. After that, f
-    /// others may be faulty.
-    /// </summary>
+    /// <summary>A replica that loses its disk votes again at once, as one of the f faulty replicas.</summary>
     [Fact]
     [Trait("Category", "Nightly")]
-    public void Replicas_that_lose_their_disks_return_without_contradicting_themselves()
+    public void The_cluster_survives_replicas_that_lose_their_disks()
     {
         var seeds = NewSeeds.Count("PBFT_SIM_SEEDS", SeedsByDefault) / 4;
 
         var total = NewSeeds.Run(output, seeds, new() { LosesDisk = true }, static report =>
-            report[Occurrence.IncarnationsReturned] == 0 || report[Occurrence.FaultyAfterReturn] == 0
+            report[Occurrence.DisksLost] == 0
         );
 
-        // In about half of the plans no disk is lost, because too many replicas are faulty already or the window is too
-        // large.
-        Assert.True(total[Occurrence.DisksLost] >= seeds / 10, $"{total[Occurrence.DisksLost]} of {seeds}");
-        Assert.True(total[Occurrence.IncarnationsReturned] > 0);
+        // In most plans no disk is lost, because f replicas are faulty already or the window is too large.
+        Assert.True(total[Occurrence.DisksLost] >= seeds / 20, $"{total[Occurrence.DisksLost]} of {seeds}");
     }
 
     /// <summary>No false alarms: the run fails if a correct replica leaves the first view.</summary>

@@ -66,23 +66,24 @@ public sealed class OwedVoteTests
         Assert.All(correct, i => Assert.Equal(View.Initial, cluster[i].Replica.View)); // the primary did nothing wrong
     }
 
-    /// <summary>
-    /// The same for a recovering replica. Once it takes part, it votes for what it executed before, even if it crashed
-    /// meanwhile.
-    /// </summary>
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void When_a_recovering_replica_takes_part_it_votes_for_the_batches_it_executed_before(bool crash)
+    [Fact]
+    public void After_a_crash_the_owed_vote_needs_no_message_about_its_batch()
     {
-        var recovering = RecoveringReplicas.Recovering();
-        RecoveringReplicas.Follow(recovering, 3);
-        if (crash)
-            recovering = new ReplicaUnderTest(journal: recovering.Journal);
-        RecoveringReplicas.Vouched(recovering, 0, 2);
-        Assert.Equal(
-            [1, 2, 3],
-            recovering.Votes.Where(static v => v.Phase == VotePhase.Commit).Select(static v => v.Sequence.Value)
-        );
+        var replica = new ReplicaUnderTest();
+        var atCheckpoint = Digest.Zero;
+        for (var n = 1; n <= 9; n++)
+        {
+            var proposal = Make.PrePrepare(n, n == 1 ? Make.Ping() : Make.Request(n - 1));
+            replica.Step(proposal);
+            foreach (var peer in new[] { 0, 2, 3 })
+                replica.Step(Make.Commit(proposal, peer));
+            if (n == 4)
+                atCheckpoint = replica.State.ComputeDigest();
+        }
+
+        var restarted = new ReplicaUnderTest(journal: replica.Journal);
+        restarted.StepAll(new[] { 0, 2, 3 }.Select(peer => new Checkpoint(new(4), atCheckpoint, new(peer))));
+
+        Assert.Contains(restarted.Votes, static vote => vote is { Phase: VotePhase.Commit, Sequence.Value: 9 });
     }
 }

@@ -105,10 +105,9 @@ public sealed class GivingUpTests
     /// answered meanwhile.
     /// </summary>
     [Theory]
-    [InlineData(4, false)]
-    [InlineData(4, true)]
-    [InlineData(7, false)]
-    public void Nobody_follows_Byzantine_replicas_that_wait_in_a_later_view(int n, bool claimToRecover)
+    [InlineData(4)]
+    [InlineData(7)]
+    public void Nobody_follows_Byzantine_replicas_that_wait_in_a_later_view(int n)
     {
         var cluster = new ClusterUnderTest(n);
         var correct = n - ((n - 1) / 3);
@@ -122,14 +121,7 @@ public sealed class GivingUpTests
                     .SelectMany(byzantine => Enumerable.Range(0, correct), static (byzantine, to) => (byzantine, to))
             )
             {
-                cluster.Send(
-                    byzantine,
-                    to,
-                    new Status(new(view), false, default, default, new(byzantine))
-                    {
-                        Incarnation = claimToRecover ? round : 0,
-                    }
-                );
+                cluster.Send(byzantine, to, new Status(new(view), false, default, default, new(byzantine)));
                 cluster.Send(byzantine, to, Claims.Of(byzantine, view: view));
                 cluster.Send(byzantine, to, Claims.GivesUp(byzantine, view));
             }

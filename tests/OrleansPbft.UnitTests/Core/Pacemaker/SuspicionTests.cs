@@ -171,35 +171,4 @@ public sealed class SuspicionTests
             Assert.Equal((View.Initial, 0), (member.Replica.View, member.Replica.Pending))
         );
     }
-
-    /// <summary>
-    /// Only a recovering replica hears f + 1 SUSPECTs. It sends no VIEW-CHANGE that the others would follow, so it
-    /// could never come back to them.
-    /// </summary>
-    [Fact]
-    public void A_recovering_replica_does_not_leave_alone()
-    {
-        var cluster = new ClusterUnderTest(
-            configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) },
-            hasIncarnations: true
-        );
-        cluster.Pass(TimeSpan.FromSeconds(1));
-        cluster.Submit(Make.Ping());
-        cluster.Wipe(3);
-        cluster.Loses = static (from, _, input) => input.Kind == InputKind.Suspect && from == 3;
-        cluster.Send(1, 3, new Suspect(View.Initial, new(1)) { At = cluster.Now });
-        cluster.Send(2, 3, new Suspect(View.Initial, new(2)) { At = cluster.Now });
-        cluster.Settle();
-
-        for (var i = 1; i <= 100 && cluster[3].Replica.IsRecovering; i++)
-        {
-            cluster.Submit(Make.Request(i));
-            cluster.Pass(TimeSpan.FromMilliseconds(500));
-        }
-
-        Assert.False(
-            cluster[3].Replica.IsRecovering,
-            $"{cluster}, silent up to {cluster[3].Replica.Snapshot().SilentUpTo}"
-        );
-    }
 }

@@ -12,21 +12,15 @@ internal sealed class ClusterUnderTest
     private readonly Outbox _outbox = new();
     private readonly int _replicas;
     private readonly Func<ProtocolOptions, ProtocolOptions>? _configure;
-    private readonly bool _hasIncarnations;
     private readonly Func<int, IStateMachine>? _createSecond;
-    private long _incarnations;
 
     /// <param name="replicas">How many replicas there are.</param>
     /// <param name="configure">Changes the options.</param>
-    /// <param name="hasIncarnations">
-    /// True if a replica that starts without a record joins as a recovering replica. Otherwise it takes part at once.
-    /// </param>
     /// <param name="createSecond">Makes the second service of a replica; null if there is one service.</param>
     /// <param name="down">Replicas that are down from the start.</param>
     public ClusterUnderTest(
         int replicas = 4,
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
-        bool hasIncarnations = false,
         Func<int, IStateMachine>? createSecond = null,
         params int[] down
     )
@@ -34,7 +28,6 @@ internal sealed class ClusterUnderTest
         _createSecond = createSecond;
         _replicas = replicas;
         _configure = configure;
-        _hasIncarnations = hasIncarnations;
         Cut.UnionWith(down);
         Members = new ReplicaUnderTest[replicas];
         _leaders = new Leader[replicas];
@@ -231,13 +224,6 @@ internal sealed class ClusterUnderTest
         Settle();
     }
 
-    /// <summary>Replica <paramref name="index"/> starts again and has lost its journal.</summary>
-    public void Wipe(int index)
-    {
-        Start(index, journal: null);
-        Settle();
-    }
-
     /// <summary>
     /// Asserts that these replicas have executed the same batches, up to <paramref name="sequence"/>.
     /// </summary>
@@ -262,11 +248,7 @@ internal sealed class ClusterUnderTest
                 }
             )
         );
-        long? incarnation = _hasIncarnations && journal is null or [] ? ++_incarnations : null;
-        Members[index] = new(index, _replicas, options, journal, incarnation, _createSecond?.Invoke(index))
-        {
-            Now = Now,
-        };
+        Members[index] = new(index, _replicas, options, journal, _createSecond?.Invoke(index)) { Now = Now };
         _leaders[index] = new(new(index), Members[index].Options);
         Perform(index, Members[index].Effects);
     }

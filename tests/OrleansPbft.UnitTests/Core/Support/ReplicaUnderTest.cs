@@ -14,7 +14,6 @@ internal sealed class ReplicaUnderTest
         int replicas = 4,
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
         IEnumerable<JournalRecord>? journal = null,
-        long? incarnation = null,
         IStateMachine? secondService = null
     )
     {
@@ -37,8 +36,6 @@ internal sealed class ReplicaUnderTest
             Replica.Recover(Journal);
         }
 
-        if (incarnation is { } drawn)
-            Replica.Join(drawn);
         Replica.Start(Now, _outbox);
         Take();
     }
@@ -51,7 +48,7 @@ internal sealed class ReplicaUnderTest
 
     public Replica Replica { get; }
 
-    /// <summary>Everything that was made durable, by this replica and its former incarnations.</summary>
+    /// <summary>Everything that was made durable, also before a restart.</summary>
     public List<JournalRecord> Journal { get; } = [];
 
     public Instant Now { get; set; } = Make.Noon;

@@ -11,7 +11,7 @@ internal static class ClusterRuns
     /// </summary>
     public static TestCluster ThroughViewChanges(Action<TestCluster>? configure = null)
     {
-        var cluster = new TestCluster { HasIncarnations = true };
+        var cluster = new TestCluster();
         configure?.Invoke(cluster);
         cluster.Start();
         var number = 0L;

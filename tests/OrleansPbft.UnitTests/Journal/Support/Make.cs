@@ -99,7 +99,6 @@ internal static class Make
                 $"{v} {Convert.ToHexString(v.Envelope.Span)} {string.Join(';', v.ViewChanges.Select(one => Convert.ToHexString(one.Envelope.Span) + Body(one)))}",
             StableCheckpoint c => $"{c.Sender} {Describe(c.Certificate)}",
             StateSnapshot s => $"{s.Sequence} {s.Digest}",
-            KnownIncarnations l => $"{l} {string.Join(',', l.Known)}",
             _ => "",
         };
         return $"{record.Kind} {record.View} {record.Sequence} {record.Digest.ToHex()} {subject}";

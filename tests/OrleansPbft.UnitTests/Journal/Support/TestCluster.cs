@@ -10,7 +10,6 @@ internal sealed class TestCluster
 {
     private readonly Queue<(int From, int To, Input Input)> _sent = [];
     private readonly Outbox _outbox = new();
-    private long _incarnations;
 
     public TestCluster(int replicas = 4, int checkpointInterval = 4, int logWindow = 8)
     {
@@ -29,15 +28,10 @@ internal sealed class TestCluster
 
     public TestMember[] Members { get; }
 
-    /// <summary>All records of each replica, from all its incarnations.</summary>
+    /// <summary>All records of each replica, across its restarts.</summary>
     public List<JournalRecord>[] Records { get; }
 
     public Instant Now { get; private set; } = Make.Noon;
-
-    /// <summary>
-    /// Whether a replica that starts without a record joins as a recovering replica. If not, it takes part at once.
-    /// </summary>
-    public bool HasIncarnations { get; set; }
 
     /// <summary>Replicas that neither receive nor send anything.</summary>
     public HashSet<int> Cut { get; } = [];
@@ -62,14 +56,7 @@ internal sealed class TestCluster
     public void Start(int index, IEnumerable<JournalRecord>? records)
     {
         _outbox.Clear();
-        Members[index] = new(
-            index,
-            Options,
-            records,
-            _outbox,
-            Now,
-            HasIncarnations && records?.Any() != true ? ++_incarnations : null
-        );
+        Members[index] = new(index, Options, records, _outbox, Now);
         Perform(index, Taken());
     }
 

@@ -11,8 +11,7 @@ internal sealed class TestMember
         ProtocolOptions options,
         IEnumerable<JournalRecord>? records,
         Outbox outbox,
-        Instant now,
-        long? incarnation = null
+        Instant now
     )
     {
         State = new(options, Make.Cluster, new KeyValueStore());
@@ -20,8 +19,6 @@ internal sealed class TestMember
         Leader = new(new(self), options);
         if (records is not null)
             Replica.Recover(records);
-        if (incarnation is { } drawn)
-            Replica.Join(drawn);
         Replica.Start(now, outbox);
     }
 

@@ -118,7 +118,7 @@ public sealed class CrashPointTests(ITestOutputHelper output)
         Assert.True(total[Occurrence.SnapshotsRecovered] > 0, "nobody started from a snapshot");
         Assert.True(
             total[Occurrence.VotesAccountedForAfterRestart] > 0,
-            "nobody had to account for what it said in an incarnation before"
+            "nobody had to account for what it said before a restart"
         );
     }
 
