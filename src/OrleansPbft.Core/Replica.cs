@@ -22,7 +22,6 @@ internal sealed class Replica : IReplicaState
     private readonly Synchronizer _synchronizer;
     private readonly BatchFetcher _batchFetcher;
     private readonly StateTransfer _stateTransfer;
-    private readonly IncarnationTracker _incarnations;
     private readonly ReplicaComponent[] _components;
 
     /// <summary>Makes a replica in view 0, at the start of its epoch.</summary>
@@ -51,7 +50,6 @@ internal sealed class Replica : IReplicaState
             _checkpointer = new(_context),
             _stateTransfer = new(_context, state),
             _reads = new(_context, state),
-            _incarnations = new(_context),
             _leader = new(_context),
             _requests = new(_context),
             _pacemaker = new(_context),
@@ -95,18 +93,8 @@ internal sealed class Replica : IReplicaState
 
     public int Sessions => _executor.Sessions;
 
-    public bool IsRecovering => _incarnations.IsRecovering;
-
-    /// <inheritdoc cref="IncarnationTracker.IsFounder"/>
-    public bool IsFounder
-    {
-        get => _incarnations.IsFounder;
-        set => _incarnations.IsFounder = value;
-    }
-
     public ReplicaCondition Condition =>
         _checkpointer.IsDiverged ? ReplicaCondition.Diverged
-        : IsRecovering ? ReplicaCondition.Recovering
         : !IsActive ? ReplicaCondition.ViewChanging
         : _checkpointer.NeedsState ? ReplicaCondition.Behind
         : ReplicaCondition.Normal;
@@ -129,17 +117,13 @@ internal sealed class Replica : IReplicaState
 
     bool IReplicaState.HasPendingRequests => Pending > 0;
 
-    bool IReplicaState.IsPastOldVotes => _incarnations.IsPastOldVotes;
-
     bool IReplicaState.HasOpenWork => Array.Exists(_components, static component => component.HasOpenWork);
 
     Status IReplicaState.Status =>
         new(View, IsActive, StableCheckpoint, LastExecuted, _context.Self)
         {
             ViewsGivenUp = _pacemaker.WantedView.Number - View.Number,
-            HighestPrepared = HighestPrepared,
             HighestOpen = _agreement.Log.HighestOpen,
-            Incarnation = _incarnations.RecoveringIncarnation,
         };
 
     Slot? IReplicaState.FindSlot(SequenceNumber sequence) => _agreement.Log.Find(sequence);
@@ -149,9 +133,6 @@ internal sealed class Replica : IReplicaState
     Reply? IReplicaState.FindReply(Request request) => _executor.FindReply(request);
 
     bool IReplicaState.IsAllowed(ClientId client) => _executor.IsAllowed(client);
-
-    /// <inheritdoc cref="IncarnationTracker.Join"/>
-    public void Join(long incarnation) => _incarnations.Join(incarnation);
 
     /// <summary>
     /// Restores what was durable before a restart, so that no vote is ever cast twice differently. The host calls it
@@ -186,9 +167,6 @@ internal sealed class Replica : IReplicaState
                 case JournalRecordKind.ViewsGivenUp:
                     _pacemaker.Recover(record);
                     break;
-                case JournalRecordKind.Incarnations:
-                    _incarnations.Recover(record);
-                    break;
                 case JournalRecordKind.Certificate
                 or JournalRecordKind.StableState
                 or JournalRecordKind.StateFetched
@@ -213,7 +191,6 @@ internal sealed class Replica : IReplicaState
         _leader.Start();
         _viewChanger.Start();
         _agreement.Resume();
-        _incarnations.Start();
         RunToCompletion();
     }
 
@@ -249,8 +226,7 @@ internal sealed class Replica : IReplicaState
             InFlight,
             Sessions,
             _context.Accusations,
-            _executor.AgreedTime,
-            IsRecovering ? _incarnations.SilentUpTo : null
+            _executor.AgreedTime
         );
 
     /// <summary>
@@ -296,7 +272,6 @@ internal sealed class Replica : IReplicaState
                 break;
             case InputKind.Status:
                 _pacemaker.OnHeard(input.Status.Sender, input.Status.WantedView);
-                _incarnations.OnStatus(input.Status);
                 _batchFetcher.OnStatus(input.Status);
                 _synchronizer.OnStatus(input.Status);
                 break;
@@ -398,7 +373,6 @@ internal sealed class Replica : IReplicaState
 
             case ReplicaEvent.RetransmissionRequested { Status: var status }:
                 var before = _context.Outbox.Count;
-                _incarnations.Answer(status);
                 _viewChanger.Retransmit(status);
                 _checkpointer.Retransmit(status);
                 _synchronizer.Retransmit(status, sentBefore: _context.Outbox.Count - before);
@@ -410,17 +384,6 @@ internal sealed class Replica : IReplicaState
                 _viewChanger.OnStalled();
                 _batchFetcher.OnStalled();
                 _leader.OnStalled();
-                break;
-
-            case ReplicaEvent.ViewForfeited:
-                _pacemaker.GiveUpView();
-                break;
-            case ReplicaEvent.RecoveryCompleted:
-                _pacemaker.OnRecoveryCompleted();
-                _leader.Start();
-                _viewChanger.Resume();
-                _agreement.Resume();
-                _requests.OnPrimaryChanged();
                 break;
         }
     }
