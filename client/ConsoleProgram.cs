@@ -60,6 +60,12 @@ internal sealed class ConsoleProgram
         root.Add(CostVerb.Create(context));
         root.Add(DemoVerb.Create(context));
         root.Add(KeysVerb.Create(context));
+        root.Add(MembersVerb.Create(context));
+        root.Add(ProposalsVerb.Create(context));
+        root.Add(UpgradeVerb.Create(context));
+        root.Add(BackupVerbs.CreateBackup(context));
+        root.Add(BackupVerbs.CreateExport(context));
+        root.Add(RecoverVerb.Create(context));
         root.Add(JournalVerb.Create(context));
         root.Add(CompletionVerb.Create(context, root));
         return root;

@@ -1,63 +1,121 @@
-using System.Globalization;
-using System.Net;
-using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Journal;
 
 namespace OrleansPbft.ClientConsole.Keys;
 
-/// <summary>
-/// Makes the keys of a federation, and a folder for each member. Each private key is in only one folder.
-/// </summary>
+/// <summary>Makes the folders of members and clients, and founding documents. Each private key is in only one folder.</summary>
 internal static class FederationGenerator
 {
-    /// <summary>Certificates are valid from this time before they are made, because clocks differ.</summary>
-    private static readonly TimeSpan ClockSkew = TimeSpan.FromDays(1);
-
-    /// <summary>Makes all keys and folders.</summary>
+    /// <summary>Makes a whole federation at once, for a trial: all keys, the signed founding document, and a first client.</summary>
+    /// <param name="root">The new folder for everything.</param>
+    /// <param name="addresses">Where each replica listens.</param>
+    /// <param name="httpPort">The port of the first silo's HTTP API. The others get the next ports.</param>
+    /// <param name="client">The name of the first client.</param>
+    /// <param name="found">Makes the founding document.</param>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
-    public static VerbResult Make(FederationPlan plan, DateTimeOffset now)
+    public static VerbResult MakeAll(DirectoryInfo root, ReplicaAddress[] addresses, int httpPort, string client, Func<MemberFile[], ListedClient[], ClusterFile> found)
     {
-        var root = plan.Folder.FullName;
-        if (File.Exists(root) || (Directory.Exists(root) && Directory.EnumerateFileSystemEntries(root).Any()))
-        {
-            throw new IOException(
-                $"{plan.Folder} already exists and is not empty. Keys are never overwritten. Choose another folder with --out."
-            );
-        }
-
-        var keys = plan.Addresses.Select(static _ => KeyPair.Create()).ToArray();
-        var apiKeys = plan.Addresses.Select(static _ => KeyPair.Create()).ToArray();
+        KeyFolder.RequireEmpty(root);
+        var members = addresses.Select(static (address, id) => new MemberKeys($"replica-{id}", address)).ToArray();
         using var clientKey = KeyPair.Create();
         try
         {
-            ListedClient[] clients =
-            [
-                .. apiKeys.Select(static (key, id) => new ListedClient(key.PublicKey, ApiName(id))),
-                new(clientKey.PublicKey, plan.Client),
-            ];
-            var file = new ClusterFile(
-                [.. keys.Select(static key => key.PublicKey)],
-                plan.Addresses,
-                plan.Service,
-                plan.Options,
-                plan.Access == AccessMode.Open ? [] : [.. clients],
-                plan.RoleAuthority
+            var file = members.Aggregate(
+                found([.. members.Select(static one => one.File)], [new(clientKey.PublicKey, client)]),
+                static (file, one) => file.WithSignature(one.File.Name, Statement.Founding(file.Founding).Sign(one.Admin))
             );
-            CreatePrivate(root);
-            WritePublic(Path.Combine(root, ConfigFolder.Cluster), file.ToJson());
-            for (var id = 0; id < keys.Length; id++)
-                WriteReplica(plan, file, id, keys[id], apiKeys[id], now);
-            WriteClient(Path.Combine(root, plan.Client), clientKey, file);
-            return Describe(plan, file);
+            KeyFolder.Create(root.FullName);
+            KeyFolder.WritePublic(Path.Combine(root.FullName, ConfigFolder.Cluster), file.ToJson());
+            foreach (var (id, member) in members.Index())
+            {
+                var folder = Path.Combine(root.FullName, member.File.Name);
+                member.Save(folder, httpPort + id);
+                KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Cluster), file.ToJson());
+            }
+
+            WriteClient(Path.Combine(root.FullName, client), clientKey, file);
+            var json = KeyDescription.JsonOf(file);
+            (json["folder"], json["client"]) = (root.FullName, client);
+            return VerbResult.Done(
+                [
+                    .. KeyDescription.LinesOf(file),
+                    "",
+                    $"{root}/{ConfigFolder.Cluster} is public. Each member has a folder of its name there, and {root}/{client} is a first client.",
+                    "This machine has seen all private keys, so this is for trials. In production each organisation runs 'keys member'.",
+                    $"Each silo starts with: {Commands.Silo} -- --config {root}/{members[0].File.Name}",
+                    $"A client connects with: {Commands.Console} --config {root}/{client} status",
+                ],
+                json
+            );
         }
         finally
         {
-            foreach (var key in keys.Concat(apiKeys))
-                key.Dispose();
+            foreach (var member in members)
+                member.Dispose();
         }
+    }
+
+    /// <summary>Makes the folder of one organisation.</summary>
+    /// <param name="folder">The new folder.</param>
+    /// <param name="name">The member's name.</param>
+    /// <param name="address">Where its silo will listen.</param>
+    /// <param name="httpPort">The port of its HTTP API.</param>
+    /// <param name="cluster">The cluster that it will join; null if it founds one.</param>
+    /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
+    public static VerbResult MakeMember(DirectoryInfo folder, string name, ReplicaAddress address, int httpPort, ClusterFile? cluster)
+    {
+        KeyFolder.RequireEmpty(folder);
+        if (cluster?.Current.Find(name) is not null)
+            throw new UsageException($"The cluster has a member {name} already. Choose another name.");
+        using var keys = new MemberKeys(name, address);
+        keys.Save(folder.FullName, httpPort);
+        if (cluster is not null)
+            KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Cluster), cluster.ToJson());
+        var path = Path.Combine(folder.ToString(), ConfigFolder.Member);
+        return VerbResult.Done(
+            [
+                .. KeyDescription.LinesOf(keys.File.ToMember()),
+                $"Publish {path}, and tell the others these fingerprints in another way. All other files in {folder} are private.",
+                cluster is null
+                    ? "Anybody can then put the founders' files together with 'keys assemble'."
+                    : "A member can then propose this one with 'members add' or 'members replace'.",
+            ],
+            new() { ["folder"] = folder.FullName, ["file"] = Path.GetFullPath(path), ["member"] = KeyDescription.JsonOf(keys.File.ToMember()) }
+        );
+    }
+
+    /// <summary>Checks and signs a founding document. Once all founders have, it goes into the member's folder.</summary>
+    /// <param name="copies">The document, and copies that others have signed. The first one gets all signatures.</param>
+    /// <param name="folder">The member's folder.</param>
+    /// <param name="adminKey">The file of its administrator's key.</param>
+    /// <exception cref="InvalidDataException">The document does not have the member as its own file describes it.</exception>
+    public static VerbResult Sign(FileInfo[] copies, string folder, string adminKey)
+    {
+        var own = MemberFile.Load(Path.Combine(folder, ConfigFolder.Member));
+        var file = copies
+            .Select(static copy => ClusterFile.Load(copy.FullName, allowsUnsigned: true))
+            .Aggregate(static (all, copy) => copy.Signatures.Aggregate(all.Newest(copy), static (all, one) => all.WithSignature(one.Key, one.Value)));
+        if (file.Founding.Find(own.Name) != own.ToMember() || (file.Founding.Access == AccessMode.Listed && !file.Founding.Clients.Contains(own.ToClient())))
+            throw new InvalidDataException($"{copies[0]} does not have {own.Name} with the address and the keys of {folder}. Do not sign it.");
+        if (!file.Signatures.ContainsKey(own.Name))
+        {
+            using var admin = KeyFile.Load(adminKey);
+            file = file.WithSignature(own.Name, Statement.Founding(file.Founding).Sign(admin));
+        }
+
+        file.Save(copies[0].FullName);
+        if (file.Unsigned is [])
+            Install(file, copies[0].DirectoryName!, folder);
+        return VerbResult.Done(
+            [
+                .. KeyDescription.LinesOf(file),
+                file.Unsigned is []
+                    ? $"All founders have signed, and the document is in {folder}. Send {copies[0]} to the others, who run this command again. Then start the silos."
+                    : $"{own.Name} has signed. Send {copies[0]} on to {string.Join(", ", file.Unsigned)}.",
+            ],
+            KeyDescription.JsonOf(file)
+        );
     }
 
     /// <summary>Makes a client's folder with a new key.</summary>
@@ -90,168 +148,23 @@ internal static class FederationGenerator
         );
     }
 
-    /// <summary>Makes a new certificate for the key in a replica's folder.</summary>
-    public static VerbResult Renew(DirectoryInfo folder, TimeSpan validFor, DateTimeOffset now)
+    private static void Install(ClusterFile file, string from, string folder)
     {
-        using var key = KeyFile.Load(Path.Combine(folder.FullName, ConfigFolder.ReplicaKey));
-        var file = ClusterFile.Load(Path.Combine(folder.FullName, ConfigFolder.Cluster));
-        if (!file.Membership.TryFind(key.PublicKey, out var id))
-        {
-            throw new InvalidDataException(
-                $"The key in {folder} belongs to no replica in its {ConfigFolder.Cluster}. One of the two files is from another cluster."
-            );
-        }
-
-        using var certificate = ReplicaCertificate.Create(key, id, file.Membership.Id, now - ClockSkew, now + validFor);
-        var path = Path.Combine(folder.FullName, ConfigFolder.Certificate);
-        ReplicaCertificate.Save(path, certificate, replaces: true);
-        var json = new JsonObject
-        {
-            ["file"] = path,
-            ["replica"] = id.Index,
-            ["validTo"] = certificate.NotAfter.ToUniversalTime(),
-        };
-        var until = certificate.NotAfter.ToUniversalTime();
-        return VerbResult.Done(
-            [
-                $"renewed {path}: valid to {until:yyyy-MM-dd}. Restart the silo of replica {id.Index}. Nobody else has to do anything.",
-            ],
-            json
-        );
-    }
-
-    private static string ApiName(int replica) => string.Create(CultureInfo.InvariantCulture, $"replica-{replica}");
-
-    private static void WriteReplica(
-        FederationPlan plan,
-        ClusterFile file,
-        int id,
-        KeyPair key,
-        KeyPair apiKey,
-        DateTimeOffset now
-    )
-    {
-        var folder = Path.Combine(plan.Folder.FullName, ApiName(id));
-        CreatePrivate(folder);
-        KeyFile.Save(Path.Combine(folder, ConfigFolder.ReplicaKey), key);
-        KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), apiKey);
-        using var certificate = ReplicaCertificate.Create(
-            key,
-            new(id),
-            file.Membership.Id,
-            now - ClockSkew,
-            now + plan.ValidFor
-        );
-        ReplicaCertificate.Save(Path.Combine(folder, ConfigFolder.Certificate), certificate);
-        WritePublic(Path.Combine(folder, ConfigFolder.Cluster), file.ToJson());
-        new BootstrapMarker(ConfigFolder.JournalOf(Path.Combine(folder, ConfigFolder.Journals), id)).Create();
-        var settings = new JsonObject
-        {
-            ["Urls"] = $"http://127.0.0.1:{plan.HttpPort + id}",
-            ["Pbft"] = new JsonObject
-            {
-                ["JournalDirectory"] = ConfigFolder.Journals,
-                ["Links"] = new JsonObject { ["Listen"] = ListenOn(file.Addresses[id]).ToString() },
-            },
-        };
-        WritePublic(Path.Combine(folder, ConfigFolder.Settings), settings.ToJsonString(VerbResult.Indented) + "\n");
-    }
-
-    /// <summary>
-    /// Chooses where a replica listens. If its address is on loopback, it listens there. Otherwise it listens on all
-    /// addresses, because a router may translate its address.
-    /// </summary>
-    private static ReplicaAddress ListenOn(ReplicaAddress address)
-    {
-        if (string.Equals(address.Host, "localhost", StringComparison.OrdinalIgnoreCase))
-            return address with { Host = "127.0.0.1" };
-        if (!IPAddress.TryParse(address.Host, out var ip))
-            return address with { Host = "0.0.0.0" };
-        return IPAddress.IsLoopback(ip)
-            ? address
-            : address with
-            {
-                Host = ip.AddressFamily == AddressFamily.InterNetworkV6 ? "::" : "0.0.0.0",
-            };
+        var path = Path.Combine(folder, ConfigFolder.Cluster);
+        if (File.Exists(path))
+            ClusterFile.Load(path).Newest(file); // refuses the folder of another cluster
+        else
+            KeyFolder.WritePublic(path, file.ToJson());
+        var (state, copy) = (Path.Combine(from, ConfigFolder.RecoveredState), Path.Combine(folder, ConfigFolder.RecoveredState));
+        if (file.Founding.Recovered != default && File.Exists(state) && !File.Exists(copy))
+            File.Copy(state, copy);
     }
 
     private static void WriteClient(string folder, KeyPair key, ClusterFile? cluster)
     {
-        CreatePrivate(folder);
+        KeyFolder.Create(folder);
         KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), key);
         if (cluster is not null)
-            WritePublic(Path.Combine(folder, ConfigFolder.Cluster), cluster.ToJson());
-    }
-
-    /// <summary>Makes a folder that only its owner can read, and that git ignores.</summary>
-    private static void CreatePrivate(string folder)
-    {
-        if (Directory.Exists(folder))
-            return;
-        if (OperatingSystem.IsWindows())
-            Directory.CreateDirectory(folder);
-        else
-            Directory.CreateDirectory(
-                folder,
-                UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
-            );
-        WritePublic(Path.Combine(folder, ".gitignore"), "# Here are private keys.\n*\n");
-    }
-
-    private static void WritePublic(string path, string text)
-    {
-        using var writer = new StreamWriter(
-            path,
-            new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write }
-        );
-        writer.Write(text);
-    }
-
-    private static VerbResult Describe(FederationPlan plan, ClusterFile file)
-    {
-        var size = file.Membership.Cluster;
-        var replicas = Enumerable
-            .Range(0, size.Replicas)
-            .Select(id =>
-                (Id: id, Folder: ApiName(id), Address: file.Addresses[id], file.Membership.Replicas[id].Fingerprint)
-            )
-            .ToArray();
-        var json = new JsonObject
-        {
-            ["cluster"] = file.Membership.Id.ToString(),
-            ["n"] = size.Replicas,
-            ["folder"] = plan.Folder.FullName,
-            ["replicas"] = new JsonArray([
-                .. replicas.Select(static one =>
-                    (JsonNode)
-                        new JsonObject
-                        {
-                            ["id"] = one.Id,
-                            ["folder"] = one.Folder,
-                            ["address"] = one.Address.ToString(),
-                            ["fingerprint"] = one.Fingerprint,
-                        }
-                ),
-            ]),
-            ["client"] = plan.Client,
-            ["roleAuthority"] = KeyDescription.RoleAuthorityJson(file),
-        };
-        return VerbResult.Done(
-            [
-                $"cluster {file.Membership.Id}: n = {size.Replicas}, f = {size.MaxFaulty}; {file.Service}; access {file.Access}; {file.Options.Authentication}",
-                .. KeyDescription.RoleAuthorityLines(file),
-                "",
-                $"{plan.Folder}/{ConfigFolder.Cluster} is public. It has the replicas' keys and addresses, and everybody gets the same.",
-                .. replicas.Select(one =>
-                    $"{plan.Folder}/{one.Folder}/  replica {one.Id} at {one.Address}, key {one.Fingerprint}"
-                ),
-                $"{plan.Folder}/{plan.Client}/  a first client",
-                "",
-                "Give each folder to its organisation in a way that nobody else can read, and delete it here. It has private keys.",
-                $"Each organisation starts its silo with: {Commands.Silo} -- --config {plan.Folder}/{ApiName(0)}",
-                $"A client connects with: {Commands.Console} --config {plan.Folder}/{plan.Client} status",
-            ],
-            json
-        );
+            KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Cluster), cluster.ToJson());
     }
 }

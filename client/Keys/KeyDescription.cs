@@ -1,17 +1,24 @@
-using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Keys;
 
-/// <summary>
-/// Describes the files of a federation, for people who compare fingerprints. It never shows a private key.
-/// </summary>
+/// <summary>Describes the files of a federation. It never shows a private key.</summary>
 internal static class KeyDescription
 {
-    /// <summary>Describes a file, or all known files of a folder.</summary>
-    /// <exception cref="FileNotFoundException">There is no file that this program knows.</exception>
-    public static VerbResult Describe(string path, DateTimeOffset now)
+    private static readonly string[] Known =
+    [
+        ConfigFolder.Cluster,
+        ConfigFolder.Member,
+        ConfigFolder.AdminKey,
+        ConfigFolder.IdentityKey,
+        Path.Combine(ConfigFolder.Journals, ConfigFolder.VotingKey),
+        ConfigFolder.ClientKey,
+    ];
+
+    /// <summary>Describes a file, or the files in a folder.</summary>
+    /// <exception cref="FileNotFoundException">There is nothing to describe.</exception>
+    public static VerbResult Describe(string path)
     {
         string[] files =
             Directory.Exists(path) ? [.. Known.Select(name => Path.Combine(path, name)).Where(File.Exists)]
@@ -20,16 +27,15 @@ internal static class KeyDescription
         if (files.Length == 0)
         {
             throw new FileNotFoundException(
-                $"There is nothing to show at {path}. It must be a PEM file, a {ConfigFolder.Cluster}, or a folder with such files."
+                $"There is nothing to show at {path}. It must be a PEM file, a {ConfigFolder.Cluster}, a {ConfigFolder.Member}, or a folder with such files."
             );
         }
 
-        var membership = FindCluster(Directory.Exists(path) ? path : Path.GetDirectoryName(Path.GetFullPath(path))!);
         var lines = new List<string>();
         var json = new JsonArray();
         foreach (var file in files)
         {
-            var (what, details) = DescribeFile(file, membership, now);
+            var (what, details) = DescribeFile(file);
             lines.AddRange([$"{file}: {what[0]}", .. what[1..]]);
             details["file"] = file;
             details["is"] = string.Join('\n', what);
@@ -39,105 +45,73 @@ internal static class KeyDescription
         return VerbResult.Done(lines, new() { ["files"] = json });
     }
 
-    /// <summary>One line for each client of the role authority.</summary>
-    public static IEnumerable<string> RoleAuthorityLines(ClusterFile file) =>
-        file.RoleAuthority.Select(static id => $"  role authority {id}");
-
-    public static JsonArray RoleAuthorityJson(ClusterFile file) =>
-        new([.. file.RoleAuthority.Select(static id => (JsonNode)id.ToString())]);
-
-    private static string[] Known =>
-        [ConfigFolder.Cluster, ConfigFolder.ReplicaKey, ConfigFolder.Certificate, ConfigFolder.ClientKey];
-
-    private static Membership? FindCluster(string folder)
+    /// <summary>Says everything that a founder signs, or that applies in the file's last epoch.</summary>
+    public static string[] LinesOf(ClusterFile file)
     {
-        var path = Path.Combine(folder, ConfigFolder.Cluster);
-        return File.Exists(path) ? ClusterFile.Load(path).Membership : null;
+        var current = file.Current;
+        var size = current.Membership.Cluster;
+        return
+        [
+            $"cluster {file.Id}, epoch {current.Epoch}: n = {size.Replicas}, f = {size.MaxFaulty}; {current.Service}; access {current.Access}; {current.Options.Authentication}",
+            .. current.Members.SelectMany(LinesOf).Select(static line => $"  {line}"),
+            .. current.Clients.Select(static client => $"  client {client.Name}, key {client.Key.Fingerprint}"),
+            .. current.RoleAuthority.Select(static id => $"  role authority {id}"),
+            $"  options {string.Join(", ", ClusterParameters.Names.Zip(ClusterParameters.ValuesOf(current.Options), static (name, value) => $"{name}={value}"))}",
+            .. current.Program.Select(static one => $"  {one.Key} {one.Value}").DefaultIfEmpty("  program: the one that a quorum of silos starts with"),
+            .. current.Recovered == default
+                ? Array.Empty<string>()
+                : [$"  recovered from {current.Settings[Setting.RecoveredFrom]}, with the state {current.Recovered.Digest.ToHex()} at {current.Recovered.Sequence}"],
+            .. file.Unsigned is [] ? Array.Empty<string>() : [$"  not signed by {string.Join(", ", file.Unsigned)}"],
+        ];
     }
 
-    private static (string[] What, JsonObject Details) DescribeFile(
-        string path,
-        Membership? membership,
-        DateTimeOffset now
-    )
-    {
-        if (path.EndsWith(".json", StringComparison.OrdinalIgnoreCase))
-            return DescribeCluster(ClusterFile.Load(path));
-        var isCertificate = File.ReadLines(path)
-            .Take(64)
-            .Any(static line => line.Contains("BEGIN CERTIFICATE", StringComparison.Ordinal));
-        return isCertificate ? DescribeCertificate(path, membership, now) : DescribePrivateKey(path, membership);
-    }
+    public static string[] LinesOf(Member member) =>
+        [
+            $"member {member.Name} at {member.Address}",
+            $"  admin key    {member.AdminKey.Fingerprint}",
+            $"  identity key {member.IdentityKey.Fingerprint}",
+            $"  voting key   {member.VotingKey.Fingerprint}",
+        ];
 
-    private static (string[] What, JsonObject Details) DescribeCluster(ClusterFile file)
-    {
-        var head =
-            $"cluster {file.Membership.Id}, n = {file.Membership.Cluster.Replicas}; {file.Service}; access {file.Access}; {file.Options.Authentication}";
-        return (
-            [
-                head,
-                .. file.Membership.Replicas.Select(
-                    (key, id) => $"  replica {id} at {file.Addresses[id]}, key {key.Fingerprint}"
-                ),
-                .. file.Clients.Select(static client => $"  client {client.Name}, key {client.Key.Fingerprint}"),
-                .. RoleAuthorityLines(file),
-            ],
-            new()
-            {
-                ["cluster"] = file.Membership.Id.ToString(),
-                ["roleAuthority"] = RoleAuthorityJson(file),
-                ["fingerprints"] = new JsonArray([
-                    .. file.Membership.Replicas.Select(static key => (JsonNode)key.Fingerprint),
-                ]),
-            }
-        );
-    }
-
-    private static (string[] What, JsonObject Details) DescribeCertificate(
-        string path,
-        Membership? membership,
-        DateTimeOffset now
-    )
-    {
-        using var certificate = ReplicaCertificate.Load(path);
-        if (!ReplicaCertificate.TryReadKey(certificate, out var key))
-            throw new CryptographicException($"The certificate {path} has no P-256 key, so it is not from a replica.");
-        var problem = ReplicaCertificate.FindProblem(certificate, key, now);
-        var validity = problem switch
+    public static JsonObject JsonOf(ClusterFile file) =>
+        new()
         {
-            CertificateProblem.Expired => "EXPIRED",
-            CertificateProblem.NotYetValid => "NOT YET VALID",
-            _ => "valid",
+            ["cluster"] = file.Id.ToString(),
+            ["epoch"] = file.Current.Epoch,
+            ["n"] = file.Current.Members.Length,
+            ["members"] = new JsonArray([.. file.Current.Members.Select(JsonOf)]),
+            ["roleAuthority"] = new JsonArray([.. file.Current.RoleAuthority.Select(static id => (JsonNode)id.ToString())]),
+            ["unsigned"] = new JsonArray([.. file.Unsigned.Select(static name => (JsonNode)name)]),
         };
-        return (
-            [
-                $"a certificate{HolderOf(key, membership)}, key {key.Fingerprint}; {validity}, "
-                    + $"from {certificate.NotBefore.ToUniversalTime():yyyy-MM-dd} to {certificate.NotAfter.ToUniversalTime():yyyy-MM-dd}",
-            ],
-            new()
-            {
-                ["fingerprint"] = key.Fingerprint,
-                ["publicKey"] = key.ToString(),
-                ["validity"] = validity,
-                ["validTo"] = certificate.NotAfter.ToUniversalTime(),
-            }
-        );
-    }
 
-    private static (string[] What, JsonObject Details) DescribePrivateKey(string path, Membership? membership)
+    public static JsonObject JsonOf(Member member) =>
+        new()
+        {
+            ["name"] = member.Name,
+            ["address"] = member.Address.ToString(),
+            ["adminKey"] = member.AdminKey.Fingerprint,
+            ["identityKey"] = member.IdentityKey.Fingerprint,
+            ["votingKey"] = member.VotingKey.Fingerprint,
+        };
+
+    private static (string[] What, JsonObject Details) DescribeFile(string path)
     {
-        using var keys = KeyFile.Load(path);
-        var key = keys.PublicKey;
-        return (
-            [
-                $"a private key{HolderOf(key, membership)}; only its owner can read it. Fingerprint {key.Fingerprint}, public key {key}",
-            ],
-            new() { ["fingerprint"] = key.Fingerprint, ["publicKey"] = key.ToString() }
-        );
-    }
+        if (!path.EndsWith(".json", StringComparison.OrdinalIgnoreCase))
+        {
+            var key = KeyFile.PublicKeyIn(path)!.Value;
+            return (
+                [$"a private key; only its owner can read it. Fingerprint {key.Fingerprint}, public key {key}"],
+                new() { ["fingerprint"] = key.Fingerprint, ["publicKey"] = key.ToString() }
+            );
+        }
 
-    private static string HolderOf(PublicKey key, Membership? membership) =>
-        membership is null ? ""
-        : membership.TryFind(key, out var id) ? $" of replica {id.Index}"
-        : " of a client, or of another cluster";
+        if (File.ReadLines(path).Any(static line => line.Contains("\"proofs\"", StringComparison.Ordinal)))
+        {
+            var member = MemberFile.Load(path).ToMember();
+            return (LinesOf(member), JsonOf(member));
+        }
+
+        var file = ClusterFile.Load(path, allowsUnsigned: true);
+        return (LinesOf(file), JsonOf(file));
+    }
 }

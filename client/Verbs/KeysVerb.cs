@@ -8,18 +8,20 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Verbs;
 
-/// <summary>keys: makes, renews and shows the keys and files of a federation.</summary>
+/// <summary>keys: makes and shows the keys and files of a federation.</summary>
 internal static class KeysVerb
 {
-    private const int DefaultDays = 730;
+    private const int DefaultHttpPort = 5080;
 
     public static Command Create(VerbContext context) =>
-        new("keys", "Make, renew and show the keys of a federation.")
+        new("keys", "Make and show the keys of a federation.")
         {
             CreateInit(context),
+            CreateMember(context),
+            CreateAssemble(context),
+            CreateSign(context),
             CreateClient(context),
             CreateId(context),
-            CreateRenew(context),
             CreateShow(context),
             CreateAllow(context),
             CreateRemove(context),
@@ -55,93 +57,102 @@ internal static class KeysVerb
         var httpPort = Port(
             "--http-port",
             "The port of the first silo's HTTP API, on loopback. The others get the next ports.",
-            FederationPlan.DefaultHttpPort
+            DefaultHttpPort
         );
-        var service = new Option<string>("--service")
-        {
-            Description = "The services to replicate, with commas, as the silos' program has them.",
-            HelpName = "names",
-            DefaultValueFactory = static _ => "KeyValueStore,Counter",
-        };
-        var access = new Option<AccessMode>("--access")
-        {
-            Description = "Whether only listed clients are served.",
-            DefaultValueFactory = static _ => AccessMode.Listed,
-        };
-        var authentication = new Option<AuthenticationMode>("--authentication")
-        {
-            Description = "How replicas authenticate votes and replies.",
-            DefaultValueFactory = static _ => AuthenticationMode.Macs,
-        };
         var client = new Option<string>("--client")
         {
             Description = "The name of the first client.",
             HelpName = "name",
             DefaultValueFactory = static _ => "client",
         };
-        var authority = new Option<string[]>("--role-authority")
-        {
-            Description =
-                "The id of a client that may give clients names and roles, or several with commas. It cannot change later.",
-            HelpName = "id",
-        };
-        var settings = new Option<string[]>("--option")
-        {
-            Description = "An option that all replicas share, such as LogWindow=512.",
-            HelpName = "name=value",
-        };
-        var days = Days();
-        var verb = new Command(
-            "init",
-            "Make the keys, certificates and files of a new federation, and a folder for each organisation."
-        )
-        {
-            replicas,
-            output,
-            addresses,
-            host,
-            port,
-            httpPort,
-            service,
-            access,
-            authentication,
-            client,
-            authority,
-            settings,
-            days,
-        };
+        var founding = new FoundingOptions();
+        var verb = new Command("init", "Make all keys and files of a federation at once, for a trial.") { replicas, output, addresses, host, port, httpPort, client };
+        founding.AddTo(verb);
         context.SetAction(verb, (parse, _) =>
         {
-            var n = parse.GetValue(replicas);
-            var plan = new FederationPlan
-            {
-                Folder = parse.GetValue(output)!,
-                Addresses = FederationPlan.AddressesOf(
-                    n,
-                    parse.GetValue(addresses) ?? [],
-                    parse.GetValue(host)!,
-                    parse.GetValue(port)
-                ),
-                HttpPort = parse.GetValue(httpPort),
-                Service = parse.GetValue(service)!,
-                Access = parse.GetValue(access),
-                Options = FederationPlan.OptionsOf(n, parse.GetValue(settings) ?? [], parse.GetValue(authentication)),
-                ValidFor = TimeOf(parse.GetValue(days)),
-                Client = NameOf(parse.GetValue(client)!),
-                RoleAuthority = FederationPlan.RoleAuthorityOf(parse.GetValue(authority) ?? []),
-            };
-            if (plan.HttpPort is < 1 || plan.HttpPort + n > 65_536)
+            var all = AddressesOf(parse.GetValue(replicas), parse.GetValue(addresses) ?? [], parse.GetValue(host)!, parse.GetValue(port));
+            var (first, name) = (parse.GetValue(httpPort), NameOf(parse.GetValue(client)!));
+            if (first is < 1 || first + all.Length > 65_536)
                 throw new UsageException("--http-port must leave a port from 1 to 65535 for each replica.");
-            if (plan.Client.StartsWith("replica-", StringComparison.Ordinal))
-            {
-                throw new UsageException(
-                    "The first client cannot have the name of a replica. Give --client another name."
-                );
-            }
-
-            return Task.FromResult(FederationGenerator.Make(plan, DateTimeOffset.UtcNow));
+            if (name.StartsWith("replica-", StringComparison.Ordinal))
+                throw new UsageException("The first client cannot have the name of a replica. Give --client another name.");
+            return Task.FromResult(FederationGenerator.MakeAll(parse.GetValue(output)!, all, first, name, (members, clients) => founding.Found(parse, members, clients)));
         });
         return verb;
+    }
+
+    private static Command CreateMember(VerbContext context)
+    {
+        var name = new Option<string>("--name") { Description = "The name of your organisation in the cluster.", HelpName = "name", Required = true };
+        var address = new Option<string>("--address") { Description = "Where the others reach your silo.", HelpName = "host:port", Required = true };
+        var output = new Option<DirectoryInfo?>("--out") { Description = "The new folder. By default it has the member's name.", HelpName = "folder" };
+        var httpPort = Port("--http-port", "The port of the silo's HTTP API, on loopback.", DefaultHttpPort);
+        var cluster = new Option<FileInfo?>("--cluster") { Description = $"The {ConfigFolder.Cluster} of the cluster to join, which is copied into the folder.", HelpName = "file" };
+        var verb = new Command("member", "Make your organisation's keys, and the public file with which it founds or joins a cluster.") { name, address, output, httpPort, cluster };
+        context.SetAction(verb, (parse, _) =>
+        {
+            var called = NameOf(parse.GetValue(name)!);
+            var port = parse.GetValue(httpPort) is var given and >= 1 and <= 65_535 ? given : throw new UsageException("--http-port must be 1 to 65535.");
+            var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
+            return Task.FromResult(FederationGenerator.MakeMember(parse.GetValue(output) ?? new(called), called, AddressOf(parse.GetValue(address)!), port, file));
+        });
+        return verb;
+    }
+
+    private static Command CreateAssemble(VerbContext context)
+    {
+        var members = new Argument<FileInfo[]>("members") { Description = $"The {ConfigFolder.Member} of each founder." };
+        var output = new Option<FileInfo>("--out") { Description = "The new file.", HelpName = "file", DefaultValueFactory = static _ => new(ConfigFolder.Cluster) };
+        var clients = ClientsOption("--client", "A client that may always use the cluster and allow others, as the members' silos may");
+        var founding = new FoundingOptions();
+        var verb = new Command("assemble", "Put the founders' public files together to a founding document. It needs no key.") { members, output, clients };
+        founding.AddTo(verb);
+        context.SetAction(verb, (parse, _) =>
+        {
+            var file = founding.Found(parse, [.. parse.GetValue(members)!.Select(static one => MemberFile.Load(one.FullName))], ClientsOf(parse, clients));
+            KeyFolder.WritePublic(parse.GetValue(output)!.FullName, file.ToJson());
+            return Task.FromResult(VerbResult.Done([.. KeyDescription.LinesOf(file), $"Send {parse.GetValue(output)} to the founders. Each checks it with 'keys show', and runs 'keys sign'."], KeyDescription.JsonOf(file)));
+        });
+        return verb;
+    }
+
+    private static Command CreateSign(VerbContext context)
+    {
+        var copies = new Argument<FileInfo[]>("document")
+        {
+            Description = "The founding document, which gets the signature. Further copies add the signatures that they have.",
+            Arity = ArgumentArity.OneOrMore,
+        };
+        var member = new MemberOptions(context);
+        var verb = new Command("sign", "Sign a founding document for your organisation.") { copies };
+        member.AddTo(verb);
+        context.SetAction(verb, (parse, _) => Task.FromResult(FederationGenerator.Sign(parse.GetValue(copies)!, member.FolderOf(parse), member.AdminKeyOf(parse))));
+        return verb;
+    }
+
+    /// <summary>Makes an option that names clients.</summary>
+    internal static Option<string[]> ClientsOption(string name, string description) =>
+        new(name) { Description = $"{description}: its folder, or the line that 'keys client' printed, in quotes.", HelpName = "client" };
+
+    internal static ListedClient[] ClientsOf(ParseResult parse, Option<string[]> option) => [.. (parse.GetValue(option) ?? []).Select(static one => ClientOf([one]))];
+
+    /// <exception cref="UsageException">It is no address.</exception>
+    internal static ReplicaAddress AddressOf(string text) =>
+        ReplicaAddress.TryParse(text, out var read) ? read : throw new UsageException($"'{text}' is not the address of a replica. Write it as example.org:7000.");
+
+    private static ReplicaAddress[] AddressesOf(int replicas, string[] addresses, string host, int port)
+    {
+        if (replicas is not (1 or (>= 4 and <= ClusterSize.MaxReplicas)))
+            throw new UsageException($"A cluster has 4 to {ClusterSize.MaxReplicas} replicas, or 1 for development, but not {replicas}.");
+        if (addresses.Length > 0 && addresses.Length != replicas)
+        {
+            throw new UsageException(
+                $"Give --address once for each of the {replicas} replicas, in the order of their ids, or not at all. It was given {addresses.Length} times."
+            );
+        }
+
+        var server = host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host;
+        return [.. (addresses.Length > 0 ? addresses : Enumerable.Range(port, replicas).Select(one => $"{server}:{one}")).Select(AddressOf)];
     }
 
     private static Command CreateClient(VerbContext context)
@@ -288,7 +299,8 @@ internal static class KeysVerb
             ? client.For<ClientCommand, ListedEntry[]>(IClientList.ServiceName)
             : throw new UsageException("This cluster serves every client that has a key, so it has no list.");
 
-    private static ListedClient ClientOf(string[] words)
+    /// <summary>Reads a client's folder, or the line that 'keys client' printed.</summary>
+    internal static ListedClient ClientOf(string[] words)
     {
         if (words is [var folder] && Directory.Exists(folder))
         {
@@ -307,19 +319,6 @@ internal static class KeysVerb
             );
     }
 
-    private static Command CreateRenew(VerbContext context)
-    {
-        var folder = new Argument<DirectoryInfo>("folder") { Description = "A replica's folder." };
-        var days = Days();
-        var verb = new Command("renew", "Make a new certificate for a replica's key.") { folder, days };
-        context.SetAction(verb, (parse, _) =>
-            Task.FromResult(
-                FederationGenerator.Renew(parse.GetValue(folder)!, TimeOf(parse.GetValue(days)), DateTimeOffset.UtcNow)
-            )
-        );
-        return verb;
-    }
-
     private static Command CreateShow(VerbContext context)
     {
         var path = new Argument<string>("path") { Description = "A file of a federation, or a folder." };
@@ -328,7 +327,7 @@ internal static class KeysVerb
             path,
         };
         context.SetAction(verb, (parse, _) =>
-            Task.FromResult(KeyDescription.Describe(parse.GetValue(path)!, DateTimeOffset.UtcNow))
+            Task.FromResult(KeyDescription.Describe(parse.GetValue(path)!))
         );
         return verb;
     }
@@ -341,21 +340,10 @@ internal static class KeysVerb
             DefaultValueFactory = _ => value,
         };
 
-    private static Option<int> Days() =>
-        new("--days")
-        {
-            Description = "How many days the certificates are valid.",
-            HelpName = "number",
-            DefaultValueFactory = static _ => DefaultDays,
-        };
-
-    private static TimeSpan TimeOf(int days) =>
-        days is >= 1 and <= 36_500 ? TimeSpan.FromDays(days) : throw new UsageException("--days must be 1 to 36500.");
-
     private static string NameOf(string name) =>
         IClientList.IsName(name)
             ? name
             : throw new UsageException(
-                $"'{name}' cannot be the name of a client. Use 1 to 64 letters, digits, dots, dashes and underscores."
+                $"'{name}' cannot be a name. Use 1 to 64 letters, digits, dots, dashes and underscores."
             );
 }

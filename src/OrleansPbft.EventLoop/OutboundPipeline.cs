@@ -55,6 +55,16 @@ internal sealed class OutboundPipeline : IThreadPoolWorkItem
         }
     }
 
+    /// <summary>True when everything that was flushed has left.</summary>
+    public bool IsIdle
+    {
+        get
+        {
+            lock (_gate)
+                return !_scheduled;
+        }
+    }
+
     /// <summary>How many effects wait to be authenticated.</summary>
     public int Waiting
     {

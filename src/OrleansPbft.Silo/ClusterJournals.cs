@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
-using OrleansPbft.Instrumentation;
 using OrleansPbft.Silo.Hosts;
 
 namespace OrleansPbft.Silo;
@@ -9,13 +8,13 @@ namespace OrleansPbft.Silo;
 internal sealed class ClusterJournals
 {
     private readonly ReplicaJournals _journals;
-    private readonly ProtocolHistory _history;
+    private readonly CurrentEpoch _epochs;
     private readonly IOptions<PbftOptions> _options;
 
-    internal ClusterJournals(ReplicaJournals journals, ProtocolHistory history, IOptions<PbftOptions> options)
+    internal ClusterJournals(ReplicaJournals journals, CurrentEpoch epochs, IOptions<PbftOptions> options)
     {
         _journals = journals;
-        _history = history;
+        _epochs = epochs;
         _options = options;
     }
 
@@ -30,7 +29,7 @@ internal sealed class ClusterJournals
     private JournalDocument Describe(int replica, Journal.ReplicaJournal journal, string directory)
     {
         var (bytes, segments) = Measure(directory);
-        var flushes = _history.MeasureFlushes(replica);
+        var flushes = _epochs.Value.History.MeasureFlushes(replica);
         return new()
         {
             Replica = replica,

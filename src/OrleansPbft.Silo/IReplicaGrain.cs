@@ -39,6 +39,10 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     [Alias("GetStatus")]
     Task<ReplicaStatusDocument> GetStatus();
 
+    /// <summary>Gets the certificates that this replica's silo has from an epoch on, as <c>GET /v1/epochs</c> does.</summary>
+    [Alias("GetEpochs")]
+    Task<byte[]> GetEpochs(long from);
+
     /// <summary>Gets what this replica's silo knows of a trace. Null if it keeps no such trace.</summary>
     /// <param name="id">A <see cref="TraceDocument.Id"/>, or <see cref="TraceDocument.Last"/>.</param>
     [Alias("GetTrace")]

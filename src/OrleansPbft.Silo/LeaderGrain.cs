@@ -18,21 +18,20 @@ namespace OrleansPbft.Silo;
 [GrainDirectory(ReplicaDirectory.Name)]
 internal sealed class LeaderGrain(MachineHosts machines) : Grain, ILeaderGrain
 {
-    // OnActivateAsync sets these before any call.
-    private LeaderHost _machine = null!;
-    private MachineHost.Claim _claim = null!;
+    private MachineDriver<LeaderHost> Driver => field ??= new(this, () => machines.Find(this.GetPrimaryKeyLong())?.Leader);
 
-    public override Task OnActivateAsync(CancellationToken cancellationToken)
+    public override Task OnActivateAsync(CancellationToken cancellationToken) => Wake();
+
+    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
+        Driver.ReleaseAsync().WaitAsync(cancellationToken);
+
+    public Task Wake()
     {
-        _machine = machines.Leader(this.GetPrimaryKeyLong());
-        _claim = MachineTimer.TakeOver(this, _machine);
+        Driver.Claim();
         return Task.CompletedTask;
     }
 
-    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
-        _machine.ReleaseAsync(_claim).WaitAsync(cancellationToken);
-
-    public Task Wake() => Task.CompletedTask; // the call has activated the grain, and that is all it is for
-
-    public Task<LeaderStatus> GetStatus() => Task.Run(_machine.GetStatus); // not on this turn: see ReplicaGrain
+    // Not on this turn: see ReplicaGrain.
+    public Task<LeaderStatus> GetStatus() =>
+        Driver.Claim() is { } machine ? Task.Run(machine.GetStatus) : throw new InvalidOperationException("This silo runs no such leader.");
 }

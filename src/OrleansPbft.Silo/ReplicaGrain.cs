@@ -2,10 +2,10 @@ using System.Collections.Immutable;
 using Orleans.GrainDirectory;
 using Orleans.Placement;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
 using OrleansPbft.Faults;
-using OrleansPbft.Instrumentation;
 using OrleansPbft.Silo.Hosts;
-using OrleansPbft.Silo.Network;
 using OrleansPbft.Silo.Silos;
 
 namespace OrleansPbft.Silo;
@@ -22,61 +22,79 @@ namespace OrleansPbft.Silo;
 [Immovable]
 [OnItsSilo]
 [GrainDirectory(ReplicaDirectory.Name)]
-internal sealed class ReplicaGrain(MachineHosts machines, ReplicaGrains replicas, ProtocolHistory history)
-    : Grain,
-        IReplicaGrain
+internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs) : Grain, IReplicaGrain
 {
-    // OnActivateAsync sets these before any call.
-    private ReplicaHost _machine = null!;
-    private MachineHost.Claim _claim = null!;
+    private long? _key;
+
+    private long Key => _key ??= this.GetPrimaryKeyLong();
+
+    private MachineDriver<ReplicaHost> Driver => field ??= new(this, () => machines.Find(Key)?.Replica);
+
+    private ReplicaHost Machine => Driver.Claim() ?? throw new InvalidOperationException($"This silo runs no replica now. {epochs.Cluster.Inactive}");
 
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
-        _machine = machines.Replica(this.GetPrimaryKeyLong());
-        _claim = MachineTimer.TakeOver(this, _machine);
+        Driver.Claim();
         return Task.CompletedTask;
     }
 
     public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
-        _machine.ReleaseAsync(_claim).WaitAsync(cancellationToken);
+        Driver.ReleaseAsync().WaitAsync(cancellationToken);
 
     public Task Deliver(Envelope envelope)
     {
-        _machine.Deliver(envelope);
+        Driver.Claim()?.Deliver(envelope);
         return Task.CompletedTask;
     }
 
     public Task<bool> DeliverAll(int silo, ImmutableArray<Envelope> envelopes)
     {
+        // The sender may be in another epoch. The replica refuses its envelopes then.
+        var (epoch, sender) = (epochs.Value, new ReplicaId(silo));
+        if (Driver.Claim() is not { } machine || !machines.Cluster.Options.Cluster.Contains(sender))
+            return Task.FromResult(true);
         foreach (ref readonly var envelope in envelopes.AsSpan())
         {
             if (envelope.Origin == Envelope.FromClients)
-                replicas.ListenAt(new(silo), envelope);
-            _machine.Deliver(envelope);
+                epoch.Replicas.ListenAt(sender, envelope);
+            machine.Deliver(envelope);
         }
 
-        return Task.FromResult(_machine.HasRoom(new(silo)));
+        return Task.FromResult(machine.HasRoom(sender));
     }
 
     public Task<ImmutableArray<UInt128>> Answer(ImmutableArray<ClientReply> replies) =>
         Task.FromResult<ImmutableArray<UInt128>>([
-            .. replies.Where(reply => !replicas.Answer(reply)).Select(static reply => reply.Client).Distinct(),
+            .. replies.Where(reply => !epochs.Value.Replicas.Answer(reply)).Select(static reply => reply.Client).Distinct(),
         ]);
 
-    // Not on this turn: it waits for a step of the machine, which may be sending to other grains, and Orleans holds a
-    // lock of this one during its first call.
-    public Task<ReplicaStatusDocument> GetStatus() => Task.Run(_machine.GetStatus);
+    public async Task<ReplicaStatusDocument> GetStatus()
+    {
+        var cluster = epochs.Cluster;
+        // Not on this turn: it waits for a step of the machine, which may be sending to other grains, and Orleans holds a
+        // lock of this one during its first call.
+        var status = Driver.Claim() is { } machine
+            ? await Task.Run(machine.GetStatus)
+            : ReplicaStatusDocument.Without(cluster.ReplicaOf(Key)?.Index ?? 0, ReplicaStatusDocument.Inactive) with
+            {
+                HaltedBecause = cluster.Inactive ?? "It is entering the next epoch.",
+            };
+        return status with { Epoch = cluster.Info.Epoch, Member = cluster.ReplicaOf(Key) is { } id ? cluster.NameOf(id) : null };
+    }
 
-    public Task<TraceDocument?> GetTrace(string id) => Task.Run(() => history.Find(id));
+    public Task<byte[]> GetEpochs(long from) => Task.FromResult(EpochCertificate.EncodePage(epochs.Cluster.File?.PageFrom(from) ?? []));
 
-    public Task<FaultDocument> GetFault() => Task.FromResult(_machine.GetFault());
+    public Task<TraceDocument?> GetTrace(string id) => Task.Run(() => epochs.Value.History.Find(id));
+
+    public Task<FaultDocument> GetFault() =>
+        Task.FromResult(Driver.Claim()?.GetFault() ?? new() { Replica = epochs.Cluster.ReplicaOf(Key)?.Index ?? 0, Mode = null, Acts = 0 });
 
     public Task<FaultDocument> SetFault(string? mode)
     {
         if (mode is null)
-            return Task.FromResult(_machine.SetFault(null));
+            return Task.FromResult(Machine.SetFault(null));
         return Fault.TryParse(mode, out var fault, out var problem)
-            ? Task.FromResult(_machine.SetFault(fault))
+            ? Task.FromResult(Machine.SetFault(fault))
             : throw new ArgumentException(problem);
     }
 }

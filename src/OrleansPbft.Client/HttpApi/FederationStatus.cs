@@ -49,7 +49,7 @@ internal static class FederationStatus
             Epoch = configuration.Epoch,
             View = view.Number,
             Primary = size.PrimaryOf(view).Index,
-            Replicas = [.. answers.Select((answer, i) => (answer.Status ?? Missing(i)) with { Member = configuration.Members[i].Name })],
+            Replicas = [.. answers.Select((answer, i) => (answer.Status ?? ReplicaStatusDocument.Without(i, Unreachable)) with { Member = configuration.Members[i].Name })],
         };
     }
 
@@ -84,17 +84,4 @@ internal static class FederationStatus
             return (null, $"{name} did not answer within {Timeout.TotalSeconds:0} s.");
         }
     }
-
-    private static ReplicaStatusDocument Missing(int id) =>
-        new()
-        {
-            Id = id,
-            State = Unreachable,
-            View = 0,
-            LastExecuted = 0,
-            StableCheckpoint = 0,
-            StateDigest = "",
-            Pending = 0,
-            InFlight = 0,
-        };
 }

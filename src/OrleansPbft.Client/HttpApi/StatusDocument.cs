@@ -82,7 +82,7 @@ public sealed record StatusDocument
     }
 
     /// <summary>Asks every replica of a federation for its status, at its own silo.</summary>
-    /// <param name="file">The keys and addresses of the replicas.</param>
+    /// <param name="configuration">The keys and addresses of the replicas.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftConnectionException">None of them answers.</exception>
     internal static Task<StatusDocument> FetchAsync(ClusterConfiguration configuration, CancellationToken cancellationToken = default)
@@ -108,6 +108,20 @@ public sealed record ReplicaStatusDocument
     /// <summary>The <see cref="State"/> of a silo that runs no replica in its epoch. <see cref="HaltedBecause"/> says why.</summary>
     public const string Inactive = "Inactive";
 
+    /// <summary>Makes the status of a replica whose numbers are unknown.</summary>
+    internal static ReplicaStatusDocument Without(int id, string state) =>
+        new()
+        {
+            Id = id,
+            State = state,
+            View = 0,
+            LastExecuted = 0,
+            StableCheckpoint = 0,
+            StateDigest = "",
+            Pending = 0,
+            InFlight = 0,
+        };
+
     /// <summary>i: its place among the members of its epoch.</summary>
     public required int Id { get; init; }
 
@@ -118,7 +132,7 @@ public sealed record ReplicaStatusDocument
     public long Epoch { get; init; }
 
     /// <summary>
-    /// Normal, ViewChanging, Behind, Diverged, OutOfSpace or Halted. Or Silent, if it did not answer in time and the
+    /// Normal, ViewChanging, Behind, Diverged, OutOfSpace, Inactive or Halted. Or Silent, if it did not answer in time and the
     /// rest is unknown.
     /// </summary>
     public required string State { get; init; }

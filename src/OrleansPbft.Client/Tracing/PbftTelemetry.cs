@@ -12,6 +12,9 @@ internal static class PbftTelemetry
     /// </summary>
     public const string Name = "OrleansPbft";
 
+    /// <summary>Matches the sources of all replicas.</summary>
+    internal const string AnyReplica = Name + ".replica-*";
+
     /// <summary>v, on every span of a replica.</summary>
     public const string View = "pbft.view";
 

@@ -78,6 +78,10 @@ internal static class EnvelopeEncoding
     public static bool IsRequest(ReadOnlySpan<byte> envelope) =>
         envelope.Length > 1 && (MessageKind)envelope[1] == MessageKind.Request;
 
+    /// <summary>Returns true if an envelope names this epoch. Nothing in it need be authenticated yet.</summary>
+    public static bool IsOf(ReadOnlySpan<byte> envelope, ClusterId epoch) =>
+        envelope.Length >= 2 + ClusterId.Bytes && System.Buffers.Binary.BinaryPrimitives.ReadUInt128BigEndian(envelope[2..]) == epoch.Value;
+
     /// <summary>
     /// Returns true when a replica passes on what only its sender may bring: a READ, a session key, a lone CHECKPOINT,
     /// or a message that needs only a MAC.

@@ -118,13 +118,18 @@ internal sealed class ClusterConfiguration
                 new(Setting.Epoch, "0"),
                 new(Setting.Members, string.Join(',', members.Select(static one => one.Name))),
                 new(Setting.Service, service),
-                new(Setting.Authentication, options.Authentication.ToString()),
                 .. members.SelectMany(static one => one.Settings),
-                .. ClusterParameters.Names.Zip(ClusterParameters.ValuesOf(options), static (name, value) => KeyValuePair.Create(Setting.Option + name, Format(value))),
+                .. SettingsOf(options),
                 .. clients.Select(static one => KeyValuePair.Create(Setting.Client + one.Name, one.Key.ToString())),
                 .. more,
             ])
         );
+
+    /// <summary>The settings that a configuration has of these options.</summary>
+    public static IEnumerable<KeyValuePair<string, string>> SettingsOf(ProtocolOptions options) =>
+        ClusterParameters
+            .Names.Zip(ClusterParameters.ValuesOf(options), static (name, value) => KeyValuePair.Create(Setting.Option + name, Format(value)))
+            .Append(new(Setting.Authentication, options.Authentication.ToString()));
 
     /// <summary>The member of this name; null if there is none.</summary>
     public Member? Find(string name) => Members.FirstOrDefault(one => one.Name == name);

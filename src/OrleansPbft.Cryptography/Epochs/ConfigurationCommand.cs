@@ -97,6 +97,10 @@ internal sealed record MemberRecord(string Name, long Proposals, Proposal? Open,
     [JsonIgnore]
     public string NextProposal => $"{Name}-{Proposals + 1}";
 
+    /// <summary>Says what became of a proposal that is not open, as far as its proposer's record knows.</summary>
+    public static string WhyNotOpen(MemberRecord? record, string id) =>
+        record?.Outcome is { } outcome && id == $"{record.Name}-{record.Proposals}" ? $"The proposal {id} {outcome}." : "There is no open proposal with this id.";
+
     /// <exception cref="JsonException">The bytes are no record.</exception>
     public static MemberRecord Decode(ReadOnlySpan<byte> json) => JsonSerializer.Deserialize(json, EpochJson.Default.MemberRecord)!;
 

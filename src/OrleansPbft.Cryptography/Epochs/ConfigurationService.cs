@@ -128,12 +128,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     {
         var record = RecordOf(Proposal.ProposerOf(respond.Id));
         if (record.Open is not { } proposal || proposal.Id != respond.Id)
-        {
-            throw new OperationRejectedException(
-                respond.Id == $"{record.Name}-{record.Proposals}" && record.Outcome is { } outcome ? $"The proposal {respond.Id} {outcome}." : "There is no open proposal with this id."
-            );
-        }
-
+            throw new OperationRejectedException(MemberRecord.WhyNotOpen(record, respond.Id));
         RequireSignature(
             Statement.Response(current.Membership.ClusterId, respond.Response, proposal.Id, proposal.Changes),
             member,

@@ -42,8 +42,7 @@ internal static class ClusterApi
     }
 
     private static ContentHttpResult DescribeCluster(PbftCluster cluster) =>
-        TypedResults.Text(
-            new ClusterInfo(cluster.Membership, cluster.Options, cluster.Service).ToJson(),
+        TypedResults.Text(cluster.Info.ToJson(),
             "application/json"
         );
 
@@ -52,7 +51,7 @@ internal static class ClusterApi
         PbftCluster cluster,
         ClusterStatus status,
         CancellationToken cancelled
-    ) => FindMissing(id, cluster) ?? TypedResults.Ok(await status.ReadAsync(id, cancelled));
+    ) => FindMissing(id, cluster) ?? TypedResults.Ok(await status.ReadAsync(cluster, new(id), cancelled));
 
     /// <summary>Makes the answer for a replica that this silo does not have; null if it has it.</summary>
     public static IResult? FindMissing(int id, PbftCluster cluster)
@@ -63,6 +62,7 @@ internal static class ClusterApi
         var detail =
             cluster.Callable.Length == replicas
                 ? $"There is no replica {id}. The replicas are 0 to {replicas - 1}."
+            : cluster.Hosted.IsEmpty ? $"This silo has no replica. {cluster.Inactive}"
                 : $"This silo has only replica {cluster.Hosted[0].Index}. Each other replica is at its own organisation's silo.";
         return ProblemMapper.Answer(StatusCodes.Status404NotFound, "not-found", detail);
     }

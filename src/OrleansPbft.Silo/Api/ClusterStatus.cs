@@ -1,12 +1,13 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Silo.Api;
 
 /// <summary>Asks the replicas for their status: all of them, or in a federation only this silo's own.
 /// A replica that does not answer in time is reported as silent.</summary>
 internal sealed class ClusterStatus(
-    PbftCluster cluster,
+    CurrentEpoch epochs,
     IGrainFactory grains,
     IOptions<PbftOptions> options,
     TimeProvider time
@@ -21,8 +22,9 @@ internal sealed class ClusterStatus(
 
     public async Task<StatusDocument> ReadAsync(CancellationToken cancellationToken)
     {
+        var cluster = epochs.Cluster;
         var size = cluster.Options.Cluster;
-        var replicas = await Task.WhenAll(cluster.Callable.Select(id => ReadAsync(id.Index, cancellationToken)));
+        var replicas = await Task.WhenAll(cluster.Callable.Select(id => ReadAsync(cluster, id, cancellationToken)));
 
         // f + 1 replicas have reached this view, so a correct one has. A single replica is believed, because it is this
         // silo's own.
@@ -32,17 +34,19 @@ internal sealed class ClusterStatus(
             .OrderDescending()
             .ToArray();
         var needed = cluster.Callable.Length == 1 ? 0 : size.MaxFaulty;
-        var view = new Core.View(views.Length > needed ? views[needed] : 0);
+        var view = new View(views.Length > needed ? views[needed] : 0);
         return new()
         {
             ClusterId = cluster.Id.ToString(),
+            Epoch = cluster.Info.Epoch,
             N = size.Replicas,
             F = size.MaxFaulty,
             Quorum = size.Quorum,
             Service = cluster.Service,
             View = view.Number,
             Primary = size.PrimaryOf(view).Index,
-            BootId = _bootId,
+            // Views, events and traces begin anew in each epoch, as after a restart.
+            BootId = cluster.Info.Epoch == 0 ? _bootId : $"{_bootId}-{cluster.Info.Epoch}",
             FaultInjection = options.Value.FaultInjection.Enabled,
             RequestTimeoutSeconds = cluster.Options.RequestTimeout.TotalSeconds,
             ViewChangeTimeoutSeconds = cluster.Options.ViewChangeTimeout.TotalSeconds,
@@ -51,25 +55,9 @@ internal sealed class ClusterStatus(
     }
 
     /// <summary>Asks one replica.</summary>
-    public async Task<ReplicaStatusDocument> ReadAsync(int id, CancellationToken cancellationToken) =>
-        await grains.AskAsync<ReplicaStatusDocument>(
-            id,
-            async replica => await replica.GetStatus(),
-            AnswerTimeout,
-            time,
-            cancellationToken
-        )
-        ?? new()
-        {
-            Id = id,
-            State = Silent,
-            View = 0,
-            LastExecuted = 0,
-            StableCheckpoint = 0,
-            StateDigest = "",
-            Pending = 0,
-            InFlight = 0,
-        };
+    public async Task<ReplicaStatusDocument> ReadAsync(PbftCluster cluster, ReplicaId id, CancellationToken cancellationToken) =>
+        await grains.AskAsync<ReplicaStatusDocument>(cluster, id, async replica => await replica.GetStatus(), AnswerTimeout, time, cancellationToken)
+        ?? ReplicaStatusDocument.Without(id.Index, Silent) with { Member = cluster.NameOf(id) };
 }
 
 /// <summary>Asks replicas that may not answer.</summary>
@@ -80,7 +68,8 @@ internal static class ReplicaQueries
     /// </summary>
     public static async Task<T?> AskAsync<T>(
         this IGrainFactory grains,
-        int replica,
+        PbftCluster cluster,
+        ReplicaId replica,
         Func<IReplicaGrain, Task<T?>> ask,
         TimeSpan timeout,
         TimeProvider time,
@@ -90,7 +79,7 @@ internal static class ReplicaQueries
     {
         try
         {
-            return await ask(grains.GetGrain<IReplicaGrain>(replica)).WaitAsync(timeout, time, cancellationToken);
+            return await ask(grains.GetGrain<IReplicaGrain>(cluster.GrainKeyOf(replica))).WaitAsync(timeout, time, cancellationToken);
         }
         catch (Exception failure) when (failure is TimeoutException or OrleansException)
         {

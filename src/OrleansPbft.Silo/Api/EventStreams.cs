@@ -23,7 +23,7 @@ internal sealed class EventStreams : IDisposable
     private static readonly TimeSpan CommentInterval = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly ProtocolHistory _history;
+    private readonly CurrentEpoch _epochs;
     private readonly TimeProvider _time;
     private readonly CancellationToken _stopping;
     private readonly SharedAnswer _status;
@@ -33,14 +33,14 @@ internal sealed class EventStreams : IDisposable
     private int _streams;
 
     public EventStreams(
-        ProtocolHistory history,
+        CurrentEpoch epochs,
         ClusterStatus status,
         HttpOptions http,
         TimeProvider time,
         IHostApplicationLifetime lifetime
     )
     {
-        _history = history;
+        _epochs = epochs;
         _time = time;
         _stopping = lifetime.ApplicationStopping;
         _most = http.MaxEventStreams;
@@ -48,14 +48,16 @@ internal sealed class EventStreams : IDisposable
             Encode(await status.ReadAsync(_stopping), StatusJson.Default.StatusDocument)
         );
         _live = new(LiveInterval, time, () =>
-            Task.FromResult(Encode(history.Measure(), TraceJson.Default.LiveDocument))
+            Task.FromResult(Encode(History.Measure(), TraceJson.Default.LiveDocument))
         );
         _trace = new(Interval, time, () =>
             Task.FromResult(
-                history.FindNewest() is { } newest ? Encode(newest, TraceJson.Default.TraceSummaryDocument) : []
+                History.FindNewest() is { } newest ? Encode(newest, TraceJson.Default.TraceSummaryDocument) : []
             )
         );
     }
+
+    private ProtocolHistory History => _epochs.Value.History;
 
     /// <summary>
     /// Admits a listener, who must call <see cref="Leave"/> at the end. Returns false if there are too many.
@@ -81,14 +83,14 @@ internal sealed class EventStreams : IDisposable
         );
     }
 
-    /// <summary>Sends events to one listener, until it leaves, stops reading, or the silo stops.</summary>
+    /// <summary>Sends events to one listener, until it leaves or stops reading, or the silo or its epoch ends.</summary>
     /// <param name="context">The listener's request.</param>
     /// <param name="after">The number of the last protocol event that it knows.</param>
     public async Task SendAsync(HttpContext context, long after)
     {
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, _stopping);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, _stopping, _epochs.Value.Ended);
         // A number from before the silo's restart, so all events are new.
-        var listener = new Listener(after > _history.LastEvent ? 0 : after);
+        var listener = new Listener(after > History.LastEvent ? 0 : after);
         using var timer = new PeriodicTimer(Interval, _time);
         try
         {
@@ -124,7 +126,7 @@ internal sealed class EventStreams : IDisposable
             listener.Add("status", listener.Status = status);
         if (Listener.IsDue(ref listener.LiveAt, now, LiveInterval, _time))
             listener.Add("live", await _live.ReadAsync());
-        foreach (var what in _history.EventsAfter(listener.Last, MaxEventsAtOnce))
+        foreach (var what in History.EventsAfter(listener.Last, MaxEventsAtOnce))
         {
             listener.Add("protocol", Encode(what, TraceJson.Default.EventDocument), what.Id);
             listener.Last = what.Id;

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 using System.Threading.RateLimiting;
 using Microsoft.AspNetCore.Diagnostics.HealthChecks;
 using Microsoft.AspNetCore.Http.Features;
-using Microsoft.AspNetCore.Mvc;
+using Microsoft.AspNetCore.Http.Metadata;
 using Microsoft.AspNetCore.RateLimiting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using OrleansPbft.Client;
@@ -80,8 +80,8 @@ internal static class HttpApi
         services.AddHealthChecks().AddCheck<QuorumHealthCheck>("quorum", tags: [ReadyTag]);
         services.AddRateLimiter(limiter => Limit(limiter, http));
         services.AddSingleton<ClusterStatus>();
-        services.AddSingleton<OtherSilos>();
-        services.AddSingleton<ReplicaFaults>();
+        services.AddTransient<OtherSilos>();
+        services.AddTransient<ReplicaFaults>();
         services.AddSingleton<EventStreams>();
     }
 
@@ -104,10 +104,10 @@ internal static class HttpApi
                 ResponseWriter = QuorumHealthCheck.WriteAsync,
             }
         );
-        var cluster = app.Services.GetRequiredService<PbftCluster>();
         var api = app.MapGroup("")
-            .WithMetadata(new RequestSizeLimitAttribute(MaxBodyBytes(cluster.Options.MaxRequestBytes)));
+            .WithMetadata(new BodyLimit(app.Services.GetRequiredService<CurrentEpoch>()));
         api.MapClusterApi();
+        api.MapMembersApi();
         api.MapFaultApi();
         api.MapTracesApi();
         api.MapEventsApi();
@@ -166,5 +166,11 @@ internal static class HttpApi
                 new() { PermitLimit = http.MaxOperationsInFlight }
             )
         );
+    }
+
+    /// <summary>Follows <c>MaxRequestBytes</c>, which an epoch may raise.</summary>
+    private sealed class BodyLimit(CurrentEpoch epochs) : IRequestSizeLimitMetadata
+    {
+        public long? MaxRequestBodySize => MaxBodyBytes(epochs.Cluster.Options.MaxRequestBytes);
     }
 }

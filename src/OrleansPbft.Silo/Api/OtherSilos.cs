@@ -14,7 +14,7 @@ internal sealed class OtherSilos(PbftCluster cluster, IGrainFactory grains, Time
     public async Task<TraceDocument[]> FindAsync(string id, CancellationToken cancellationToken)
     {
         var told = cluster.Elsewhere.Select(replica =>
-            grains.AskAsync(replica.Index, replica => replica.GetTrace(id), AnswerTimeout, time, cancellationToken)
+            grains.AskAsync(cluster, replica, replica => replica.GetTrace(id), AnswerTimeout, time, cancellationToken)
         );
         return [.. (await Task.WhenAll(told)).OfType<TraceDocument>()];
     }

@@ -11,7 +11,7 @@ namespace OrleansPbft.Silo.Api;
 /// <remarks>
 /// In a federation the silo's own replica must work, and must have links to enough others for a quorum.
 /// </remarks>
-internal sealed class QuorumHealthCheck(ClusterStatus status, PbftCluster cluster, IServiceProvider services)
+internal sealed class QuorumHealthCheck(ClusterStatus status, CurrentEpoch epochs, IServiceProvider services)
     : IHealthCheck
 {
     public async Task<HealthCheckResult> CheckHealthAsync(
@@ -19,6 +19,9 @@ internal sealed class QuorumHealthCheck(ClusterStatus status, PbftCluster cluste
         CancellationToken cancellationToken = default
     )
     {
+        var cluster = epochs.Cluster;
+        if (cluster.Inactive is { } inactive)
+            return HealthCheckResult.Unhealthy($"this silo runs no replica. {inactive}");
         var now = await status.ReadAsync(cancellationToken);
         var working = now
             .Replicas.Where(static replica => replica.State == nameof(ReplicaCondition.Normal))

@@ -24,8 +24,7 @@ internal sealed class ReplicaFaults(
         Task.WhenAll(
             cluster.Callable.Select(async id =>
             {
-                var answer = await grains.AskAsync<FaultDocument>(
-                    id.Index,
+                var answer = await grains.AskAsync<FaultDocument>(cluster, id,
                     async replica => await replica.GetFault(),
                     AnswerTimeout,
                     time,
@@ -42,12 +41,12 @@ internal sealed class ReplicaFaults(
         );
 
     public Task<FaultDocument> ReadAsync(int id, CancellationToken cancellationToken) =>
-        grains.GetGrain<IReplicaGrain>(id).GetFault().WaitAsync(AnswerTimeout, time, cancellationToken);
+        grains.GetGrain<IReplicaGrain>(cluster.GrainKeyOf(new(id))).GetFault().WaitAsync(AnswerTimeout, time, cancellationToken);
 
     public async Task<FaultAnswer> SetAsync(int id, Fault? fault, CancellationToken cancellationToken)
     {
         await grains
-            .GetGrain<IReplicaGrain>(id)
+            .GetGrain<IReplicaGrain>(cluster.GrainKeyOf(new(id)))
             .SetFault(fault?.ToString())
             .WaitAsync(AnswerTimeout, time, cancellationToken);
         var replicas = await ReadAsync(cancellationToken);

@@ -1,5 +1,6 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
 using OrleansPbft.Silo.Silos;
 
 namespace OrleansPbft.Silo.Clients;
@@ -8,7 +9,7 @@ namespace OrleansPbft.Silo.Clients;
 /// Reaches the replicas through any silo of an Orleans cluster, for a program with an Orleans client. If a silo does
 /// not answer at once, the next call goes elsewhere, and whatever waits is sent again.
 /// </summary>
-internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, TimeProvider time) : IClusterTransport
+internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, TimeProvider time, EpochFollower? follower = null) : IClusterTransport
 {
     // A silo answers within a tenth of a second, also if there is nothing to tell. One that is far away or busy is
     // given more time.
@@ -61,6 +62,9 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
                 failures = 0;
                 foreach (var reply in replies)
                     receiver.OnEnvelope(reply);
+                // Perhaps nobody answers because the epoch has ended.
+                if (replies.IsEmpty && receiver.IsWaiting && follower is not null)
+                    await follower.FollowAsync(async (from, stop) => EpochCertificate.DecodePage(await Gateway.GetEpochs(from).WaitAsync(pollTimeout, time, stop)), ended);
             }
             catch (OperationCanceledException) when (ended.IsCancellationRequested)
             {

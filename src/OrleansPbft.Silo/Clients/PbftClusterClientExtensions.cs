@@ -45,13 +45,13 @@ public static class PbftClusterClientExtensions
             );
         }
 
-        return new(
+        var follower = new EpochFollower(
             cluster,
-            keyPair,
-            new GatewayTransport(orleans, cluster.Cluster.All, TimeProvider.System),
+            (follower, epoch) => new GatewayTransport(orleans, epoch.Cluster.All, TimeProvider.System, follower),
             new(new()),
-            options
+            time: null
         );
+        return new(follower, keyPair, options, time: null);
     }
 
     private static async Task<string> DescribeAsync(IClusterClient orleans)

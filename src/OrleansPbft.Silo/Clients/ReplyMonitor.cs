@@ -1,6 +1,5 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Instrumentation;
 
 namespace OrleansPbft.Silo.Clients;
 
@@ -12,7 +11,7 @@ namespace OrleansPbft.Silo.Clients;
 /// In an Orleans cluster, those are the replies to all clients of this silo. In a federation, they are the replies to
 /// the silo's own clients.
 /// </remarks>
-internal sealed class ReplyMonitor(PbftCluster cluster, ProtocolHistory history, ILogger<ReplyMonitor> log)
+internal sealed class ReplyMonitor(CurrentEpoch epochs, ILogger<ReplyMonitor> log)
     : IClientObserver
 {
     /// <summary>
@@ -20,6 +19,7 @@ internal sealed class ReplyMonitor(PbftCluster cluster, ProtocolHistory history,
     /// </summary>
     public void OnRouted(ReadOnlyMemory<byte> envelope)
     {
+        var cluster = epochs.Cluster;
         if (
             EnvelopeFrame.TryRead(envelope, cluster.Verifier.Limits, out var frame) != RejectReason.None
             || !cluster.Callable.Contains(frame.Replica)
@@ -38,11 +38,12 @@ internal sealed class ReplyMonitor(PbftCluster cluster, ProtocolHistory history,
     }
 
     // The results are copied, because the comparison keeps them, and would keep their whole envelope.
-    public void OnReply(Reply reply) =>
-        history.Compare(
-            new(reply.View, reply.Request, reply.Sequence, reply.Status, reply.Results.ToArray(), reply.Sender),
-            log
-        );
+    public void OnReply(Reply reply)
+    {
+        var epoch = epochs.Value;
+        if (epoch.Cluster.Options.Cluster.Contains(reply.Sender))
+            epoch.History.Compare(new(reply.View, reply.Request, reply.Sequence, reply.Status, reply.Results.ToArray(), reply.Sender), log);
+    }
 
     public void OnSent(RequestId request, ReplicaSet to) { }
 
@@ -52,7 +53,7 @@ internal sealed class ReplyMonitor(PbftCluster cluster, ProtocolHistory history,
     {
         if (
             frame.Kind == MessageKind.Reply
-            && MessageEncoding.TryRead(frame, cluster.Verifier.Limits, out var input) == RejectReason.None
+            && MessageEncoding.TryRead(frame, epochs.Cluster.Verifier.Limits, out var input) == RejectReason.None
         )
             OnReply(input.Reply);
     }

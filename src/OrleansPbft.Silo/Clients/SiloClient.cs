@@ -16,10 +16,10 @@ internal sealed class SiloClient : IPbftClient, IAsyncDisposable
 {
     private readonly KeyPair? _keys; // null if it belongs to somebody else
     private readonly PbftClient _client;
+    private readonly Action? _unsubscribe;
 
     private SiloClient(
-        PbftCluster cluster,
-        ReplicaGrains replicas,
+        CurrentEpoch epochs,
         ReplyRouter replies,
         IOptions<PbftOptions> options,
         TimeProvider time,
@@ -36,14 +36,9 @@ internal sealed class SiloClient : IPbftClient, IAsyncDisposable
 
         if (keys is null)
             keys = _keys = KeyPair.Create();
-        _client = new(
-            new(cluster.Membership, cluster.Options, cluster.Service),
-            keys,
-            new GrainTransport(replicas, replies),
-            cluster.Signatures,
-            behaviour,
-            time
-        );
+        var follower = new EpochFollower(epochs.Cluster.Info, (_, _) => new GrainTransport(epochs.Value.Replicas, replies), epochs.Cluster.Signatures, time);
+        _unsubscribe = epochs.Lead(follower);
+        _client = new(follower, keys, behaviour, time);
     }
 
     /// <summary>Makes a client from what the silo has.</summary>
@@ -53,8 +48,7 @@ internal sealed class SiloClient : IPbftClient, IAsyncDisposable
     /// </param>
     public static SiloClient Create(IServiceProvider provider, KeyPair? keys = null) =>
         new(
-            provider.GetRequiredService<PbftCluster>(),
-            provider.GetRequiredService<ReplicaGrains>(),
+            provider.GetRequiredService<CurrentEpoch>(),
             provider.GetRequiredService<ReplyRouter>(),
             provider.GetRequiredService<IOptions<PbftOptions>>(),
             provider.GetRequiredService<TimeProvider>(),
@@ -80,6 +74,7 @@ internal sealed class SiloClient : IPbftClient, IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
+        _unsubscribe?.Invoke();
         await _client.DisposeAsync();
         _keys?.Dispose();
     }

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
 using OrleansPbft.Instrumentation;
 using OrleansPbft.Silo.Network;
 
@@ -41,12 +42,22 @@ internal sealed class CurrentEpoch(PbftCluster first, IServiceProvider services)
 {
     private volatile SiloEpoch _value = new(first, services);
 
-    /// <summary>Is raised after <see cref="Value"/> has changed.</summary>
-    public event Action? Changed;
+    private event Action? Changed;
 
     public SiloEpoch Value => _value;
 
     public PbftCluster Cluster => _value.Cluster;
+
+    /// <summary>Takes a client of this silo along into each epoch.</summary>
+    /// <returns>What ends that.</returns>
+    public Action Lead(EpochFollower follower)
+    {
+        Changed += Enter;
+        Enter();
+        return () => Changed -= Enter;
+
+        void Enter() => follower.Enter(Cluster.Info);
+    }
 
     /// <summary>Replaces the epoch. One caller at a time.</summary>
     public void Set(SiloEpoch next)

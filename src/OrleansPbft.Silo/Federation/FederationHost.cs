@@ -23,21 +23,14 @@ internal static class FederationHost
     /// </summary>
     public static void AddFederation(this IServiceCollection services, ReplicaFolder folder, Settings settings)
     {
-        services.AddSingleton(provider => new LinkIdentity(
-            folder.Replica,
-            folder.File.Membership,
-            folder.File.Addresses,
-            folder.Certificate,
-            provider.GetRequiredService<PbftCluster>().Verifier.Limits
-        ));
-        services.AddSingleton<IPeerInbox>(provider => new PeerInbox(folder.Replica, provider));
         services.AddSingleton<IPeers, FederationPeers>();
-        services.AddSingleton(provider => new ClusterConnection(
-            folder.File,
-            folder.ClientKeys,
-            verifier: provider.GetRequiredService<PbftCluster>().Signatures,
-            time: provider.GetRequiredService<TimeProvider>()
-        ));
+        services.AddSingleton(provider =>
+        {
+            var epochs = provider.GetRequiredService<CurrentEpoch>();
+            var connection = new ClusterConnection(folder.File, folder.ClientKeys, verifier: epochs.Cluster.Signatures, time: provider.GetRequiredService<TimeProvider>());
+            epochs.Lead(connection.Follower);
+            return connection;
+        });
         services.AddSingleton(provider => new RemoteCluster(
             provider.GetRequiredService<ClusterConnection>(),
             folder.ClientKeys,
@@ -52,24 +45,24 @@ internal static class FederationHost
         // TLS must be set up by code, and then all addresses must be. A setting with addresses would only cause a
         // warning. The value here is not empty, because the server would then look for the setting elsewhere.
         builder.Configuration.AddInMemoryCollection([KeyValuePair.Create(WebHostDefaults.ServerUrlsKey, (string?)";")]);
-        var listen = settings.Listen ?? folder.File.Addresses[folder.Replica.Index];
+        var listen = settings.Listen ?? folder.Address;
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             foreach (var url in settings.Urls)
                 Listen(kestrel, new(url.IdnHost, url.Port), endpoint =>
                     endpoint.UsePbftPlaces(settings.Http.MaxConnections)
                 );
-            Listen(kestrel, listen, endpoint => endpoint.UsePbftTls(folder.Certificate, settings.Http.MaxConnections));
+            Listen(kestrel, listen, endpoint => endpoint.UsePbftTls(() => folder.Certificate, settings.Http.MaxConnections));
         });
     }
 
     /// <summary>
-    /// Limits what others can reach. Over TLS there are only the links, the client port and this replica's status.
-    /// Everything else is for the operator.
+    /// Limits what others can reach. Over TLS there are only the links, the client port, this replica's status and
+    /// the certificates of past epochs. Everything else is for the operator.
     /// </summary>
-    public static void UseFederation(this WebApplication app, ReplicaFolder folder)
+    public static void UseFederation(this WebApplication app)
     {
-        var status = new PathString($"/v1/replicas/{folder.Replica.Index}");
+        var epochs = app.Services.GetRequiredService<CurrentEpoch>();
         var asked = new StatusForOthers();
         app.Use(
             (context, next) =>
@@ -79,7 +72,8 @@ internal static class FederationHost
                 {
                     if (path == LinkFrame.ClientPath || path == ReplicaLinkExtensions.Path)
                         return next(context);
-                    return path == status && HttpMethods.IsGet(context.Request.Method)
+                    var isPublic = path == ClusterFile.EpochsPath || epochs.Cluster.Hosted.Any(own => path == $"/v1/replicas/{own.Index}");
+                    return isPublic && HttpMethods.IsGet(context.Request.Method)
                         ? asked.ServeAsync(context, next)
                         : ProblemMapper.WriteAsync(
                             context,
@@ -113,7 +107,7 @@ internal static class FederationHost
     }
 
     /// <summary>
-    /// Answers requests of others for the replica's status, but only a few at a time, because an answer costs more than
+    /// Answers requests of others for status and certificates, but only a few at a time, because an answer costs more than
     /// a request.
     /// </summary>
     private sealed class StatusForOthers
@@ -133,7 +127,7 @@ internal static class FederationHost
                         context,
                         StatusCodes.Status429TooManyRequests,
                         "busy",
-                        "Too many ask for the status of this replica. Try again later."
+                        "Too many ask this replica at once. Try again later."
                     );
             }
             finally

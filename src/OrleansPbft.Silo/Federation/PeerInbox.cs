@@ -1,26 +1,24 @@
 using OrleansPbft.Core;
 using OrleansPbft.Links;
-using OrleansPbft.Silo.Network;
+using OrleansPbft.Silo.Hosts;
 
 namespace OrleansPbft.Silo.Federation;
 
-/// <summary>Passes messages from the links to the replica of this silo.</summary>
-/// <param name="self">This silo's replica.</param>
-/// <param name="services">
-/// Provides the inbox on first use. It cannot be a parameter, because it needs the machines, and these need the links.
-/// </param>
-internal sealed class PeerInbox(ReplicaId self, IServiceProvider services) : IPeerInbox
+/// <summary>Passes messages from the links of one epoch to this silo's replica in that epoch.</summary>
+internal sealed class PeerInbox(ReplicaHost replica, SiloEpoch epoch) : IPeerInbox
 {
-    private ReplicaInbox? _inbox;
+    public bool HasRoom(ReplicaId from) => replica.HasRoom(from);
 
-    private ReplicaInbox Inbox => _inbox ??= services.GetRequiredService<ReplicaInbox>();
+    public void OnGone(ReplicaId peer) => replica.OnGone(peer);
 
-    public bool HasRoom(ReplicaId from) => Inbox.HasRoom(self, from);
+    public void Forget(ReplicaId from) => replica.Forget(from);
 
-    public void OnGone(ReplicaId peer) => Inbox.OnGone(self, peer);
-
-    public void Forget(ReplicaId from) => Inbox.Forget(self, from);
-
-    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent) =>
-        Inbox.Deliver(self, new(envelope, from.Index, traceParent));
+    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent)
+    {
+        // Not through the grain, whose queue a peer could fill. But a call activates it.
+        if (replica.IsDriven)
+            replica.Deliver(new(envelope, from.Index, traceParent));
+        else
+            epoch.Replicas.Deliver(replica.Id, new(envelope, from.Index, traceParent));
+    }
 }

@@ -27,7 +27,7 @@ internal sealed class LeaderHost : MachineHost
         LeaderObserver observer,
         ILogger<LeaderHost> log
     )
-        : base(keys.Replica, clock, faults, observer, log)
+        : base(keys.Signer, clock, faults, observer, log)
     {
         _machine = machine;
         Rejects = new(metrics, Id.Index);

@@ -7,7 +7,7 @@ namespace OrleansPbft.Silo.Hosts;
 /// Connects a replica with its own leader, which is always in the same process. It calls the leader directly, and the
 /// leader's grain only if no activation drives the leader.
 /// </summary>
-internal sealed class LeaderLink(LeaderHost leader, IGrainFactory grains) : ILeaderLink
+internal sealed class LeaderLink(LeaderHost leader, IGrainFactory grains, long grainKey) : ILeaderLink
 {
     public void Order(Request request, string? traceParent)
     {
@@ -24,6 +24,6 @@ internal sealed class LeaderLink(LeaderHost leader, IGrainFactory grains) : ILea
     private void Wake()
     {
         if (!leader.IsDriven)
-            grains.GetGrain<ILeaderGrain>(leader.Id.Index).Wake().Ignore();
+            grains.GetGrain<ILeaderGrain>(grainKey).Wake().Ignore();
     }
 }

@@ -22,6 +22,7 @@ namespace OrleansPbft.Silo.Hosts;
 )]
 internal abstract class MachineHost : ILoopObserver
 {
+    private readonly ClusterId _epoch;
     private readonly ILogger _log;
     private readonly ILoopObserver _observer;
     private readonly Lock _gate = new();
@@ -30,9 +31,9 @@ internal abstract class MachineHost : ILoopObserver
     private volatile bool _isStopped; // written under _gate
     private Claim? _driving; // the claim under which the loop runs
 
-    protected MachineHost(ReplicaId id, HostClock clock, FaultSwitch? faults, ILoopObserver observer, ILogger log)
+    protected MachineHost(ReplicaSigner signer, HostClock clock, FaultSwitch? faults, ILoopObserver observer, ILogger log)
     {
-        Id = id;
+        (Id, _epoch) = (signer.Replica, signer.Cluster);
         Clock = clock;
         Faults = faults;
         _observer = observer;
@@ -65,8 +66,9 @@ internal abstract class MachineHost : ILoopObserver
     protected abstract MachineLoop Loop { get; }
 
     /// <summary>Takes an envelope. Never waits, never fails.</summary>
+    /// <remarks>A grain may still have one that was verified for the last epoch. That proves nothing here.</remarks>
     public void Deliver(in Envelope envelope) =>
-        Loop.Deliver(new(envelope.Bytes, envelope.Origin, envelope.TraceParent, envelope.Verified));
+        Loop.Deliver(new(envelope.Bytes, envelope.Origin, envelope.TraceParent, EnvelopeEncoding.IsOf(envelope.Bytes.Span, _epoch) ? envelope.Verified : null));
 
     /// <summary>Tells the machine that time has passed.</summary>
     public void Tick() => Loop.Tick();

@@ -11,17 +11,22 @@ using OrleansPbft.Silo.Programs;
 
 namespace OrleansPbft.Silo.Hosts;
 
-/// <summary>Makes the machines of all replicas of this process, each only once.</summary>
+/// <summary>Makes the machines of all replicas of this process, each only once in an epoch.</summary>
 internal sealed class MachineHosts : IDisposable
 {
-    private readonly List<SessionKeys> _sessions = [];
-    private readonly ImmutableArray<ReplicaHost> _replicas; // in the order of _hosted, as are the leaders
-    private readonly ImmutableArray<LeaderHost> _leaders;
-    private readonly ImmutableArray<ReplicaId> _hosted;
-    private readonly Dictionary<ReplicaId, IStateMachine[]> _services;
+    private readonly PbftOptions _options;
+    private readonly TimeProvider _time;
+    private readonly ReplicaJournals _journals;
+    private readonly IPeers _peers;
+    private readonly IGrainFactory _grains;
+    private readonly ReplicaMetrics _metrics;
+    private readonly FailureLog _failures;
+    private readonly ILoggerFactory _logs;
+    private volatile Running _running;
 
+    /// <summary>Makes the machines of a local cluster at once. Those of a member come with <see cref="Start"/>.</summary>
     public MachineHosts(
-        PbftCluster cluster,
+        CurrentEpoch epochs,
         IOptions<PbftOptions> options,
         AddedServices services,
         IServiceProvider provider,
@@ -30,120 +35,137 @@ internal sealed class MachineHosts : IDisposable
         IPeers peers,
         IGrainFactory grains,
         ReplicaMetrics metrics,
-        ProtocolHistory history,
         FailureLog failures,
         ILoggerFactory logs
     )
     {
-        var clock = new HostClock(time);
-        var sessionOptions = new SessionKeyOptions { Lifetime = options.Value.SessionKeyLifetime };
-        var mayFail = options.Value.FaultInjection.Enabled;
-        var replicas = ImmutableArray.CreateBuilder<ReplicaHost>(cluster.Hosted.Length);
-        var leaders = ImmutableArray.CreateBuilder<LeaderHost>(cluster.Hosted.Length);
-        var opening = clock.Now;
-        peers = new LocalPeers(id => Replica(id.Index), peers);
-        _services = cluster.Hosted.ToDictionary(static id => id, _ => services.Create(cluster, provider));
-        journals.Open(cluster, new ApplicationProgram(provider, _services[cluster.Hosted[0]]));
-        foreach (var id in cluster.Hosted)
-        {
-            var keys = new ReplicaKeys(
-                cluster.SignerOf(id),
-                cluster.CreateSessions(id, sessionOptions, time),
-                cluster.FaultSignerOf(id)
-            );
-            if (keys.Sessions is { } sessions)
-                _sessions.Add(sessions);
-            var faults = mayFail ? new FaultSwitch(id, new PeerSink(id, peers), time) : null;
-            var state = new ReplicatedState(cluster.Options, cluster.Id, _services[id]);
-            var machine = new Replica(id, cluster.Options, state);
-            var journal = journals.Recover(id, machine);
-            // Not for what was executed again: that was logged the first time.
-            state.OnOperationFailed = failures.Report;
-            var replicaLog = logs.CreateLogger<ReplicaHost>();
-            var observer = new ReplicaObserver(
-                id,
-                machine,
-                cluster.Id,
-                cluster.Options,
-                history,
-                metrics,
-                clock,
-                replicaLog
-            );
-            if (journal is not NullJournal)
-                observer.OnRecovered(opening, clock.Now);
-            leaders.Add(
-                new(
-                    new(id, cluster.Options),
-                    keys,
-                    cluster.Verifier,
-                    cluster.Options,
-                    clock,
-                    journal,
-                    peers,
-                    metrics,
-                    faults,
-                    observer.Leader,
-                    logs.CreateLogger<LeaderHost>()
-                )
-            );
-            replicas.Add(
-                new(
-                    machine,
-                    keys,
-                    cluster.CreateVerifier(id, keys.Sessions),
-                    cluster.Options,
-                    clock,
-                    journal,
-                    peers,
-                    new(leaders[^1], grains),
-                    metrics,
-                    faults,
-                    observer,
-                    replicaLog
-                )
-            );
-        }
-
-        _hosted = cluster.Hosted;
-        _replicas = replicas.MoveToImmutable();
-        _leaders = leaders.MoveToImmutable();
+        (_options, _time, _journals, _peers, _grains) = (options.Value, time, journals, peers, grains);
+        (_metrics, _failures, _logs) = (metrics, failures, logs);
+        var cluster = epochs.Cluster;
+        _running = new(cluster, []);
         metrics.Observe(
-            () => _replicas.Select(static replica => replica.Gauges),
-            () => _leaders.Select(static leader => (leader.Id.Index, leader.GetStatus().Queued))
+            () => _running.Machines.Select(static one => one.Replica.Gauges),
+            () => _running.Machines.Select(static one => (one.Leader.Id.Index, one.Leader.GetStatus().Queued))
+        );
+        if (!cluster.IsLocal)
+            return;
+        var clock = new HostClock(time);
+        var opening = clock.Now;
+        var all = cluster.Hosted.Select(_ => services.Create(cluster, provider)).ToArray();
+        journals.Open(cluster, new ApplicationProgram(provider, all[0]));
+        _running = new(cluster, [.. cluster.Hosted.Select(id => Create(epochs.Value, id, all[id.Index], clock, opening, onEnded: null))]);
+    }
+
+    /// <summary>The epoch of the machines that run.</summary>
+    public PbftCluster Cluster => _running.Cluster;
+
+    /// <summary>The replica of a member's silo; null while it runs none.</summary>
+    public ReplicaHost? Own => _running.Machines is [var only] ? only.Replica : null;
+
+    /// <summary>Makes a member's machines from its open journal. They run once their grains are activated.</summary>
+    /// <param name="epoch">Their epoch.</param>
+    /// <param name="services">The replica's services.</param>
+    /// <param name="onEnded">Is called, perhaps often, once the replica has certified the end of its epoch.</param>
+    public void Start(SiloEpoch epoch, IStateMachine[] services, Action onEnded)
+    {
+        var clock = new HostClock(_time);
+        _running = new(epoch.Cluster, [Create(epoch, epoch.Cluster.Hosted[0], services, clock, clock.Now, onEnded)]);
+    }
+
+    /// <summary>Has the grains of this process's replicas drive their machines.</summary>
+    public Task ActivateAsync()
+    {
+        var (cluster, machines) = _running;
+        return Task.WhenAll(
+            machines.Select(one => cluster.GrainKeyOf(one.Replica.Id))
+                .SelectMany(key => new Task[] { _grains.GetGrain<ILeaderGrain>(key).GetStatus(), _grains.GetGrain<IReplicaGrain>(key).GetStatus() })
         );
     }
 
+    /// <summary>Stops all machines for good, and erases their session keys. Completes when their loops have stopped.</summary>
+    public async Task StopAsync()
+    {
+        var (cluster, machines) = _running;
+        await Task.WhenAll(machines.SelectMany(static one => new[] { one.Leader.StopAsync(), one.Replica.StopAsync() }));
+        if (cluster.IsLocal)
+            return; // its status can still be read
+        // Its last CHECKPOINT may be what the others wait for.
+        await Task.WhenAll(machines.Select(static one => one.Replica.WhenSentAsync()));
+        Dispose();
+        _running = new(cluster, []);
+    }
+
     /// <summary>Gets the host of replica <paramref name="id"/>.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">This process has no such replica.</exception>
-    public ReplicaHost Replica(long id) => _replicas[IndexOf(id)];
+    /// <exception cref="ArgumentOutOfRangeException">This process runs no such replica.</exception>
+    public ReplicaHost Replica(long id) => Get(id).Replica;
 
     /// <summary>Gets the host of the leader beside replica <paramref name="id"/>.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">This process has no such replica.</exception>
-    public LeaderHost Leader(long id) => _leaders[IndexOf(id)];
+    /// <exception cref="ArgumentOutOfRangeException">This process runs no such replica.</exception>
+    public LeaderHost Leader(long id) => Get(id).Leader;
 
-    /// <summary>Reads a service of the replica that has executed the most.</summary>
-    public TResult Inspect<TService, TResult>(Func<TService, TResult> read)
+    /// <summary>Finds the machines of the grains with this key; null while this process does not run them.</summary>
+    public Machines? Find(long grainKey)
     {
-        var replica = _replicas.MaxBy(static one => one.Gauges.LastExecuted)!;
-        return replica.Inspect(() => read(_services[replica.Id].OfType<TService>().Single()));
+        var (cluster, machines) = _running;
+        var replica = cluster.ReplicaOf(grainKey);
+        foreach (var one in machines)
+        {
+            if (one.Replica.Id == replica)
+                return one;
+        }
+
+        return null;
     }
+
+    /// <summary>Reads a service of the replica that has executed the most; null if none runs.</summary>
+    public TResult? TryInspect<TService, TResult>(Func<TService, TResult?> read)
+        where TResult : class =>
+        _running.Machines.MaxBy(static one => one.Replica.Gauges.LastExecuted) is { } furthest
+            ? furthest.Replica.Inspect(_ => read(furthest.Services.OfType<TService>().Single()))
+            : null;
 
     /// <summary>Erases all session keys.</summary>
     public void Dispose()
     {
-        foreach (var sessions in _sessions)
-            sessions.Dispose();
+        foreach (var one in _running.Machines)
+            one.Sessions?.Dispose();
     }
 
-    private int IndexOf(long id)
+    private Machines Get(long id) =>
+        _running.Machines.FirstOrDefault(one => one.Replica.Id.Index == id)
+        ?? throw new ArgumentOutOfRangeException(nameof(id), id, $"There is no replica {id} in this process.");
+
+    private Machines Create(SiloEpoch epoch, ReplicaId id, IStateMachine[] services, HostClock clock, Instant opening, Action? onEnded)
     {
-        for (var i = 0; i < _hosted.Length; i++)
+        var cluster = epoch.Cluster;
+        ReplicaHost replica = null!; // nothing is sent before it is made
+        var peers = new LocalPeers(() => replica, _peers, epoch.Ended);
+        var sessions = cluster.CreateSessions(id, new() { Lifetime = _options.SessionKeyLifetime }, _time);
+        var keys = new ReplicaKeys(cluster.SignerOf(id), sessions, cluster.FaultSignerOf(id));
+        var faults = _options.FaultInjection.Enabled ? new FaultSwitch(id, new PeerSink(id, peers), _time) : null;
+        var state = new ReplicatedState(cluster.Options, cluster.Id, services);
+        var machine = new Replica(id, cluster.Options, state);
+        var journal = _journals.Recover(id, machine);
+        // Not for what was executed again: that was logged the first time.
+        state.OnOperationFailed = _failures.Report;
+        var replicaLog = _logs.CreateLogger<ReplicaHost>();
+        var observer = new ReplicaObserver(id, machine, cluster.Membership.Id, cluster.Options, epoch.History, _metrics, clock, replicaLog);
+        if (journal is not NullJournal)
+            observer.OnRecovered(opening, clock.Now);
+        var leader = new LeaderHost(
+            new(id, cluster.Options), keys, cluster.Verifier, cluster.Options, clock, journal, peers, _metrics, faults, observer.Leader, _logs.CreateLogger<LeaderHost>()
+        );
+        replica = new(
+            machine, keys, cluster.CreateVerifier(id, sessions), cluster.Options, clock, journal, peers, new(leader, _grains, cluster.GrainKeyOf(id)), _metrics, faults, observer, replicaLog
+        )
         {
-            if (_hosted[i].Index == id)
-                return i;
-        }
-
-        throw new ArgumentOutOfRangeException(nameof(id), id, $"There is no replica {id} in this process.");
+            OnEnded = onEnded,
+        };
+        return new(replica, leader, services, sessions);
     }
+
+    /// <summary>What this process runs for one replica.</summary>
+    internal sealed record Machines(ReplicaHost Replica, LeaderHost Leader, IStateMachine[] Services, SessionKeys? Sessions);
+
+    private sealed record Running(PbftCluster Cluster, ImmutableArray<Machines> Machines);
 }

@@ -37,6 +37,7 @@ internal sealed class ReplicaHost : MachineHost
     private int _inFlight;
     private int _sessionsOpen;
     private ReplicaCondition _condition;
+    private volatile bool _hasStarted;
 
     public ReplicaHost(
         Replica machine,
@@ -52,7 +53,7 @@ internal sealed class ReplicaHost : MachineHost
         ReplicaObserver observer,
         ILogger<ReplicaHost> log
     )
-        : base(keys.Replica, clock, faults, observer, log)
+        : base(keys.Signer, clock, faults, observer, log)
     {
         _machine = machine;
         _options = options;
@@ -131,11 +132,24 @@ internal sealed class ReplicaHost : MachineHost
         }
     }
 
-    /// <summary>Reads a service's state between two steps of the machine.</summary>
-    public T Inspect<T>(Func<T> read)
+    /// <summary>Is called, perhaps often, once the replica has certified the end of its epoch.</summary>
+    public Action? OnEnded { get; init; }
+
+    /// <summary>True once the machine has taken its first step, in which it executes what its journal has.</summary>
+    public bool HasStarted => _hasStarted;
+
+    /// <summary>Reads the machine, or the state of a service, between two steps.</summary>
+    public T Inspect<T>(Func<Replica, T> read)
     {
         lock (_loop.Stepping)
-            return read();
+            return read(_machine);
+    }
+
+    /// <summary>Completes when a stopped machine has handed all its messages to the network.</summary>
+    public async Task WhenSentAsync()
+    {
+        while (Halted is null && !_loop.Outbound.IsIdle)
+            await Task.Delay(1);
     }
 
     /// <summary>True if the queue has room for more messages of a peer.</summary>
@@ -205,6 +219,9 @@ internal sealed class ReplicaHost : MachineHost
         Volatile.Write(ref _inFlight, _machine.InFlight);
         Volatile.Write(ref _sessionsOpen, _machine.Sessions);
         _condition = _machine.Condition;
+        _hasStarted = true;
+        if (_machine.HasEnded && _machine.StableCheckpoint == _machine.LastExecuted)
+            OnEnded?.Invoke();
         base.OnDrained();
     }
 

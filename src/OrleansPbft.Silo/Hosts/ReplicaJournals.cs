@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
@@ -21,13 +22,14 @@ internal sealed class ReplicaJournals(
 ) : IAsyncDisposable, IDisposable
 {
     private readonly Dictionary<ReplicaId, JournalDirectory> _directories = [];
-    private readonly Dictionary<ReplicaId, ReplicaJournal> _opened = [];
+    private volatile ImmutableSortedDictionary<ReplicaId, ReplicaJournal> _opened = ImmutableSortedDictionary<ReplicaId, ReplicaJournal>.Empty;
+    private string? _memberPath; // of a member's journal in the current epoch
 
     // Each only until its replica has recovered, because it holds the whole state.
     private readonly Dictionary<ReplicaId, RecoveredJournal> _recovered = [];
 
     /// <summary>
-    /// Opens the journals of this process's replicas. With <see cref="Durability.None"/> it only checks that there are
+    /// Opens the journals of a local cluster. With <see cref="Durability.None"/> it only checks that there are
     /// none to ignore.
     /// </summary>
     /// <param name="cluster">The cluster.</param>
@@ -48,7 +50,7 @@ internal sealed class ReplicaJournals(
         foreach (var replica in present)
             Acquire(cluster.Id, replica);
         foreach (var replica in present)
-            Access(replica, () => RequireCompatible(cluster, replica, program, identity));
+            Access(replica, () => RequireCompatible(replica, program, identity));
         foreach (var replica in present)
             Open(replica);
         var lost = cluster.Hosted.Except(present).Where(replica => !IsNew(replica)).ToArray();
@@ -68,6 +70,35 @@ internal sealed class ReplicaJournals(
         HasProgram = !identity.IsEmpty;
     }
 
+    /// <summary>Opens the journal that a member has for one epoch.</summary>
+    /// <exception cref="JournalException">It is damaged or unreadable. Or it has votes, but durability is off.</exception>
+    public void Open(PbftCluster cluster, IJournalStorage storage)
+    {
+        var replica = cluster.Hosted[0];
+        _memberPath = storage.Name;
+        Acquire(cluster.Membership.Id, replica);
+        Open(replica);
+        if (options.Value.Durability == Durability.None && _recovered[replica].Records.Any(static one => one.Subject is not StateSnapshot))
+            throw PassedOver(replica, "make another federation with the console's 'keys init'.");
+    }
+
+    /// <summary>Uses a member's directory, and names it if the operating system refuses.</summary>
+    public void Guard(Action use)
+    {
+        try
+        {
+            use();
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            throw new JournalAccessException(options.Value.JournalDirectory, failure);
+        }
+        catch (InvalidDataException other)
+        {
+            throw new JournalMismatchException($"{options.Value.JournalDirectory} does not fit the cluster file in the silo's folder. {other.Message}");
+        }
+    }
+
     /// <summary>Restores a replica from its journal.</summary>
     /// <returns>The journal to go on with. It keeps nothing if durability is off.</returns>
     /// <exception cref="JournalException">
@@ -84,7 +115,7 @@ internal sealed class ReplicaJournals(
         try
         {
             machine.Recover(recovered.Records);
-            return recovered.Journal;
+            return options.Value.Durability == Durability.None ? new NullJournal() : recovered.Journal;
         }
         catch (ArgumentException refused)
         {
@@ -101,15 +132,17 @@ internal sealed class ReplicaJournals(
 
     /// <summary>The open journals and their folders, in the order of their replicas.</summary>
     public IEnumerable<(ReplicaId Replica, ReplicaJournal Journal, string Directory)> Opened =>
-        _opened.OrderBy(static one => one.Key).Select(one => (one.Key, one.Value, PathOf(one.Key)));
+        _opened.Where(_ => options.Value.Durability != Durability.None).Select(one => (one.Key, one.Value, PathOf(one.Key)));
 
+    /// <summary>Closes the journals. A member opens that of its next epoch afterwards.</summary>
     public async ValueTask DisposeAsync()
     {
         foreach (var journal in _opened.Values)
             await journal.DisposeAsync();
         foreach (var directory in _directories.Values)
             directory.Dispose();
-        _opened.Clear();
+        _opened = _opened.Clear();
+        _recovered.Clear();
         _directories.Clear();
     }
 
@@ -127,18 +160,14 @@ internal sealed class ReplicaJournals(
         if (options.Value.JournalDirectory.Trim().Length == 0)
             return;
         foreach (var replica in cluster.Hosted.Where(Exists))
-        {
-            throw new JournalPassedOverException(
-                $"There is a journal of {replica} in {PathOf(replica)}, but Durability is None. The journal would miss what the replica sends now, so the replica could "
-                    + "contradict itself later. Set Durability to Sync. To work without journals, "
-                    + (
-                        cluster.IsLocal
-                            ? "leave out JournalDirectory."
-                            : "make another federation with the console's 'keys init'."
-                    )
-            );
-        }
+            throw PassedOver(replica, "leave out JournalDirectory.");
     }
+
+    private JournalPassedOverException PassedOver(ReplicaId replica, string otherwise) =>
+        new(
+            $"There is a journal of {replica} in {PathOf(replica)}, but Durability is None. The journal would miss what the replica sends now, so the replica could "
+                + $"contradict itself later. Set Durability to Sync. To work without journals, {otherwise}"
+        );
 
     private static void Record(JournalDirectory directory, ProgramIdentity identity)
     {
@@ -151,7 +180,6 @@ internal sealed class ReplicaJournals(
     /// is stored.
     /// </summary>
     private void RequireCompatible(
-        PbftCluster cluster,
         ReplicaId replica,
         ApplicationProgram program,
         ProgramIdentity identity
@@ -166,13 +194,6 @@ internal sealed class ReplicaJournals(
         var isFinal = directory.TryLoadFinalState(out var state);
         if (isFinal && state is null)
             return; // it has executed nothing
-        if (!cluster.IsLocal)
-        {
-            throw new JournalMismatchException(
-                $"{refusal} A cluster of several processes cannot change its code, because its replicas would disagree. Start the previous build."
-            );
-        }
-
         if (state is null)
         {
             throw new JournalMismatchException(
@@ -199,7 +220,7 @@ internal sealed class ReplicaJournals(
     private void RequireEnough(PbftCluster cluster, ReplicaId[] lost)
     {
         var size = cluster.Options.Cluster;
-        if (!cluster.IsLocal || lost.Length <= size.MaxFaulty)
+        if (lost.Length <= size.MaxFaulty)
             return;
         throw new JournalLostException(
             $"The journals of {string.Join(", ", lost)} are lost, and the cluster in {options.Value.JournalDirectory} is not new. At most {size.MaxFaulty} of "
@@ -213,7 +234,7 @@ internal sealed class ReplicaJournals(
     private void Open(ReplicaId replica)
     {
         var recovered = Access(replica, _directories[replica].Open);
-        _opened.Add(replica, recovered.Journal);
+        _opened = _opened.Add(replica, recovered.Journal);
         _recovered.Add(replica, recovered);
         log.JournalOpened(replica, PathOf(replica), recovered.Journal.FencingToken);
         if (recovered.Torn is { } torn)
@@ -249,5 +270,5 @@ internal sealed class ReplicaJournals(
     private IJournalStorage MediumOf(ReplicaId replica) =>
         media?.Invoke(PathOf(replica)) ?? new DirectoryStorage(PathOf(replica));
 
-    private string PathOf(ReplicaId replica) => ConfigFolder.JournalOf(options.Value.JournalDirectory, replica.Index);
+    private string PathOf(ReplicaId replica) => _memberPath ?? ConfigFolder.JournalOf(options.Value.JournalDirectory, replica.Index);
 }

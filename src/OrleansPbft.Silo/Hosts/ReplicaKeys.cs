@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Faults;
 
@@ -8,8 +7,4 @@ namespace OrleansPbft.Silo.Hosts;
 /// <param name="Signer">Signs what the replica sends.</param>
 /// <param name="Sessions">Makes and checks MACs; null in mode Signatures.</param>
 /// <param name="FaultSigner">Signs false messages when the replica is made faulty.</param>
-internal sealed record ReplicaKeys(ReplicaSigner Signer, SessionKeys? Sessions, IFaultSigner FaultSigner)
-{
-    /// <summary>The replica that they belong to.</summary>
-    public ReplicaId Replica => Signer.Replica;
-}
+internal sealed record ReplicaKeys(ReplicaSigner Signer, SessionKeys? Sessions, IFaultSigner FaultSigner);

@@ -3,9 +3,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Silo.Network;
 
 /// <summary>Reaches peers and clients of the same Orleans cluster, of one silo or several.</summary>
-internal sealed class GrainPeers(ReplicaGrains replicas) : IPeers
+internal sealed class GrainPeers(CurrentEpoch epochs) : IPeers
 {
-    public void Send(ReplicaId from, ReplicaId to, in Envelope envelope) => replicas.Deliver(to, envelope);
+    public void Send(ReplicaId from, ReplicaId to, in Envelope envelope) => epochs.Value.Replicas.Deliver(to, envelope);
 
-    public void Reply(ReplicaId from, ClientId to, in Envelope envelope) => replicas.Reply(from, to, envelope);
+    public void Reply(ReplicaId from, ClientId to, in Envelope envelope) => epochs.Value.Replicas.Reply(from, to, envelope);
 }

@@ -5,7 +5,7 @@ using OrleansPbft.Silo.Silos;
 namespace OrleansPbft.Silo.Network;
 
 /// <summary>
-/// Reaches the replicas by their grains: those of this process directly, and those of other silos through queues.
+/// Reaches the replicas of one epoch by their grains: those of this process directly, and those of other silos through queues.
 /// </summary>
 internal sealed class ReplicaGrains
 {
@@ -24,7 +24,7 @@ internal sealed class ReplicaGrains
     private readonly ReplyRouter _here;
     private readonly ReplyRouter? _elsewhere; // who listens at other silos; null if there are none
 
-    internal ReplicaGrains(
+    public ReplicaGrains(
         PbftCluster cluster,
         IGrainFactory grains,
         ReplyRouter here,
@@ -39,7 +39,7 @@ internal sealed class ReplicaGrains
         if (cluster.Elsewhere.IsEmpty)
             return;
         _elsewhere = new();
-        var self = cluster.Hosted[0].Index;
+        var self = cluster.Hosted is [var own] ? own.Index : -1; // nobody listens to a silo that is no member
         foreach (var other in cluster.Elsewhere)
         {
             var grain = Get(other);
@@ -59,7 +59,7 @@ internal sealed class ReplicaGrains
             // Orleans would try several times, and log each of them.
             IReplicaGrain Reached()
             {
-                ReplicaPlacement.Find(other, cluster.Id, members);
+                ReplicaPlacement.Find(other, cluster, members);
                 return grain;
             }
 
@@ -115,5 +115,5 @@ internal sealed class ReplicaGrains
 
     // Two threads may make the reference at the same time. Either one serves.
     private IReplicaGrain Get(ReplicaId replica) =>
-        _replicas[replica.Index] ??= _grains.GetGrain<IReplicaGrain>(replica.Index);
+        _replicas[replica.Index] ??= _grains.GetGrain<IReplicaGrain>(_cluster.GrainKeyOf(replica));
 }

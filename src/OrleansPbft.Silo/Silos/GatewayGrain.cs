@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Orleans.Concurrency;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
 using OrleansPbft.Silo.Network;
 
 namespace OrleansPbft.Silo.Silos;
@@ -11,19 +11,22 @@ namespace OrleansPbft.Silo.Silos;
 /// </summary>
 [StatelessWorker]
 [Reentrant]
-internal sealed class GatewayGrain(PbftCluster cluster, ReplicaGrains replicas, GatewayMailboxes mailboxes)
+internal sealed class GatewayGrain(CurrentEpoch epochs, GatewayMailboxes mailboxes)
     : Grain,
         IGatewayGrain
 {
     public Task<string> Describe() =>
-        Task.FromResult(new ClusterInfo(cluster.Membership, cluster.Options, cluster.Service).ToJson());
+        Task.FromResult(epochs.Cluster.Info.ToJson());
+
+    public Task<byte[]> GetEpochs(long from) => Task.FromResult(EpochCertificate.EncodePage(epochs.Cluster.File?.PageFrom(from) ?? []));
 
     public Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
+        var epoch = epochs.Value;
         foreach (var replica in new ReplicaSet(to))
         {
-            if (cluster.Callable.Contains(replica))
-                replicas.Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
+            if (epoch.Cluster.Callable.Contains(replica))
+                epoch.Replicas.Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
         }
 
         return Task.CompletedTask;

@@ -15,6 +15,10 @@ internal interface IGatewayGrain : IGrainWithIntegerKey
     [Alias("Describe")]
     Task<string> Describe();
 
+    /// <summary>Gets the certificates from an epoch on, as <c>GET /v1/epochs</c> does.</summary>
+    [Alias("GetEpochs")]
+    Task<byte[]> GetEpochs(long from);
+
     /// <summary>Sends an authenticated request or read.</summary>
     /// <param name="to">The replicas that get it, as <see cref="Core.ReplicaSet.Bits"/>.</param>
     /// <param name="envelope">What the client signed.</param>

@@ -6,7 +6,7 @@ namespace OrleansPbft.Silo.Silos;
 /// Before the silo joins an Orleans cluster of several, makes sure that its replica does not run elsewhere. Two
 /// processes with one key could contradict each other, and Orleans would take the first one for dead.
 /// </summary>
-internal sealed class MemberCheck(PbftCluster cluster, TimeProvider time, IServiceProvider services)
+internal sealed class MemberCheck(PbftCluster cluster, ReplicaFolder folder, TimeProvider time, IServiceProvider services)
     : IHostedLifecycleService
 {
     // How long after its last sign of life a dead silo may still be one that was paused, and will continue.
@@ -16,8 +16,7 @@ internal sealed class MemberCheck(PbftCluster cluster, TimeProvider time, IServi
     {
         if (cluster.Elsewhere.IsEmpty || services.GetService(typeof(IMembershipTable)) is not IMembershipTable table)
             return;
-        var replica = cluster.Hosted[0];
-        var name = ReplicaPlacement.NameOf(replica, cluster.Id);
+        var name = ReplicaPlacement.NameOf(folder.Member, cluster.Id);
         var silos = await ReadAsync(table, cancellationToken);
 
         // An address may have been used by several silos, one after another. Only the last one can answer there.
@@ -41,8 +40,8 @@ internal sealed class MemberCheck(PbftCluster cluster, TimeProvider time, IServi
             throw new CannotJoinException(
                 isOther
                     ? $"The silo at {silo.SiloAddress.Endpoint} has another cluster file than this one. Start all silos from folders that were made together."
-                    : $"Replica {replica.Index} seems to run already: something answers at {silo.SiloAddress.Endpoint}, where it ran last. Two processes with one key could "
-                        + "contradict each other. Stop that one first, or give this one the folder of another replica. If it is another program, stop it, or wait for a minute."
+                    : $"The silo of {folder.Member} seems to run already: something answers at {silo.SiloAddress.Endpoint}, where it ran last. Two processes with one key could "
+                        + "contradict each other. Stop that one first, or give this one the folder of another member. If it is another program, stop it, or wait for a minute."
             );
         }
     }

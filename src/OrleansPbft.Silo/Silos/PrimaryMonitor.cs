@@ -13,7 +13,7 @@ namespace OrleansPbft.Silo.Silos;
 /// A connection does not say which silo is at its other end. So whenever one ends, the primary is called. If it does
 /// not answer at once, its silo is dialled. A silo that runs logs a warning for that.
 /// </remarks>
-internal sealed class PrimaryMonitor(PbftCluster cluster, IServiceProvider services, ILogger<PrimaryMonitor> log)
+internal sealed class PrimaryMonitor(CurrentEpoch epochs, IServiceProvider services, ILogger<PrimaryMonitor> log)
 {
     /// <summary>
     /// How long the call may take. By then a process that was killed has also closed the port where it listened.
@@ -60,7 +60,7 @@ internal sealed class PrimaryMonitor(PbftCluster cluster, IServiceProvider servi
     /// <summary>Looks once at a time, and again if more connections ended meanwhile.</summary>
     private async Task OnEndedAsync()
     {
-        if (cluster.Elsewhere.IsEmpty || Interlocked.Increment(ref _ends) > 1)
+        if (epochs.Cluster.Elsewhere.IsEmpty || Interlocked.Increment(ref _ends) > 1)
             return;
         for (var ends = 1; ends > 0; ends = Interlocked.Add(ref _ends, -ends))
         {
@@ -77,17 +77,19 @@ internal sealed class PrimaryMonitor(PbftCluster cluster, IServiceProvider servi
 
     private async Task LookAsync()
     {
-        var replica = services.GetRequiredService<MachineHosts>().Replica(cluster.Hosted[0].Index);
+        var machines = services.GetRequiredService<MachineHosts>();
+        if ((machines.Cluster, machines.Own) is not (var cluster, { } replica))
+            return;
         var primary = replica.Primary;
         if (
             primary == replica.Id
-            || ReplicaPlacement.TryFind(primary, cluster.Id, services.GetRequiredService<IClusterMembershipService>())
+            || ReplicaPlacement.TryFind(primary, cluster, services.GetRequiredService<IClusterMembershipService>())
                 is not { } silo
         )
             return;
         var call = services
             .GetRequiredService<IGrainFactory>()
-            .GetGrain<IReplicaGrain>(primary.Index)
+            .GetGrain<IReplicaGrain>(cluster.GrainKeyOf(primary))
             .DeliverAll(replica.Id.Index, []);
         call.Ignore(); // only the dial says why it failed
         await Task.Delay(CallTimeout);

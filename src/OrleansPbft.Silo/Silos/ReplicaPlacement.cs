@@ -1,4 +1,3 @@
-using System.Globalization;
 using Orleans.Placement;
 using Orleans.Runtime.Placement;
 using OrleansPbft.Core;
@@ -18,31 +17,30 @@ internal sealed class OnItsSilo : PlacementStrategy;
 /// Finds the silo of a replica by its name (<see cref="NameOf"/>). Without it, a call fails at once instead of making a
 /// replica without keys.
 /// </summary>
-internal sealed class ReplicaPlacement(PbftCluster cluster, IClusterMembershipService members) : IPlacementDirector
+internal sealed class ReplicaPlacement(CurrentEpoch epochs, IClusterMembershipService members) : IPlacementDirector
 {
     /// <summary>How the names of all silos with a replica begin.</summary>
-    public const string NameStart = "replica-";
+    public const string NameStart = "pbft-";
 
     /// <summary>
-    /// The <c>SiloName</c> of the silo that has a replica, in an Orleans cluster of several. Silos with different
+    /// The <c>SiloName</c> of a member's silo, in an Orleans cluster of several. Silos with different
     /// cluster files do not find each other.
     /// </summary>
-    public static string NameOf(ReplicaId replica, ClusterId cluster) =>
-        string.Create(CultureInfo.InvariantCulture, $"{NameStart}{replica.Index}-{cluster.ToString()[..8]}");
+    public static string NameOf(string member, ClusterId cluster) => $"{NameStart}{member}-{cluster.ToString()[..8]}";
 
     /// <summary>Finds the silo of a replica.</summary>
     /// <exception cref="SiloUnavailableException">It is not running.</exception>
-    public static SiloAddress Find(ReplicaId replica, ClusterId cluster, IClusterMembershipService members) =>
+    public static SiloAddress Find(ReplicaId replica, PbftCluster cluster, IClusterMembershipService members) =>
         TryFind(replica, cluster, members)
         ?? throw new SiloUnavailableException(
-            $"The silo of {replica} is not running. No active silo has the name {NameOf(replica, cluster)}."
+            $"The silo of {replica} is not running. No active silo has the name {NameOf(cluster.NameOf(replica)!, cluster.Id)}."
         );
 
     /// <summary>Finds the silo of a replica; null if it is not running.</summary>
-    public static SiloAddress? TryFind(ReplicaId replica, ClusterId cluster, IClusterMembershipService members)
+    public static SiloAddress? TryFind(ReplicaId replica, PbftCluster cluster, IClusterMembershipService members)
     {
         // A silo that has just started again is listed twice for a while. The newer one is right.
-        var name = NameOf(replica, cluster);
+        var name = NameOf(cluster.NameOf(replica)!, cluster.Id);
         var silo = members
             .CurrentSnapshot.Members.Values.Where(member => member.Status == SiloStatus.Active && member.Name == name)
             .MaxBy(static member => member.SiloAddress.Generation);
@@ -55,7 +53,8 @@ internal sealed class ReplicaPlacement(PbftCluster cluster, IClusterMembershipSe
         IPlacementContext context
     )
     {
-        var replica = new ReplicaId((int)target.GrainIdentity.GetIntegerKey());
-        return Task.FromResult(cluster.Hosts(replica) ? context.LocalSilo : Find(replica, cluster.Id, members));
+        var (cluster, key) = (epochs.Cluster, target.GrainIdentity.GetIntegerKey());
+        var replica = cluster.ReplicaOf(key) ?? throw new SiloUnavailableException($"The grain key {key} is that of no replica in epoch {cluster.Info.Epoch}.");
+        return Task.FromResult(cluster.Hosted.Contains(replica) ? context.LocalSilo : Find(replica, cluster, members));
     }
 }

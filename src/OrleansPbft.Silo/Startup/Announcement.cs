@@ -5,6 +5,7 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Links;
 using OrleansPbft.Silo.Api;
+using OrleansPbft.Silo.Silos;
 
 namespace OrleansPbft.Silo;
 
@@ -16,7 +17,7 @@ internal static class Announcement
         var cluster = services.GetRequiredService<PbftCluster>();
         var options = services.GetRequiredService<IOptions<PbftOptions>>().Value;
         var settings = services.GetRequiredService<Settings>();
-        var self = services.GetService<LinkIdentity>();
+        var self = services.GetService<ReplicaLinks>() is null ? null : services.GetRequiredService<ReplicaFolder>();
         var size = cluster.Options.Cluster;
         var kept =
             options.Durability == Durability.None
@@ -36,7 +37,7 @@ internal static class Announcement
         if (self is not null)
             text.Append(
                 CultureInfo.InvariantCulture,
-                $"  replica      {self.Replica.Index}, reached by others at {self.Addresses[self.Replica.Index]}\n"
+                $"  member       {self.Member} in epoch {cluster.Info.Epoch}, reached by others at {self.Address}\n"
             );
         foreach (var address in addresses)
         {

@@ -5,34 +5,49 @@ using OrleansPbft.Silo.Network;
 
 namespace OrleansPbft.Silo;
 
-/// <summary>Connects the client port with the replica grains of this silo.</summary>
-internal sealed class ClientGateway(PbftCluster cluster, ReplyRouter replies, ReplicaGrains replicas) : IClientGateway
+/// <summary>Connects the client port with the replica grains of this silo, in one epoch.</summary>
+internal sealed class ClientGateway : IClientGateway
 {
-    public ClusterId Cluster => cluster.Id;
+    private readonly CurrentEpoch _epochs;
+    private readonly SiloEpoch _epoch;
+    private readonly ReplyRouter _replies;
 
-    public EnvelopeVerifier Verifier => cluster.Verifier;
+    public ClientGateway(CurrentEpoch epochs, ReplyRouter replies) => (_epochs, _epoch, _replies) = (epochs, epochs.Value, replies);
 
-    public EnvelopeVerifier VerifierOf(ReplicaId replica) => cluster.VerifierOf(replica);
+    public IClientGateway Current => new ClientGateway(_epochs, _replies);
 
-    public bool Serves(ReplicaId replica) => cluster.Callable.Contains(replica);
+    public Membership Membership => _epoch.Cluster.Membership;
 
-    public IClientLink Attach(IReplyReceiver receiver) => new Link(replicas, replies, receiver);
+    // The other silos of an Orleans cluster answer any member, even one that runs no replica.
+    public bool IsServing => _epoch.Cluster is { Inactive: null } or { Hosted.IsEmpty: false, Elsewhere.IsEmpty: false };
+
+    public CancellationToken Ended => _epoch.Ended;
+
+    public EnvelopeVerifier Verifier => _epoch.Cluster.Verifier;
+
+    public EnvelopeVerifier VerifierOf(ReplicaId replica) => _epoch.Cluster.VerifierOf(replica);
+
+    public bool Serves(ReplicaId replica) => _epoch.Cluster.Callable.Contains(replica);
+
+    public IClientLink Attach(IReplyReceiver receiver) => new Link(_epoch, _replies, receiver);
 
     /// <summary>
     /// Serves one connection of clients: delivers their requests to the replicas, and gets their replies from the
     /// router.
     /// </summary>
-    private sealed class Link(ReplicaGrains replicas, ReplyRouter replies, IReplyReceiver receiver)
-        : IClientLink,
-            IReplySink
+    private sealed class Link(SiloEpoch epoch, ReplyRouter replies, IReplyReceiver receiver) : IClientLink, IReplySink
     {
         public void Register(ClientId client) => replies.Register(client, this);
 
         public void Unregister(ClientId client) => replies.Unregister(client, this);
 
         public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened) =>
-            replicas.Deliver(to, new(envelope, Envelope.FromClients, traceParent, opened));
+            epoch.Replicas.Deliver(to, new(envelope, Envelope.FromClients, traceParent, opened));
 
-        public void Send(ReplicaId from, in Envelope envelope) => receiver.Send(from, envelope.Bytes);
+        public void Send(ReplicaId from, in Envelope envelope)
+        {
+            if (epoch.Cluster.Options.Cluster.Contains(from))
+                receiver.Send(from, envelope.Bytes);
+        }
     }
 }

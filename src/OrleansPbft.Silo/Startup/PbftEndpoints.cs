@@ -96,7 +96,7 @@ public static class PbftEndpoints
     {
         app.UseBrowserHeaders();
         if (federation is not null)
-            app.UseFederation(federation);
+            app.UseFederation();
         app.Use(RequestGuard.InvokeAsync);
         app.MapPbftClientPort();
         app.MapHttpApi();

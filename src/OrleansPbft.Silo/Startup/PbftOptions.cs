@@ -28,8 +28,8 @@ public sealed class PbftOptions
     public string Service { get; set; } = "";
 
     /// <summary>
-    /// The ids of the clients that alone may give clients names and roles, separated by commas. It is part of the
-    /// cluster's id, so it cannot change after the first start.
+    /// The ids of the clients that alone may give clients names and roles, separated by commas. It is part of a
+    /// local cluster's id, so it cannot change there after the first start.
     /// </summary>
     /// <value>
     /// Empty by default, so nobody can have roles. An id has 32 hexadecimal digits, as in

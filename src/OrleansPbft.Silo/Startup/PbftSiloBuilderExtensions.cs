@@ -1,5 +1,7 @@
+using System.Collections.Immutable;
 using System.Net;
 using System.Security.Authentication;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
@@ -8,10 +10,10 @@ using Orleans.Runtime.Hosting;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Instrumentation;
 using OrleansPbft.Instrumentation.Metrics;
 using OrleansPbft.Silo;
 using OrleansPbft.Silo.Clients;
+using OrleansPbft.Silo.Epochs;
 using OrleansPbft.Silo.Hosts;
 using OrleansPbft.Silo.Network;
 using OrleansPbft.Silo.Programs;
@@ -111,8 +113,7 @@ public static class PbftSiloBuilderExtensions
     /// <param name="builder">The silo.</param>
     /// <param name="configure">Applied after the section <c>Pbft</c> of the configuration.</param>
     /// <remarks>
-    /// If a <see cref="PbftCluster"/> was added before, this hosts the replicas that it names, and the
-    /// <see cref="IPeers"/> added with it reach the others (shape S3). A configuration with problems stops the start
+    /// A configuration with problems stops the start
     /// with an <see cref="OptionsValidationException"/> that lists all of them.
     /// </remarks>
     public static ISiloBuilder AddPbft(this ISiloBuilder builder, Action<PbftOptions>? configure = null)
@@ -135,15 +136,10 @@ public static class PbftSiloBuilderExtensions
         {
             var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
             var authority = RoleAuthorityList.Parse(options.RoleAuthority);
-            return options.Durability == Durability.None
-                ? PbftCluster.CreateLocal(options.ToProtocolOptions(), options.Service, authority)
-                : PbftCluster.CreateLocal(
-                    options.ToProtocolOptions(),
-                    options.Service,
-                    authority,
-                    LocalKeys.LoadOrCreate(options.JournalDirectory, options.Replicas, authority)
-                );
+            ImmutableArray<KeyPair>? keys = options.Durability == Durability.None ? null : LocalKeys.LoadOrCreate(options.JournalDirectory, options.Replicas, authority);
+            return new CurrentEpoch(PbftCluster.CreateLocal(options.ToProtocolOptions(), options.Service, authority, keys), provider);
         });
+        services.AddCurrentEpoch();
         services.TryAddSingleton<ReplicaJournals>();
         services.TryAddSingleton<ReplyMonitor>();
         services.TryAddSingleton(static provider => new ReplyRouter
@@ -152,59 +148,27 @@ public static class PbftSiloBuilderExtensions
                 ? null
                 : provider.GetRequiredService<ReplyMonitor>().OnRouted,
         });
-        services.TryAddSingleton(static provider => new ReplicaGrains(
-            provider.GetRequiredService<PbftCluster>(),
-            provider.GetRequiredService<IGrainFactory>(),
-            provider.GetRequiredService<ReplyRouter>(),
-            provider.GetRequiredService<IClusterMembershipService>(),
-            provider.GetRequiredService<TimeProvider>(),
-            provider.GetRequiredService<ILogger<ReplicaGrains>>()
-        ));
         services.TryAddSingleton(static provider => new GatewayMailboxes(
             provider.GetRequiredService<ReplyRouter>(),
             provider.GetRequiredService<TimeProvider>()
         ));
         services.AddPlacementDirector<OnItsSilo, ReplicaPlacement>();
         services.AddGrainDirectory(ReplicaDirectory.Name, static (_, _) => new ReplicaDirectory());
-        services
-            .AddOptions<Orleans.Configuration.SiloOptions>()
-            .PostConfigure<PbftCluster>(
-                static (silo, cluster) =>
-                {
-                    // By which the others find it.
-                    if (!cluster.Elsewhere.IsEmpty)
-                        silo.SiloName = ReplicaPlacement.NameOf(cluster.Hosted[0], cluster.Id);
-                }
-            );
         services.TryAddSingleton<IPeers, GrainPeers>();
         services.TryAddTransient(static provider => SiloClient.Create(provider));
         services.AddReplicatedGrains();
         services.TryAddSingleton<ReplicaMetrics>();
-        services.TryAddSingleton(static provider =>
-        {
-            var cluster = provider.GetRequiredService<PbftCluster>();
-            var isKept = provider.GetRequiredService<IOptions<PbftOptions>>().Value.Telemetry.Recorder;
-            return new ProtocolHistory(
-                cluster.Options,
-                cluster.Hosted,
-                isKept,
-                provider.GetRequiredService<TimeProvider>()
-            );
-        });
         services.TryAddSingleton(static provider => new ClusterJournals(
             provider.GetRequiredService<ReplicaJournals>(),
-            provider.GetRequiredService<ProtocolHistory>(),
+            provider.GetRequiredService<CurrentEpoch>(),
             provider.GetRequiredService<IOptions<PbftOptions>>()
         ));
         services.TryAddSingleton(new ServiceDescriptors(services));
         services.TryAddSingleton<FailureLog>();
         services.TryAddSingleton<MachineHosts>();
         services.TryAddSingleton<FinalCheckpoint>();
-        services.TryAddSingleton(static provider => new ReplicaInbox(
-            provider.GetRequiredService<MachineHosts>(),
-            provider.GetRequiredService<ReplicaGrains>()
-        ));
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, MemberCheck>());
+        if (!services.Any(static one => one.ServiceType == typeof(IHostedService) && one.ImplementationType == typeof(OfflineTaskRunner)))
+            services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OfflineTaskRunner>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, PbftStarter>());
         return builder;
     }
@@ -214,7 +178,7 @@ public static class PbftSiloBuilderExtensions
     /// the same Orleans cluster (shape S2).
     /// </summary>
     /// <param name="builder">
-    /// The silo. Its name becomes that of the replica, such as <c>replica-2-1f0c88ab</c>, by which the others find it.
+    /// The silo. It gets the member's name, as in <c>pbft-alice-1f0c88ab</c>, by which the others find it.
     /// </param>
     /// <param name="folder">The folder of the replica. <c>pbft keys init --access Open</c> makes one for each.</param>
     /// <param name="usesTls">
@@ -235,7 +199,7 @@ public static class PbftSiloBuilderExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         var problems = new List<string>();
-        var loaded = ReplicaFolder.Load(folder, expected: null, DateTimeOffset.UtcNow, problems);
+        var loaded = ReplicaFolder.Load(folder, problems);
         if (builder.Configuration is not ConfigurationManager configuration)
             problems.Add("A replica's folder needs a host that is made with Host.CreateApplicationBuilder.");
         else
@@ -256,7 +220,7 @@ public static class PbftSiloBuilderExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(folder);
-        if (!isFederation && folder.File.Access == AccessMode.Listed)
+        if (!isFederation && folder.File.Current.Access == AccessMode.Listed)
         {
             throw new OptionsValidationException(
                 PbftOptions.Section,
@@ -271,60 +235,70 @@ public static class PbftSiloBuilderExtensions
         builder.Services.AddSingleton(folder).AddSingleton(new CallerKey(folder.ClientKeys));
         builder.Services.AddSingleton(provider =>
         {
-            var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
-            return PbftCluster.CreateMember(
-                folder.File.Membership,
-                folder.Keys,
-                options.ToProtocolOptions(),
-                options.Service,
-                folder.File.Clients,
-                isOneOrleansCluster: !isFederation,
-                folder.File.RoleAuthority
-            );
+            var own = provider.GetRequiredService<IOptions<PbftOptions>>().Value.Protocol;
+            return new CurrentEpoch(PbftCluster.CreateMember(folder.File, folder.Member, own, isOneOrleansCluster: !isFederation, votingKey: null, "It is starting."), provider);
         });
         builder
             .Services.AddOptions<PbftOptions>()
             .Validate(
-                options => RoleAuthorityList.Matches(options.RoleAuthority, folder.File.RoleAuthority),
-                $"RoleAuthority must be the same for all replicas, and the cluster file has '{RoleAuthorityList.Format(folder.File.RoleAuthority.AsSpan())}'. "
-                    + "Do not set it for a replica with a folder. 'keys init --role-authority' sets it."
+                options => RoleAuthorityList.Matches(options.RoleAuthority, folder.File.Current.RoleAuthority),
+                $"RoleAuthority must be the same for all replicas, and the cluster file has '{RoleAuthorityList.Format(folder.File.Current.RoleAuthority.AsSpan())}'. "
+                    + "Do not set it for a replica with a folder. 'keys init --role-authority' and 'proposals create' set it."
             );
         builder.Services.PostConfigure<PbftOptions>(options =>
-        {
-            if (options.JournalDirectory.Trim().Length > 0)
-                options.JournalDirectory = folder.PathOf(options.JournalDirectory);
-        });
+            // Also without durability, because the voting key is there.
+            options.JournalDirectory = folder.PathOf(options.JournalDirectory.Trim().Length > 0 ? options.JournalDirectory : ConfigFolder.Journals)
+        );
+        if (!isFederation)
+            builder.Services.PostConfigure<Orleans.Configuration.SiloOptions>(silo => silo.SiloName = ReplicaPlacement.NameOf(folder.Member, folder.File.Id));
         builder.Services.AddSingleton<PrimaryMonitor>();
         builder.Configure<SiloConnectionOptions>(static connections =>
         {
             connections.ConfigureSiloInboundConnection(PrimaryMonitor.Watch);
             connections.ConfigureSiloOutboundConnection(PrimaryMonitor.Watch);
         });
-        return builder.AddPbft();
+        builder
+            .Services.AddSingleton<MemberHost>()
+            .AddSingleton<MemberAgent>()
+            .AddHostedService<MemberCheck>()
+            .AddHostedService(static provider => provider.GetRequiredService<MemberHost>());
+        // After the replica, so that they stop before it.
+        builder.AddPbft().Services.AddHostedService(static provider => provider.GetRequiredService<MemberAgent>()).AddHostedService<EpochWatcher>();
+        return builder;
+    }
+
+    /// <summary>Lets a container hand out the parts of the epoch that is current when it is asked.</summary>
+    internal static void AddCurrentEpoch(this IServiceCollection services)
+    {
+        services.TryAddTransient(static provider => provider.GetRequiredService<CurrentEpoch>().Cluster);
+        services.TryAddTransient(static provider => provider.GetRequiredService<CurrentEpoch>().Value.History);
     }
 
     /// <summary>Lets in only silos that prove to have a replica of the cluster, over TLS 1.3.</summary>
     internal static ISiloBuilder UseReplicaTls(this ISiloBuilder builder, ReplicaFolder folder)
     {
         ArgumentNullException.ThrowIfNull(folder);
-        var tls = new TlsOptions
-        {
-            LocalCertificate = folder.Certificate,
-            SslProtocols = SslProtocols.Tls13,
-            RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
-            ClientCertificateMode = RemoteCertificateMode.RequireCertificate,
-            RemoteCertificateValidation = (certificate, _, _) =>
-                ReplicaCertificate.TryReadKey(certificate, out var key)
-                && folder.File.Membership.TryFind(key, out _)
-                && ReplicaCertificate.FindProblem(certificate, key, DateTimeOffset.UtcNow) == CertificateProblem.None,
-            // The key decides, not the name.
-            OnAuthenticateAsClient = static (_, authentication) => authentication.TargetHost = "silo",
-        };
         return builder.Configure<SiloConnectionOptions>(connections =>
         {
-            connections.ConfigureSiloInboundConnection(inbound => inbound.UseServerTls(tls));
-            connections.ConfigureSiloOutboundConnection(outbound => outbound.UseClientTls(tls));
+            connections.ConfigureSiloInboundConnection(inbound => inbound.UseServerTls(TlsOf(inbound)));
+            connections.ConfigureSiloOutboundConnection(outbound => outbound.UseClientTls(TlsOf(outbound)));
         });
+
+        // Keys and members are those of the current epoch.
+        TlsOptions TlsOf(IConnectionBuilder connections) =>
+            new()
+            {
+                LocalServerCertificateSelector = (_, _) => folder.Certificate,
+                LocalClientCertificateSelector = (_, _, _, _, _) => folder.Certificate,
+                SslProtocols = SslProtocols.Tls13,
+                RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
+                ClientCertificateMode = RemoteCertificateMode.RequireCertificate,
+                RemoteCertificateValidation = (certificate, _, _) =>
+                    TlsCertificate.TryReadKey(certificate, out var key)
+                    && connections.ApplicationServices.GetRequiredService<CurrentEpoch>().Cluster.Membership.TryFind(key, out _),
+                // The key decides, not the name.
+                OnAuthenticateAsClient = static (_, authentication) => authentication.TargetHost = "silo",
+            };
     }
 
     private static ISiloBuilder LogLittle(this ISiloBuilder builder) =>

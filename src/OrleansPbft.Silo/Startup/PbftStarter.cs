@@ -13,10 +13,9 @@ namespace OrleansPbft.Silo;
 /// appear later in a grain.
 /// </remarks>
 internal sealed class PbftStarter(
-    PbftCluster cluster,
+    CurrentEpoch epochs,
     MachineHosts machines,
     FinalCheckpoint final,
-    IGrainFactory grains,
     IOptions<PbftOptions> options,
     IHostEnvironment environment,
     ILogger<PbftStarter> log
@@ -36,7 +35,7 @@ internal sealed class PbftStarter(
 
     public Task StartingAsync(CancellationToken cancellationToken)
     {
-        if (!cluster.IsLocal)
+        if (!epochs.Cluster.IsLocal)
             WarmUp.Run();
         return Task.CompletedTask;
     }
@@ -48,22 +47,16 @@ internal sealed class PbftStarter(
     /// <summary>Has a primary resign, so that its peers need not find out that it is gone.</summary>
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
-        if (cluster.IsLocal || cluster.Hosted is not [var own] || machines.Replica(own.Index).Primary != own)
+        if (epochs.Cluster.IsLocal || machines.Own is not { } own || own.Primary != own.Id)
             return;
-        machines.Replica(own.Index).Resign();
+        own.Resign();
         await Task.Delay(HandOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     public async Task StartAsync(CancellationToken cancellationToken)
     {
-        var started = new List<Task>(2 * cluster.Hosted.Length);
-        foreach (var replica in cluster.Hosted)
-        {
-            started.Add(grains.GetGrain<ILeaderGrain>(replica.Index).GetStatus());
-            started.Add(grains.GetGrain<IReplicaGrain>(replica.Index).GetStatus());
-        }
-
-        await Task.WhenAll(started).WaitAsync(cancellationToken);
+        await machines.ActivateAsync().WaitAsync(cancellationToken);
+        var cluster = epochs.Cluster;
         log.ClusterStarted(cluster.Id, cluster.Options.Cluster, cluster.Service, options.Value.Durability);
         if (options.Value.FaultInjection.Enabled && !environment.IsDevelopment())
             log.FaultsEnabled();
@@ -81,12 +74,9 @@ internal sealed class PbftStarter(
     /// </remarks>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
-        if (!cluster.Elsewhere.IsEmpty)
+        if (!epochs.Cluster.Elsewhere.IsEmpty)
             await Task.Delay(MoveOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await final.SaveAsync(cancellationToken);
-        var ended = cluster.Hosted.SelectMany(replica =>
-            new[] { machines.Leader(replica.Index).StopAsync(), machines.Replica(replica.Index).StopAsync() }
-        );
-        await Task.WhenAll(ended).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await machines.StopAsync().WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

@@ -1,9 +1,9 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
-using OrleansPbft.Instrumentation;
 using OrleansPbft.Links;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Silo.Api;
+using OrleansPbft.Silo.Epochs;
 using OrleansPbft.Silo.Replicated;
 using OrleansPbft.Silo.Silos;
 
@@ -18,10 +18,9 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
     /// <summary>What the endpoints use of the application's services.</summary>
     private static readonly Type[] Shared =
     [
-        typeof(PbftCluster),
+        typeof(CurrentEpoch),
         typeof(IOptions<PbftOptions>),
         typeof(IGrainFactory),
-        typeof(ProtocolHistory),
         typeof(ClusterJournals),
         typeof(GrainClasses),
         typeof(GrainMonitor),
@@ -55,6 +54,9 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         // As instances, so that only the application disposes them.
         foreach (var type in Shared)
             services.AddSingleton(type, application.GetRequiredService(type));
+        services.AddCurrentEpoch();
+        if (application.GetService<MemberAgent>() is { } agent)
+            services.AddSingleton(agent);
         services.AddSingleton<IClientGateway>(ActivatorUtilities.CreateInstance<ClientGateway>(application));
         // Not yet, because it needs a cluster with grains.
         services.AddSingleton(_ => application.GetRequiredService<GrainClient>());
@@ -62,7 +64,6 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         if (links is not null)
             services
                 .AddSingleton(links)
-                .AddSingleton(application.GetRequiredService<LinkIdentity>())
                 .AddSingleton<IStartupFilter, HandshakeLog.Filter>();
         builder.AddEndpoints(settings, federation);
         _server = builder.Build();

@@ -10,6 +10,7 @@ using OrleansPbft.Exporters;
 using OrleansPbft.Journal;
 using OrleansPbft.Links;
 using OrleansPbft.Silo.Api;
+using OrleansPbft.Silo.Epochs;
 using OrleansPbft.Silo.Federation;
 using OrleansPbft.Silo.Silos;
 
@@ -51,7 +52,7 @@ internal static class SiloHost
             await output.WriteAsync(Announcement.Of(app.Services, AddressesOf(app)));
             await output.FlushAsync();
             await app.WaitForShutdownAsync();
-            return Done;
+            return Environment.ExitCode == MemberHost.UpgradeExitCode ? MemberHost.UpgradeExitCode : Done;
         }
         catch (OptionsValidationException refused)
         {
@@ -108,10 +109,9 @@ internal static class SiloHost
             With --Pbft:Silos:File as well, the silos are one Orleans cluster.
 
             usage: {Command} [--SETTING=VALUE ...]
-                   {Command} [--replica 2] --config cluster/replica-2 [--SETTING=VALUE ...]
+                   {Command} --config cluster/replica-2 [--SETTING=VALUE ...]
 
-              --config FOLDER    the folder of the organisation, which the console's 'keys init' makes
-              --replica N        checks that the folder has the key of this replica
+              --config FOLDER    the folder of the organisation, which the console's 'keys init' or 'keys member' makes
 
             Settings are in appsettings.json, and docs/reference/options.md explains each. The appsettings.json in the --config folder overrides
             that file, the environment (Pbft__Replicas=7) overrides both, and the command line overrides everything:
@@ -123,7 +123,7 @@ internal static class SiloHost
               --Pbft:Telemetry:Console=true         print each traced span (in Development)
               --Pbft:Telemetry:SampleRatio=1        trace every request
 
-            exit codes: 0 stopped on request, 1 could not run, 2 wrong configuration
+            exit codes: 0 stopped on request, 1 could not run, 2 wrong configuration, {MemberHost.UpgradeExitCode} the cluster has switched to another program
 
             """;
 
@@ -133,7 +133,7 @@ internal static class SiloHost
         var federation = FederationArguments.Parse(arguments, found);
         var folder = federation.Folder is null
             ? null
-            : ReplicaFolder.Load(federation.Folder, federation.Replica, DateTimeOffset.UtcNow, found);
+            : ReplicaFolder.Load(federation.Folder, found);
         if (federation.Folder is not null && folder is null)
             throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), found);
 
@@ -155,7 +155,7 @@ internal static class SiloHost
             otlp,
             folder is null
                 ? new(TelemetryResource.Silo)
-                : TelemetryResource.OfMember(folder.Replica.Index, folder.File.Membership.Id.ToString())
+                : TelemetryResource.OfMember(folder.File.Current.ReplicaOf(folder.Member)?.Index ?? folder.File.Current.Members.Length, folder.File.Id.ToString())
         );
         var isFederation = folder is not null && settings.Silos.File.Length == 0;
         if (folder is null && settings.Silos.File.Length > 0)
@@ -176,9 +176,9 @@ internal static class SiloHost
                 _ when isFederation => silo.UseOneProcess().AddPbft(folder, isFederation: true),
                 _ => silo.UseMembershipFile(
                         folder.PathOf(settings.Silos.File),
-                        folder.File.Membership.Id.ToString(),
-                        PortOf(folder),
-                        PortOf(folder) + settings.Silos.GatewayPortOffset
+                        folder.File.Id.ToString(),
+                        folder.Address.Port,
+                        folder.Address.Port + settings.Silos.GatewayPortOffset
                     )
                     .UseReplicaTls(folder)
                     .AddPbft(folder),
@@ -235,9 +235,6 @@ internal static class SiloHost
             );
         }
     }
-
-    /// <summary>Where a silo of an Orleans cluster listens for the others.</summary>
-    private static int PortOf(ReplicaFolder folder) => folder.File.Addresses[folder.Replica.Index].Port;
 
     private static string[] AddressesOf(WebApplication app) => [.. app.Urls];
 

@@ -51,12 +51,13 @@ internal sealed class SiloTelemetry(
                     process.ExportSpans(PbftTelemetry.Name, resource, byOtlp: false, onConsole: true)
                 )
             );
-        foreach (var replica in cluster.Hosted)
+        foreach (var replica in cluster.Hosted.DefaultIfEmpty(new(cluster.Options.Cluster.Replicas)))
         {
             _exports.Add(
                 TelemetryExport.Start(configuration, own =>
                     own.ExportSpans(
-                        PbftTelemetry.SourceOf(replica).Name,
+                        // A later epoch may give a member's replica another id.
+                        cluster.IsLocal ? PbftTelemetry.SourceOf(replica).Name : PbftTelemetry.AnyReplica,
                         resource.OfReplica(replica.Index),
                         otlp.Traces,
                         isPrinted

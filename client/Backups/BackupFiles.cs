@@ -1,0 +1,144 @@
+using System.Text.Json;
+using System.Text.Unicode;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.ClientConsole.Backups;
+
+/// <summary>What a verified backup has.</summary>
+/// <param name="Cluster">The cluster, up to the epoch of the state.</param>
+/// <param name="Id">The checkpoint.</param>
+/// <param name="Time">The agreed time there.</param>
+/// <param name="Signers">Who signed it; nobody if the cluster file proves it.</param>
+/// <param name="Entries">How many entries the services have.</param>
+internal sealed record BackupSummary(ClusterFile Cluster, CheckpointId Id, DateTimeOffset Time, string[] Signers, long Entries);
+
+/// <summary>Fetches, verifies and exports backups. None of this holds the state in memory.</summary>
+internal static class BackupFiles
+{
+    private const int EntriesOfProgress = 100_000;
+
+    /// <summary>Fetches a backup from a member's own silo into a new file, which only its owner can read.</summary>
+    /// <returns>How many batches it lacks that the silo had executed.</returns>
+    /// <exception cref="PbftException">The silo refuses, or does not answer.</exception>
+    /// <exception cref="IOException">The file exists, or cannot be written.</exception>
+    public static async Task<long> FetchAsync(Uri silo, string path, ConsoleIo io, CancellationToken cancelled)
+    {
+        using var handler = new HttpClientHandler { UseProxy = !silo.IsLoopback };
+        using var http = new HttpClient(handler);
+        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(silo, MemberPaths.Backup));
+        if (ConsoleSession.ConfiguredToken() is { } token)
+            request.Headers.Authorization = new("Bearer", token);
+        io.ShowProgress("waiting for a checkpoint ...");
+        try
+        {
+            using var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancelled);
+            if (!response.IsSuccessStatusCode)
+                throw await SiloHttp.RefusalAsync(response, silo, MemberPaths.Backup, cancelled);
+            io.ShowProgress("fetching the state ...");
+            await using var file = CreatePrivate(path);
+            await response.Content.CopyToAsync(file, cancelled);
+            await file.FlushAsync(cancelled);
+            FileSync.Flush(file.SafeFileHandle, path);
+            return response.Headers.TryGetValues(MemberPaths.MissingHeader, out var values) && long.TryParse(values.First(), out var missing) ? missing : 0;
+        }
+        catch (HttpRequestException failure)
+        {
+            throw new PbftConnectionException($"The silo at {silo} gave no whole backup. Is it running? {failure.Message}", mayHaveExecuted: false, failure);
+        }
+        finally
+        {
+            io.ShowProgress("");
+        }
+    }
+
+    /// <summary>Verifies every signature and every entry of a backup.</summary>
+    /// <exception cref="InvalidDataException">It is damaged or forged. The message names it.</exception>
+    public static BackupSummary Verify(string path, ConsoleIo io) => Read(path, io, static (_, _) => { });
+
+    /// <summary>Writes a line of JSON for each entry of the services, and verifies them on the way.</summary>
+    /// <inheritdoc cref="Verify"/>
+    public static BackupSummary Export(string path, Stream output, ConsoleIo io)
+    {
+        using var json = new Utf8JsonWriter(output, new() { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+        return Read(path, io, (service, entry) =>
+        {
+            json.WriteStartObject();
+            json.WriteString("service", service);
+            WriteBytes(json, "key", entry.Key.AsSpan());
+            json.WriteNumber("version", entry.Version);
+            // The values of the key-value store are bytes, even if they look like JSON.
+            if (!service.StartsWith(nameof(Services.KeyValueStore), StringComparison.Ordinal) && TryParse(entry.Value.AsSpan()) is { } value)
+            {
+                json.WritePropertyName("json");
+                value.WriteTo(json);
+            }
+            else
+            {
+                WriteBytes(json, "value", entry.Value.AsSpan());
+            }
+
+            json.WriteEndObject();
+            json.Flush();
+            json.Reset();
+            output.WriteByte((byte)'\n');
+        });
+    }
+
+    /// <summary>Makes a new file that only its owner can read.</summary>
+    public static FileStream CreatePrivate(string path)
+    {
+        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
+        if (!OperatingSystem.IsWindows())
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        return new(path, options);
+    }
+
+    private static BackupSummary Read(string path, ConsoleIo io, Action<string, StateEntry> onEntry)
+    {
+        try
+        {
+            using var backup = BackupFile.Open(path);
+            var (trees, entries) = (backup.State.Header.Trees, 0L);
+            foreach (var (tree, leaf) in backup.State.ReadLeaves())
+            {
+                if (leaf is not StateEntry entry || trees[tree].Name == IConfigurationService.TreeName)
+                    continue;
+                onEntry(trees[tree].Name, entry);
+                if (++entries % EntriesOfProgress == 0)
+                    io.ShowProgress($"{entries} entries ...");
+            }
+
+            return new(backup.Cluster, backup.Id, backup.State.Header.Timestamp.ToDateTimeOffset(), backup.Signers, entries);
+        }
+        catch (InvalidDataException damaged)
+        {
+            throw new InvalidDataException($"{path} is not a valid backup. {damaged.Message}", damaged);
+        }
+        finally
+        {
+            io.ShowProgress("");
+        }
+    }
+
+    private static void WriteBytes(Utf8JsonWriter json, string name, ReadOnlySpan<byte> bytes)
+    {
+        if (Utf8.IsValid(bytes))
+            json.WriteString(name, bytes);
+        else
+            json.WriteBase64String(name + "Base64", bytes);
+    }
+
+    private static JsonElement? TryParse(ReadOnlySpan<byte> bytes)
+    {
+        try
+        {
+            return Utf8.IsValid(bytes) ? JsonElement.Parse(bytes) : null;
+        }
+        catch (JsonException)
+        {
+            return null; // a service may store anything
+        }
+    }
+}

@@ -1,0 +1,60 @@
+using System.CommandLine;
+using System.ComponentModel;
+using System.Diagnostics;
+using OrleansPbft.Journal.Recovery;
+
+namespace OrleansPbft.ClientConsole.Backups;
+
+/// <summary>Has a silo's program do an <see cref="OfflineTask"/>, in a private directory that is deleted afterwards.</summary>
+internal sealed class SiloProgram : IDisposable
+{
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pbft-");
+
+    /// <summary>Makes the argument that has the program's command.</summary>
+    public static Argument<string[]> CommandArgument(string description, ArgumentArity arity) =>
+        new("command") { Description = $"After --, the command that starts {description}, such as: dotnet out/Bank.Silo.dll", Arity = arity };
+
+    /// <summary>The path of a file in the directory.</summary>
+    public string PathOf(string name) => Path.Combine(_directory.FullName, name);
+
+    /// <summary>Runs the program until it has answered.</summary>
+    /// <exception cref="InvalidDataException">It cannot do the task. The message has its reasons.</exception>
+    /// <exception cref="IOException">It does not start, or ends without an answer.</exception>
+    public async Task<OfflineResult> RunAsync(string[] command, OfflineTask task, ConsoleIo io, CancellationToken cancelled)
+    {
+        task.Save(_directory.FullName);
+        io.ShowProgress($"running {command[0]} ...");
+        using var process = Start(command);
+        using var stopping = cancelled.Register(() => process.Kill(entireProcessTree: true));
+        var texts = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(cancelled), process.StandardError.ReadToEndAsync(cancelled));
+        await process.WaitForExitAsync(cancelled);
+        io.ShowProgress("");
+        return OfflineResult.Load(_directory.FullName) switch
+        {
+            null => throw new IOException($"'{string.Join(' ', command)}' ended with {process.ExitCode} and without an answer. Is it a silo's program? It said: {string.Concat(texts).Trim()}"),
+            { Problems: [_, ..] problems } => throw new InvalidDataException($"This build cannot use the data:{string.Concat(problems.Select(static one => $"\n  * {one}"))}"),
+            var result => result,
+        };
+    }
+
+    public void Dispose() => _directory.Delete(recursive: true);
+
+    private Process Start(string[] command)
+    {
+        try
+        {
+            return Process.Start(
+                new ProcessStartInfo(command[0], command[1..])
+                {
+                    RedirectStandardOutput = true,
+                    RedirectStandardError = true,
+                    Environment = { [OfflineTask.Variable] = _directory.FullName },
+                }
+            )!;
+        }
+        catch (Win32Exception failure)
+        {
+            throw new IOException($"'{command[0]}' cannot be started: {failure.Message}", failure);
+        }
+    }
+}

@@ -1,0 +1,97 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text.Json.Nodes;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal;
+using OrleansPbft.Journal.Storage;
+
+namespace OrleansPbft.ClientConsole.Keys;
+
+/// <summary>The new keys of one member, until they are in its folder.</summary>
+internal sealed class MemberKeys : IDisposable
+{
+    private readonly KeyPair _identity = KeyPair.Create();
+    private readonly KeyPair _voting = KeyPair.Create();
+    private readonly KeyPair _client = KeyPair.Create();
+    private readonly ReplicaAddress _address;
+
+    public MemberKeys(string name, ReplicaAddress address) => (_address, File) = (address, MemberFile.Of(name, address, Admin, _identity, _voting, _client));
+
+    public KeyPair Admin { get; } = KeyPair.Create();
+
+    /// <summary>The public file.</summary>
+    public MemberFile File { get; }
+
+    /// <summary>Makes the member's folder.</summary>
+    /// <param name="folder">A new or empty folder.</param>
+    /// <param name="httpPort">The port of the silo's HTTP API, on loopback.</param>
+    public void Save(string folder, int httpPort)
+    {
+        KeyFolder.Create(folder);
+        KeyFile.Save(Path.Combine(folder, ConfigFolder.AdminKey), Admin);
+        KeyFile.Save(Path.Combine(folder, ConfigFolder.IdentityKey), _identity);
+        KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), _client);
+        MemberDirectory.Create(new DirectoryStorage(Path.Combine(folder, ConfigFolder.Journals)), _voting);
+        KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Member), File.ToJson());
+        var settings = new JsonObject
+        {
+            ["Urls"] = $"http://127.0.0.1:{httpPort}",
+            ["Pbft"] = new JsonObject
+            {
+                ["JournalDirectory"] = ConfigFolder.Journals,
+                ["Links"] = new JsonObject { ["Listen"] = ListenOn(_address).ToString() },
+            },
+        };
+        KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Settings), settings.ToJsonString(VerbResult.Indented) + "\n");
+    }
+
+    public void Dispose()
+    {
+        Admin.Dispose();
+        _identity.Dispose();
+        _voting.Dispose();
+        _client.Dispose();
+    }
+
+    /// <summary>
+    /// Chooses where a replica listens. If its address is on loopback, it listens there. Otherwise it listens on all
+    /// addresses, because a router may translate its address.
+    /// </summary>
+    private static ReplicaAddress ListenOn(ReplicaAddress address)
+    {
+        if (string.Equals(address.Host, "localhost", StringComparison.OrdinalIgnoreCase))
+            return address with { Host = "127.0.0.1" };
+        if (!IPAddress.TryParse(address.Host, out var ip))
+            return address with { Host = "0.0.0.0" };
+        return IPAddress.IsLoopback(ip) ? address : address with { Host = ip.AddressFamily == AddressFamily.InterNetworkV6 ? "::" : "0.0.0.0" };
+    }
+}
+
+/// <summary>Writes folders that have private keys. Nothing is ever overwritten.</summary>
+internal static class KeyFolder
+{
+    /// <exception cref="IOException">There is something at this path.</exception>
+    public static void RequireEmpty(DirectoryInfo folder)
+    {
+        if (File.Exists(folder.FullName) || (folder.Exists && folder.EnumerateFileSystemInfos().Any()))
+            throw new IOException($"{folder} already exists and is not empty. Nothing is overwritten. Choose another folder with --out.");
+    }
+
+    /// <summary>Makes a folder that only its owner can read, and that git ignores.</summary>
+    public static void Create(string folder)
+    {
+        if (Directory.Exists(folder))
+            return;
+        if (OperatingSystem.IsWindows())
+            Directory.CreateDirectory(folder);
+        else
+            Directory.CreateDirectory(folder, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        WritePublic(Path.Combine(folder, ".gitignore"), "# Here are private keys.\n*\n");
+    }
+
+    public static void WritePublic(string path, string text)
+    {
+        using var writer = new StreamWriter(path, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write });
+        writer.Write(text);
+    }
+}

@@ -1,0 +1,140 @@
+using System.CommandLine;
+using System.Text.Json;
+using OrleansPbft.ClientConsole.Backups;
+using OrleansPbft.ClientConsole.Keys;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal.Recovery;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ClientConsole.Verbs;
+
+/// <summary>recover: founds a new cluster with the data of one that cannot go on (ADR 0050).</summary>
+internal static class RecoverVerb
+{
+    /// <summary>An agreed time that is further ahead of this machine's clock is taken to be ruined.</summary>
+    private static readonly TimeSpan MaxAhead = TimeSpan.FromMinutes(5);
+
+    public static Command Create(VerbContext context)
+    {
+        var journals = new Option<DirectoryInfo[]>("--journal") { Description = "The journal directory of a stopped member. Give all that are left.", HelpName = "folder" };
+        var backup = new Option<FileInfo?>("--backup") { Description = "A backup. Journals continue it.", HelpName = "file" };
+        var members = new Option<FileInfo[]>("--member")
+        {
+            Description = $"The {ConfigFolder.Member} of a founder of the new cluster, from a new 'keys member'. Give one for each.",
+            HelpName = "file",
+            Required = true,
+        };
+        var output = new Option<DirectoryInfo>("--out") { Description = "The new folder for the founding document and the state.", HelpName = "folder", Required = true };
+        var skipped = new Option<long[]>("--skip") { Description = "Leave out the batch with this sequence number, such as one that halts replicas.", HelpName = "number" };
+        var until = new Option<long?>("--until") { Description = "Leave out everything after this sequence number.", HelpName = "number" };
+        var resetsTime = new Option<bool>("--reset-time") { Description = "Set the agreed time back to this machine's." };
+        var command = SiloProgram.CommandArgument("the build that the cluster ran, if it had grains or services of its own", ArgumentArity.ZeroOrMore);
+        var verb = new Command("recover", "Found a new cluster from a backup or from surviving journals. It changes neither.")
+        {
+            command, journals, backup, members, output, skipped, until, resetsTime,
+        };
+        context.SetAction(verb, async (parse, cancelled) =>
+        {
+            var sources = new RecoverySources(
+                parse.GetValue(backup)?.FullName,
+                [.. (parse.GetValue(journals) ?? []).Select(static one => one.FullName)],
+                parse.GetValue(skipped) ?? [],
+                parse.GetValue(until)
+            );
+            if (sources is { Backup: null, Journals: [] })
+                throw new UsageException("Give the data with --journal or --backup.");
+            var folder = parse.GetRequiredValue(output);
+            KeyFolder.RequireEmpty(folder);
+            MemberFile[] founders = [.. parse.GetRequiredValue(members).Select(static one => MemberFile.Load(one.FullName))];
+            var (old, state, report) = await SalvageAsync(sources, parse.GetValue(command) ?? [], context.Io, cancelled);
+            var time = TimeOf(state, context.Io.Time.GetUtcNow(), parse.GetValue(resetsTime));
+            var (file, start) = Found(old, state, founders, time);
+            KeyFolder.Create(folder.FullName);
+            BackupFile.Save(Path.Combine(folder.FullName, ConfigFolder.RecoveredState), file, start);
+            file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
+            var json = KeyDescription.JsonOf(file);
+            (json["from"], json["sequence"], json["report"]) = (old.Id.ToString(), state.Sequence.Value, JsonSerializer.SerializeToNode(report));
+            return VerbResult.Done(
+                [
+                    .. report,
+                    .. KeyDescription.LinesOf(file),
+                    $"Send {folder} to the founders. Each checks it, and runs 'keys sign'. It has all data, so keep it from others.",
+                    $"This is a new cluster. Each client needs the signed {ConfigFolder.Cluster}, and must not repeat a call whose outcome it does not know.",
+                ],
+                json
+            );
+        });
+        return verb;
+    }
+
+    private static async Task<(ClusterFile Cluster, StateSnapshot State, string[] Report)> SalvageAsync(RecoverySources sources, string[] command, ConsoleIo io, CancellationToken cancelled)
+    {
+        if (command is [])
+        {
+            var salvage = new Salvage(sources);
+            return (salvage.Cluster, salvage.Run(CreateBuiltIn), [.. salvage.Report]);
+        }
+
+        using var silo = new SiloProgram();
+        var result = await silo.RunAsync(command, new(sources, IsRecovery: true), io, cancelled);
+        using var state = BackupFile.Open(silo.PathOf(OfflineTask.StateFile), isCertified: false);
+        return (state.Cluster, state.ToSnapshot(), result.Report);
+    }
+
+    private static IStateMachine[] CreateBuiltIn(ClusterConfiguration configuration)
+    {
+        if (configuration.Program.IsEmpty || configuration.DescribeDifference(ClusterConfiguration.BuiltInProgram) is not null)
+            throw new UsageException("The journals have calls that only the cluster's own program can execute. Add -- and the command that starts it.");
+        var clients = configuration.Access == AccessMode.Listed ? RegisterOf(configuration.Clients) : null;
+        return
+        [
+            .. configuration.Service.Split(',').Select(static name => name == nameof(Counter) ? (IStateMachine)new Counter() : new KeyValueStore()),
+            .. clients is null ? [] : new[] { clients },
+            new ConfigurationService(configuration, clients),
+        ];
+    }
+
+    private static Instant TimeOf(StateSnapshot state, DateTimeOffset now, bool isReset)
+    {
+        var agreed = state.Header.Timestamp.ToDateTimeOffset();
+        if (agreed > now + MaxAhead && !isReset)
+            throw new UsageException($"The agreed time is {agreed:u}, and it is {now:u} here. If this clock is right, add --reset-time.");
+        // A whole minute, so that founders who repeat the recovery at once can get the same state.
+        return isReset && agreed > now ? new(now.ToUnixTimeSeconds() / 60 * 60_000_000) : state.Header.Timestamp;
+    }
+
+    /// <summary>Makes the founding document, and the state that it names: without sessions, and with the new members' clients.</summary>
+    private static (ClusterFile File, StateSnapshot Start) Found(ClusterFile old, StateSnapshot state, MemberFile[] founders, Instant time)
+    {
+        var last = old.Current;
+        var used = old.Configurations.SelectMany(static one => one.Members).SelectMany(static one => one.Keys).ToHashSet();
+        if (Array.Find(founders, one => one.ToMember().Keys.Any(used.Contains)) is { } stale)
+            throw new UsageException($"{stale.Name} has keys of the old cluster. Each founder runs 'keys member' again, with a new folder.");
+        ListedClient[] staying = [.. last.Clients.Where(client => last.Find(client.Name) is null && !founders.Any(one => one.Name == client.Name))];
+        StateTree[] trees = [new SessionTable(last.Options).State, .. state.Trees[1..^1], new()];
+        if (last.Access == AccessMode.Listed)
+        {
+            var register = RegisterOf([]);
+            register.Restore(trees[^2].Fork());
+            register.SetPermanent(founders.Select(static one => one.ToClient()).Concat(staying).Select(static one => (one.Key.ClientId, one.Name)));
+            trees[^2] = register.State;
+        }
+
+        var header = new StateHeader(time, [.. state.Header.Trees.Zip(trees, static (named, tree) => StateHeader.Tree.Of(named.Name, tree))]);
+        var sequence = state.Sequence.RoundUp(last.Options.CheckpointInterval);
+        var start = new StateSnapshot(sequence, header.ComputeDigest(Digest.Zero, sequence), header, trees);
+        KeyValuePair<string, string>[] more =
+        [
+            new(Setting.RecoveredFrom, old.Id.ToString()),
+            new(Setting.RecoveredSequence, $"{sequence.Value}"),
+            new(Setting.RecoveredState, start.Digest.ToHex()),
+            .. last.Settings.Where(static one => one.Key == Setting.RoleAuthority),
+            // A quorum of the new silos declares any other program, which may be a repaired one.
+            .. last.DescribeDifference(ClusterConfiguration.BuiltInProgram) is null ? last.Program : [],
+        ];
+        return (FoundingOptions.Found(founders, last.Service, last.Options, last.Access == AccessMode.Listed ? staying : null, more), start);
+    }
+
+    private static ClientRegister RegisterOf(IEnumerable<ListedClient> clients) => new(clients.Select(static one => (one.Key.ClientId, one.Name)));
+}
