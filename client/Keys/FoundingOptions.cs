@@ -101,6 +101,6 @@ internal sealed class FoundingOptions
             Apply(new() { Cluster = new(1), Authentication = parse.GetValue(_authentication) }, parse.GetValue(_settings)),
             parse.GetValue(_access) == AccessMode.Open ? null : clients,
             // Only the silos know the program of other services, and a quorum of them declares it.
-            [.. RoleAuthorityOf(parse.GetValue(_authority)), .. parse.GetValue(_service) is null ? ClusterConfiguration.BuiltInProgram : []]
+            [.. RoleAuthorityOf(parse.GetValue(_authority)), .. parse.GetValue(_service) is null ? ClusterConfiguration.BuiltInProgram.ToArray() : []]
         );
 }

@@ -78,7 +78,7 @@ internal static class JournalVerb
     }
 
     private static Argument<DirectoryInfo> Folder() =>
-        new("directory") { Description = "The folder of one replica's journal, such as journal/replica-0." };
+        new("directory") { Description = "The folder of one replica's journal, such as replica-0/journal/epoch-0." };
 
     /// <exception cref="FileNotFoundException">There is no journal.</exception>
     private static JournalInspector Inspector(DirectoryInfo directory)

@@ -131,7 +131,7 @@ internal static class RecoverVerb
             new(Setting.RecoveredState, start.Digest.ToHex()),
             .. last.Settings.Where(static one => one.Key == Setting.RoleAuthority),
             // A quorum of the new silos declares any other program, which may be a repaired one.
-            .. last.DescribeDifference(ClusterConfiguration.BuiltInProgram) is null ? last.Program : [],
+            .. last.DescribeDifference(ClusterConfiguration.BuiltInProgram) is null ? last.Program : last.Program.Clear(),
         ];
         return (FoundingOptions.Found(founders, last.Service, last.Options, last.Access == AccessMode.Listed ? staying : null, more), start);
     }

@@ -30,7 +30,7 @@ internal static class StatusView
     public static IEnumerable<IRenderable> Parts(StatusDocument status, ConsoleIo io)
     {
         yield return Screen.Cell(
-            $"cluster {status.ClusterId}: n = {status.N}, f = {status.F}, quorum = {status.Quorum}; {status.Service}; view {status.View}, primary {status.Primary}"
+            $"cluster {status.ClusterId}{(status.Epoch > 0 ? $", epoch {status.Epoch}" : "")}: n = {status.N}, f = {status.F}, quorum = {status.Quorum}; {status.Service}; view {status.View}, primary {status.Primary}"
         );
         yield return TableOf(status, io);
         foreach (var note in status.Replicas.SelectMany(NotesOf))
@@ -58,7 +58,7 @@ internal static class StatusView
         {
             var digest = replica.StateDigest;
             table.AddRow([
-                Screen.Cell($"{replica.Id}{(replica.Id == status.Primary ? " primary" : "")}"),
+                Screen.Cell($"{replica.Id}{(replica.Member is { } name && name != $"replica-{replica.Id}" ? $" {name}" : "")}{(replica.Id == status.Primary ? " primary" : "")}"),
                 Screen.Cell(
                     replica.Fault is { } fault ? $"{replica.State}, {fault}" : replica.State,
                     ColourOf(replica)
@@ -80,13 +80,18 @@ internal static class StatusView
         {
             { Fault: not null } => Screen.Bad,
             { State: "Normal" } => Screen.Good,
-            { State: "ViewChanging" or "Behind" } => Screen.Doubtful,
+            { State: "ViewChanging" or "Behind" or ReplicaStatusDocument.Inactive } => Screen.Doubtful,
             _ => Screen.Bad,
         };
 
     private static IEnumerable<string> NotesOf(ReplicaStatusDocument replica)
     {
-        var how = replica.State == ReplicaStatusDocument.OutOfSpace ? "sends nothing" : "stopped for good";
+        var how = replica.State switch
+        {
+            ReplicaStatusDocument.OutOfSpace => "sends nothing",
+            ReplicaStatusDocument.Inactive => "does not vote",
+            _ => "stopped for good",
+        };
         if (replica.HaltedBecause is { } cause)
             yield return $"replica {replica.Id} {how}: {cause}";
         foreach (var evidence in replica.Evidence.Distinct(StringComparer.Ordinal))
