@@ -12,7 +12,13 @@ namespace OrleansPbft.ClientConsole.Backups;
 /// <param name="Time">The agreed time there.</param>
 /// <param name="Signers">Who signed it; nobody if the cluster file proves it.</param>
 /// <param name="Entries">How many entries the services have.</param>
-internal sealed record BackupSummary(ClusterFile Cluster, CheckpointId Id, DateTimeOffset Time, string[] Signers, long Entries);
+internal sealed record BackupSummary(
+    ClusterFile Cluster,
+    CheckpointId Id,
+    DateTimeOffset Time,
+    string[] Signers,
+    long Entries
+);
 
 /// <summary>Fetches, verifies and exports backups. None of this holds the state in memory.</summary>
 internal static class BackupFiles
@@ -41,11 +47,19 @@ internal static class BackupFiles
             await response.Content.CopyToAsync(file, cancelled);
             await file.FlushAsync(cancelled);
             FileSync.Flush(file.SafeFileHandle, path);
-            return response.Headers.TryGetValues(MemberPaths.MissingHeader, out var values) && long.TryParse(values.First(), out var missing) ? missing : 0;
+            return
+                response.Headers.TryGetValues(MemberPaths.MissingHeader, out var values)
+                && long.TryParse(values.First(), out var missing)
+                ? missing
+                : 0;
         }
         catch (HttpRequestException failure)
         {
-            throw new PbftConnectionException($"The silo at {silo} gave no whole backup. Is it running? {failure.Message}", mayHaveExecuted: false, failure);
+            throw new PbftConnectionException(
+                $"The silo at {silo} gave no whole backup. Is it running? {failure.Message}",
+                mayHaveExecuted: false,
+                failure
+            );
         }
         finally
         {
@@ -61,7 +75,10 @@ internal static class BackupFiles
     /// <inheritdoc cref="Verify"/>
     public static BackupSummary Export(string path, Stream output, ConsoleIo io)
     {
-        using var json = new Utf8JsonWriter(output, new() { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+        using var json = new Utf8JsonWriter(
+            output,
+            new() { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
+        );
         return Read(path, io, (service, entry) =>
         {
             json.WriteStartObject();
@@ -69,7 +86,10 @@ internal static class BackupFiles
             WriteBytes(json, "key", entry.Key.AsSpan());
             json.WriteNumber("version", entry.Version);
             // The values of the key-value store are bytes, even if they look like JSON.
-            if (!service.StartsWith(nameof(Services.KeyValueStore), StringComparison.Ordinal) && TryParse(entry.Value.AsSpan()) is { } value)
+            if (
+                !service.StartsWith(nameof(Services.KeyValueStore), StringComparison.Ordinal)
+                && TryParse(entry.Value.AsSpan()) is { } value
+            )
             {
                 json.WritePropertyName("json");
                 value.WriteTo(json);
@@ -110,7 +130,13 @@ internal static class BackupFiles
                     io.ShowProgress($"{entries} entries ...");
             }
 
-            return new(backup.Cluster, backup.Id, backup.State.Header.Timestamp.ToDateTimeOffset(), backup.Signers, entries);
+            return new(
+                backup.Cluster,
+                backup.Id,
+                backup.State.Header.Timestamp.ToDateTimeOffset(),
+                backup.Signers,
+                entries
+            );
         }
         catch (InvalidDataException damaged)
         {

@@ -12,7 +12,11 @@ internal sealed class SiloProgram : IDisposable
 
     /// <summary>Makes the argument that has the program's command.</summary>
     public static Argument<string[]> CommandArgument(string description, ArgumentArity arity) =>
-        new("command") { Description = $"After --, the command that starts {description}, such as: dotnet out/Bank.Silo.dll", Arity = arity };
+        new("command")
+        {
+            Description = $"After --, the command that starts {description}, such as: dotnet out/Bank.Silo.dll",
+            Arity = arity,
+        };
 
     /// <summary>The path of a file in the directory.</summary>
     public string PathOf(string name) => Path.Combine(_directory.FullName, name);
@@ -20,19 +24,31 @@ internal sealed class SiloProgram : IDisposable
     /// <summary>Runs the program until it has answered.</summary>
     /// <exception cref="InvalidDataException">It cannot do the task. The message has its reasons.</exception>
     /// <exception cref="IOException">It does not start, or ends without an answer.</exception>
-    public async Task<OfflineResult> RunAsync(string[] command, OfflineTask task, ConsoleIo io, CancellationToken cancelled)
+    public async Task<OfflineResult> RunAsync(
+        string[] command,
+        OfflineTask task,
+        ConsoleIo io,
+        CancellationToken cancelled
+    )
     {
         task.Save(_directory.FullName);
         io.ShowProgress($"running {command[0]} ...");
         using var process = Start(command);
         using var stopping = cancelled.Register(() => process.Kill(entireProcessTree: true));
-        var texts = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(cancelled), process.StandardError.ReadToEndAsync(cancelled));
+        var texts = await Task.WhenAll(
+            process.StandardOutput.ReadToEndAsync(cancelled),
+            process.StandardError.ReadToEndAsync(cancelled)
+        );
         await process.WaitForExitAsync(cancelled);
         io.ShowProgress("");
         return OfflineResult.Load(_directory.FullName) switch
         {
-            null => throw new IOException($"'{string.Join(' ', command)}' ended with {process.ExitCode} and without an answer. Is it a silo's program? It said: {string.Concat(texts).Trim()}"),
-            { Problems: [_, ..] problems } => throw new InvalidDataException($"This build cannot use the data:{string.Concat(problems.Select(static one => $"\n  * {one}"))}"),
+            null => throw new IOException(
+                $"'{string.Join(' ', command)}' ended with {process.ExitCode} and without an answer. Is it a silo's program? It said: {string.Concat(texts).Trim()}"
+            ),
+            { Problems: [_, ..] problems } => throw new InvalidDataException(
+                $"This build cannot use the data:{string.Concat(problems.Select(static one => $"\n  * {one}"))}"
+            ),
             var result => result,
         };
     }

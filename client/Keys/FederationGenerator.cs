@@ -14,7 +14,13 @@ internal static class FederationGenerator
     /// <param name="client">The name of the first client.</param>
     /// <param name="found">Makes the founding document.</param>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
-    public static VerbResult MakeAll(DirectoryInfo root, ReplicaAddress[] addresses, int httpPort, string client, Func<MemberFile[], ListedClient[], ClusterFile> found)
+    public static VerbResult MakeAll(
+        DirectoryInfo root,
+        ReplicaAddress[] addresses,
+        int httpPort,
+        string client,
+        Func<MemberFile[], ListedClient[], ClusterFile> found
+    )
     {
         KeyFolder.RequireEmpty(root);
         var members = addresses.Select(static (address, id) => new MemberKeys($"replica-{id}", address)).ToArray();
@@ -23,7 +29,8 @@ internal static class FederationGenerator
         {
             var file = members.Aggregate(
                 found([.. members.Select(static one => one.File)], [new(clientKey.PublicKey, client)]),
-                static (file, one) => file.WithSignature(one.File.Name, Statement.Founding(file.Founding).Sign(one.Admin))
+                static (file, one) =>
+                    file.WithSignature(one.File.Name, Statement.Founding(file.Founding).Sign(one.Admin))
             );
             KeyFolder.Create(root.FullName);
             KeyFolder.WritePublic(Path.Combine(root.FullName, ConfigFolder.Cluster), file.ToJson());
@@ -63,7 +70,13 @@ internal static class FederationGenerator
     /// <param name="httpPort">The port of its HTTP API.</param>
     /// <param name="cluster">The cluster that it will join; null if it founds one.</param>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
-    public static VerbResult MakeMember(DirectoryInfo folder, string name, ReplicaAddress address, int httpPort, ClusterFile? cluster)
+    public static VerbResult MakeMember(
+        DirectoryInfo folder,
+        string name,
+        ReplicaAddress address,
+        int httpPort,
+        ClusterFile? cluster
+    )
     {
         KeyFolder.RequireEmpty(folder);
         if (cluster?.Current.Find(name) is not null)
@@ -81,7 +94,12 @@ internal static class FederationGenerator
                     ? "Anybody can then put the founders' files together with 'keys assemble'."
                     : "A member can then propose this one with 'members add' or 'members replace'.",
             ],
-            new() { ["folder"] = folder.FullName, ["file"] = Path.GetFullPath(path), ["member"] = KeyDescription.JsonOf(keys.File.ToMember()) }
+            new()
+            {
+                ["folder"] = folder.FullName,
+                ["file"] = Path.GetFullPath(path),
+                ["member"] = KeyDescription.JsonOf(keys.File.ToMember()),
+            }
         );
     }
 
@@ -95,9 +113,19 @@ internal static class FederationGenerator
         var own = MemberFile.Load(Path.Combine(folder, ConfigFolder.Member));
         var file = copies
             .Select(static copy => ClusterFile.Load(copy.FullName, allowsUnsigned: true))
-            .Aggregate(static (all, copy) => copy.Signatures.Aggregate(all.Newest(copy), static (all, one) => all.WithSignature(one.Key, one.Value)));
-        if (file.Founding.Find(own.Name) != own.ToMember() || (file.Founding.Access == AccessMode.Listed && !file.Founding.Clients.Contains(own.ToClient())))
-            throw new InvalidDataException($"{copies[0]} does not have {own.Name} with the address and the keys of {folder}. Do not sign it.");
+            .Aggregate(
+                static (all, copy) =>
+                    copy.Signatures.Aggregate(all.Newest(copy), static (all, one) =>
+                        all.WithSignature(one.Key, one.Value)
+                    )
+            );
+        if (
+            file.Founding.Find(own.Name) != own.ToMember()
+            || (file.Founding.Access == AccessMode.Listed && !file.Founding.Clients.Contains(own.ToClient()))
+        )
+            throw new InvalidDataException(
+                $"{copies[0]} does not have {own.Name} with the address and the keys of {folder}. Do not sign it."
+            );
         if (!file.Signatures.ContainsKey(own.Name))
         {
             using var admin = KeyFile.Load(adminKey);
@@ -155,7 +183,10 @@ internal static class FederationGenerator
             ClusterFile.Load(path).Newest(file); // refuses the folder of another cluster
         else
             KeyFolder.WritePublic(path, file.ToJson());
-        var (state, copy) = (Path.Combine(from, ConfigFolder.RecoveredState), Path.Combine(folder, ConfigFolder.RecoveredState));
+        var (state, copy) = (
+            Path.Combine(from, ConfigFolder.RecoveredState),
+            Path.Combine(folder, ConfigFolder.RecoveredState)
+        );
         if (file.Founding.Recovered != default && File.Exists(state) && !File.Exists(copy))
             File.Copy(state, copy);
     }

@@ -12,7 +12,8 @@ internal sealed class FoundingOptions
 
     private readonly Option<string?> _service = new("--service")
     {
-        Description = $"The services to replicate, with commas, as the silos' program has them. By default {BuiltInServices} of the program 'silo'.",
+        Description =
+            $"The services to replicate, with commas, as the silos' program has them. By default {BuiltInServices} of the program 'silo'.",
         HelpName = "names",
     };
     private readonly Option<AccessMode> _access = new("--access")
@@ -29,10 +30,18 @@ internal sealed class FoundingOptions
     private readonly Option<string[]> _settings = SettingsOption();
 
     public static Option<string[]> RoleAuthorityOption() =>
-        new("--role-authority") { Description = "The id of a client that may give clients names and roles, or several with commas.", HelpName = "id" };
+        new("--role-authority")
+        {
+            Description = "The id of a client that may give clients names and roles, or several with commas.",
+            HelpName = "id",
+        };
 
     public static Option<string[]> SettingsOption() =>
-        new("--option") { Description = "An option that all replicas share, such as LogWindow=512.", HelpName = "name=value" };
+        new("--option")
+        {
+            Description = "An option that all replicas share, such as LogWindow=512.",
+            HelpName = "name=value",
+        };
 
     /// <summary>Reads the ids of a role authority as a setting; none if there are no values.</summary>
     /// <exception cref="UsageException">A value is empty, or no client id.</exception>
@@ -57,7 +66,11 @@ internal sealed class FoundingOptions
         {
             var words = setting.Split('=');
             var place = ClusterParameters.Names.IndexOf(words[0]);
-            if (words.Length != 2 || place < 0 || !int.TryParse(words[1], NumberStyles.None, CultureInfo.InvariantCulture, out values[place]))
+            if (
+                words.Length != 2
+                || place < 0
+                || !int.TryParse(words[1], NumberStyles.None, CultureInfo.InvariantCulture, out values[place])
+            )
             {
                 throw new UsageException(
                     $"'{setting}' is not an option of a cluster. Write --option LogWindow=512. The options are {string.Join(", ", ClusterParameters.Names)}."
@@ -66,17 +79,33 @@ internal sealed class FoundingOptions
         }
 
         var changed = ClusterParameters.OptionsOf(options.Cluster, values, options.Authentication);
-        return changed.Problems() is { Count: > 0 } problems ? throw new UsageException(string.Join(' ', problems)) : changed;
+        return changed.Problems() is { Count: > 0 } problems
+            ? throw new UsageException(string.Join(' ', problems))
+            : changed;
     }
 
     /// <summary>Makes a founding document, which nobody has signed yet.</summary>
     /// <exception cref="UsageException">It describes no cluster.</exception>
-    public static ClusterFile Found(MemberFile[] members, string service, ProtocolOptions options, IEnumerable<ListedClient>? clients, IEnumerable<KeyValuePair<string, string>> more)
+    public static ClusterFile Found(
+        MemberFile[] members,
+        string service,
+        ProtocolOptions options,
+        IEnumerable<ListedClient>? clients,
+        IEnumerable<KeyValuePair<string, string>> more
+    )
     {
         try
         {
             var listed = clients is null ? [] : members.Select(static one => one.ToClient()).Concat(clients);
-            return ClusterFile.Of(ClusterConfiguration.Found([.. members.Select(static one => one.ToMember())], service, options, listed, more));
+            return ClusterFile.Of(
+                ClusterConfiguration.Found(
+                    [.. members.Select(static one => one.ToMember())],
+                    service,
+                    options,
+                    listed,
+                    more
+                )
+            );
         }
         catch (InvalidDataException wrong)
         {
@@ -98,9 +127,15 @@ internal sealed class FoundingOptions
         Found(
             members,
             parse.GetValue(_service) ?? BuiltInServices,
-            Apply(new() { Cluster = new(1), Authentication = parse.GetValue(_authentication) }, parse.GetValue(_settings)),
+            Apply(
+                new() { Cluster = new(1), Authentication = parse.GetValue(_authentication) },
+                parse.GetValue(_settings)
+            ),
             parse.GetValue(_access) == AccessMode.Open ? null : clients,
             // Only the silos know the program of other services, and a quorum of them declares it.
-            [.. RoleAuthorityOf(parse.GetValue(_authority)), .. parse.GetValue(_service) is null ? ClusterConfiguration.BuiltInProgram.ToArray() : []]
+            [
+                .. RoleAuthorityOf(parse.GetValue(_authority)),
+                .. parse.GetValue(_service) is null ? ClusterConfiguration.BuiltInProgram.ToArray() : [],
+            ]
         );
 }

@@ -57,10 +57,15 @@ internal static class KeyDescription
             .. current.Clients.Select(static client => $"  client {client.Name}, key {client.Key.Fingerprint}"),
             .. current.RoleAuthority.Select(static id => $"  role authority {id}"),
             $"  options {string.Join(", ", ClusterParameters.Names.Zip(ClusterParameters.ValuesOf(current.Options), static (name, value) => $"{name}={value}"))}",
-            .. current.Program.Select(static one => $"  {one.Key} {one.Value}").DefaultIfEmpty("  program: the one that a quorum of silos starts with"),
+            .. current
+                .Program.Select(static one => $"  {one.Key} {one.Value}")
+                .DefaultIfEmpty("  program: the one that a quorum of silos starts with"),
             .. current.Recovered == default
                 ? Array.Empty<string>()
-                : [$"  recovered from {current.Settings[Setting.RecoveredFrom]}, with the state {current.Recovered.Digest.ToHex()} at {current.Recovered.Sequence}"],
+                :
+                [
+                    $"  recovered from {current.Settings[Setting.RecoveredFrom]}, with the state {current.Recovered.Digest.ToHex()} at {current.Recovered.Sequence}",
+                ],
             .. file.Unsigned is [] ? Array.Empty<string>() : [$"  not signed by {string.Join(", ", file.Unsigned)}"],
         ];
     }
@@ -80,7 +85,9 @@ internal static class KeyDescription
             ["epoch"] = file.Current.Epoch,
             ["n"] = file.Current.Members.Length,
             ["members"] = new JsonArray([.. file.Current.Members.Select(JsonOf)]),
-            ["roleAuthority"] = new JsonArray([.. file.Current.RoleAuthority.Select(static id => (JsonNode)id.ToString())]),
+            ["roleAuthority"] = new JsonArray([
+                .. file.Current.RoleAuthority.Select(static id => (JsonNode)id.ToString()),
+            ]),
             ["unsigned"] = new JsonArray([.. file.Unsigned.Select(static name => (JsonNode)name)]),
         };
 

@@ -15,7 +15,8 @@ internal sealed class MemberKeys : IDisposable
     private readonly KeyPair _client = KeyPair.Create();
     private readonly ReplicaAddress _address;
 
-    public MemberKeys(string name, ReplicaAddress address) => (_address, File) = (address, MemberFile.Of(name, address, Admin, _identity, _voting, _client));
+    public MemberKeys(string name, ReplicaAddress address) =>
+        (_address, File) = (address, MemberFile.Of(name, address, Admin, _identity, _voting, _client));
 
     public KeyPair Admin { get; } = KeyPair.Create();
 
@@ -42,7 +43,10 @@ internal sealed class MemberKeys : IDisposable
                 ["Links"] = new JsonObject { ["Listen"] = ListenOn(_address).ToString() },
             },
         };
-        KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Settings), settings.ToJsonString(VerbResult.Indented) + "\n");
+        KeyFolder.WritePublic(
+            Path.Combine(folder, ConfigFolder.Settings),
+            settings.ToJsonString(VerbResult.Indented) + "\n"
+        );
     }
 
     public void Dispose()
@@ -63,7 +67,12 @@ internal sealed class MemberKeys : IDisposable
             return address with { Host = "127.0.0.1" };
         if (!IPAddress.TryParse(address.Host, out var ip))
             return address with { Host = "0.0.0.0" };
-        return IPAddress.IsLoopback(ip) ? address : address with { Host = ip.AddressFamily == AddressFamily.InterNetworkV6 ? "::" : "0.0.0.0" };
+        return IPAddress.IsLoopback(ip)
+            ? address
+            : address with
+            {
+                Host = ip.AddressFamily == AddressFamily.InterNetworkV6 ? "::" : "0.0.0.0",
+            };
     }
 }
 
@@ -74,7 +83,9 @@ internal static class KeyFolder
     public static void RequireEmpty(DirectoryInfo folder)
     {
         if (File.Exists(folder.FullName) || (folder.Exists && folder.EnumerateFileSystemInfos().Any()))
-            throw new IOException($"{folder} already exists and is not empty. Nothing is overwritten. Choose another folder with --out.");
+            throw new IOException(
+                $"{folder} already exists and is not empty. Nothing is overwritten. Choose another folder with --out."
+            );
     }
 
     /// <summary>Makes a folder that only its owner can read, and that git ignores.</summary>
@@ -85,13 +96,19 @@ internal static class KeyFolder
         if (OperatingSystem.IsWindows())
             Directory.CreateDirectory(folder);
         else
-            Directory.CreateDirectory(folder, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+            Directory.CreateDirectory(
+                folder,
+                UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
+            );
         WritePublic(Path.Combine(folder, ".gitignore"), "# Here are private keys.\n*\n");
     }
 
     public static void WritePublic(string path, string text)
     {
-        using var writer = new StreamWriter(path, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write });
+        using var writer = new StreamWriter(
+            path,
+            new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write }
+        );
         writer.Write(text);
     }
 }

@@ -12,7 +12,11 @@ internal static class BackupVerbs
     {
         var member = new MemberOptions(context);
         var output = new Option<FileInfo>("--out") { Description = "The new file.", HelpName = "file" };
-        var verb = new Command("backup", "Save the certified state from your own silo, while everything runs.") { output, CreateVerify(context) };
+        var verb = new Command("backup", "Save the certified state from your own silo, while everything runs.")
+        {
+            output,
+            CreateVerify(context),
+        };
         context.SetAction(verb, async (parse, cancelled) =>
         {
             var file = parse.GetValue(output) ?? throw new UsageException("Name the new file with --out.");
@@ -39,7 +43,12 @@ internal static class BackupVerbs
     public static Command CreateExport(VerbContext context)
     {
         var backup = BackupArgument();
-        var output = new Option<FileInfo>("--out") { Description = "The new file.", HelpName = "file", Required = true };
+        var output = new Option<FileInfo>("--out")
+        {
+            Description = "The new file.",
+            HelpName = "file",
+            Required = true,
+        };
         var verb = new Command("export", "Write the data of a backup as JSON Lines.") { backup, output };
         context.SetAction(verb, async (parse, _) =>
         {
@@ -57,8 +66,16 @@ internal static class BackupVerbs
     private static Command CreateVerify(VerbContext context)
     {
         var backup = BackupArgument();
-        var cluster = new Option<FileInfo?>("--cluster") { Description = $"A {ConfigFolder.Cluster} that you trust. The backup must be of that cluster.", HelpName = "file" };
-        var verb = new Command("verify", "Check every signature and entry of a backup. It needs no network and no key.") { backup, cluster };
+        var cluster = new Option<FileInfo?>("--cluster")
+        {
+            Description = $"A {ConfigFolder.Cluster} that you trust. The backup must be of that cluster.",
+            HelpName = "file",
+        };
+        var verb = new Command("verify", "Check every signature and entry of a backup. It needs no network and no key.")
+        {
+            backup,
+            cluster,
+        };
         context.SetAction(verb, (parse, _) =>
         {
             var file = parse.GetRequiredValue(backup);
@@ -68,7 +85,12 @@ internal static class BackupVerbs
                 ClusterFile.Load(trusted.FullName).Newest(summary.Cluster); // refuses another history
             return Task.FromResult(
                 VerbResult.Done(
-                    [.. LinesOf(summary, file), trusted is null ? "It is valid. Compare the cluster's id with yours, or give --cluster." : $"It is valid, and of the cluster in {trusted}."],
+                    [
+                        .. LinesOf(summary, file),
+                        trusted is null
+                            ? "It is valid. Compare the cluster's id with yours, or give --cluster."
+                            : $"It is valid, and of the cluster in {trusted}.",
+                    ],
                     JsonOf(summary, file)
                 )
             );
@@ -102,7 +124,11 @@ internal static class BackupVerbs
         [
             $"{file}: {summary.Entries} entries of the cluster {summary.Cluster.Id}",
             $"  the state at {summary.Id.Sequence} in epoch {summary.Cluster.Current.Epoch}, {summary.Time:u}, "
-                + (summary.Signers is [] ? "with which that epoch began" : $"signed by {string.Join(", ", summary.Signers)}"),
+                + (
+                    summary.Signers is []
+                        ? "with which that epoch began"
+                        : $"signed by {string.Join(", ", summary.Signers)}"
+                ),
         ];
 
     private static JsonObject JsonOf(BackupSummary summary, FileInfo file) =>

@@ -66,52 +66,141 @@ internal static class KeysVerb
             DefaultValueFactory = static _ => "client",
         };
         var founding = new FoundingOptions();
-        var verb = new Command("init", "Make all keys and files of a federation at once, for a trial.") { replicas, output, addresses, host, port, httpPort, client };
+        var verb = new Command("init", "Make all keys and files of a federation at once, for a trial.")
+        {
+            replicas,
+            output,
+            addresses,
+            host,
+            port,
+            httpPort,
+            client,
+        };
         founding.AddTo(verb);
         context.SetAction(verb, (parse, _) =>
         {
-            var all = AddressesOf(parse.GetValue(replicas), parse.GetValue(addresses) ?? [], parse.GetValue(host)!, parse.GetValue(port));
+            var all = AddressesOf(
+                parse.GetValue(replicas),
+                parse.GetValue(addresses) ?? [],
+                parse.GetValue(host)!,
+                parse.GetValue(port)
+            );
             var (first, name) = (parse.GetValue(httpPort), NameOf(parse.GetValue(client)!));
             if (first is < 1 || first + all.Length > 65_536)
                 throw new UsageException("--http-port must leave a port from 1 to 65535 for each replica.");
             if (name.StartsWith("replica-", StringComparison.Ordinal))
-                throw new UsageException("The first client cannot have the name of a replica. Give --client another name.");
-            return Task.FromResult(FederationGenerator.MakeAll(parse.GetValue(output)!, all, first, name, (members, clients) => founding.Found(parse, members, clients)));
+                throw new UsageException(
+                    "The first client cannot have the name of a replica. Give --client another name."
+                );
+            return Task.FromResult(
+                FederationGenerator.MakeAll(parse.GetValue(output)!, all, first, name, (members, clients) =>
+                    founding.Found(parse, members, clients)
+                )
+            );
         });
         return verb;
     }
 
     private static Command CreateMember(VerbContext context)
     {
-        var name = new Option<string>("--name") { Description = "The name of your organisation in the cluster.", HelpName = "name", Required = true };
-        var address = new Option<string>("--address") { Description = "Where the others reach your silo.", HelpName = "host:port", Required = true };
-        var output = new Option<DirectoryInfo?>("--out") { Description = "The new folder. By default it has the member's name.", HelpName = "folder" };
+        var name = new Option<string>("--name")
+        {
+            Description = "The name of your organisation in the cluster.",
+            HelpName = "name",
+            Required = true,
+        };
+        var address = new Option<string>("--address")
+        {
+            Description = "Where the others reach your silo.",
+            HelpName = "host:port",
+            Required = true,
+        };
+        var output = new Option<DirectoryInfo?>("--out")
+        {
+            Description = "The new folder. By default it has the member's name.",
+            HelpName = "folder",
+        };
         var httpPort = Port("--http-port", "The port of the silo's HTTP API, on loopback.", DefaultHttpPort);
-        var cluster = new Option<FileInfo?>("--cluster") { Description = $"The {ConfigFolder.Cluster} of the cluster to join, which is copied into the folder.", HelpName = "file" };
-        var verb = new Command("member", "Make your organisation's keys, and the public file with which it founds or joins a cluster.") { name, address, output, httpPort, cluster };
+        var cluster = new Option<FileInfo?>("--cluster")
+        {
+            Description = $"The {ConfigFolder.Cluster} of the cluster to join, which is copied into the folder.",
+            HelpName = "file",
+        };
+        var verb = new Command(
+            "member",
+            "Make your organisation's keys, and the public file with which it founds or joins a cluster."
+        )
+        {
+            name,
+            address,
+            output,
+            httpPort,
+            cluster,
+        };
         context.SetAction(verb, (parse, _) =>
         {
             var called = NameOf(parse.GetValue(name)!);
-            var port = parse.GetValue(httpPort) is var given and >= 1 and <= 65_535 ? given : throw new UsageException("--http-port must be 1 to 65535.");
+            var port = parse.GetValue(httpPort) is var given and >= 1 and <= 65_535
+                ? given
+                : throw new UsageException("--http-port must be 1 to 65535.");
             var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
-            return Task.FromResult(FederationGenerator.MakeMember(parse.GetValue(output) ?? new(called), called, AddressOf(parse.GetValue(address)!), port, file));
+            return Task.FromResult(
+                FederationGenerator.MakeMember(
+                    parse.GetValue(output) ?? new(called),
+                    called,
+                    AddressOf(parse.GetValue(address)!),
+                    port,
+                    file
+                )
+            );
         });
         return verb;
     }
 
     private static Command CreateAssemble(VerbContext context)
     {
-        var members = new Argument<FileInfo[]>("members") { Description = $"The {ConfigFolder.Member} of each founder." };
-        var output = new Option<FileInfo>("--out") { Description = "The new file.", HelpName = "file", DefaultValueFactory = static _ => new(ConfigFolder.Cluster) };
-        var clients = ClientsOption("--client", "A client that may always use the cluster and allow others, as the members' silos may");
+        var members = new Argument<FileInfo[]>("members")
+        {
+            Description = $"The {ConfigFolder.Member} of each founder.",
+        };
+        var output = new Option<FileInfo>("--out")
+        {
+            Description = "The new file.",
+            HelpName = "file",
+            DefaultValueFactory = static _ => new(ConfigFolder.Cluster),
+        };
+        var clients = ClientsOption(
+            "--client",
+            "A client that may always use the cluster and allow others, as the members' silos may"
+        );
         var founding = new FoundingOptions();
-        var verb = new Command("assemble", "Put the founders' public files together to a founding document. It needs no key.") { members, output, clients };
+        var verb = new Command(
+            "assemble",
+            "Put the founders' public files together to a founding document. It needs no key."
+        )
+        {
+            members,
+            output,
+            clients,
+        };
         founding.AddTo(verb);
         context.SetAction(verb, (parse, _) =>
         {
-            var file = founding.Found(parse, [.. parse.GetValue(members)!.Select(static one => MemberFile.Load(one.FullName))], ClientsOf(parse, clients));
+            var file = founding.Found(
+                parse,
+                [.. parse.GetValue(members)!.Select(static one => MemberFile.Load(one.FullName))],
+                ClientsOf(parse, clients)
+            );
             KeyFolder.WritePublic(parse.GetValue(output)!.FullName, file.ToJson());
-            return Task.FromResult(VerbResult.Done([.. KeyDescription.LinesOf(file), $"Send {parse.GetValue(output)} to the founders. Each checks it with 'keys show', and runs 'keys sign'."], KeyDescription.JsonOf(file)));
+            return Task.FromResult(
+                VerbResult.Done(
+                    [
+                        .. KeyDescription.LinesOf(file),
+                        $"Send {parse.GetValue(output)} to the founders. Each checks it with 'keys show', and runs 'keys sign'.",
+                    ],
+                    KeyDescription.JsonOf(file)
+                )
+            );
         });
         return verb;
     }
@@ -120,30 +209,44 @@ internal static class KeysVerb
     {
         var copies = new Argument<FileInfo[]>("document")
         {
-            Description = "The founding document, which gets the signature. Further copies add the signatures that they have.",
+            Description =
+                "The founding document, which gets the signature. Further copies add the signatures that they have.",
             Arity = ArgumentArity.OneOrMore,
         };
         var member = new MemberOptions(context);
         var verb = new Command("sign", "Sign a founding document for your organisation.") { copies };
         member.AddTo(verb);
-        context.SetAction(verb, (parse, _) => Task.FromResult(FederationGenerator.Sign(parse.GetValue(copies)!, member.FolderOf(parse), member.AdminKeyOf(parse))));
+        context.SetAction(verb, (parse, _) =>
+            Task.FromResult(
+                FederationGenerator.Sign(parse.GetValue(copies)!, member.FolderOf(parse), member.AdminKeyOf(parse))
+            )
+        );
         return verb;
     }
 
     /// <summary>Makes an option that names clients.</summary>
     internal static Option<string[]> ClientsOption(string name, string description) =>
-        new(name) { Description = $"{description}: its folder, or the line that 'keys client' printed, in quotes.", HelpName = "client" };
+        new(name)
+        {
+            Description = $"{description}: its folder, or the line that 'keys client' printed, in quotes.",
+            HelpName = "client",
+        };
 
-    internal static ListedClient[] ClientsOf(ParseResult parse, Option<string[]> option) => [.. (parse.GetValue(option) ?? []).Select(static one => ClientOf([one]))];
+    internal static ListedClient[] ClientsOf(ParseResult parse, Option<string[]> option) =>
+        [.. (parse.GetValue(option) ?? []).Select(static one => ClientOf([one]))];
 
     /// <exception cref="UsageException">It is no address.</exception>
     internal static ReplicaAddress AddressOf(string text) =>
-        ReplicaAddress.TryParse(text, out var read) ? read : throw new UsageException($"'{text}' is not the address of a replica. Write it as example.org:7000.");
+        ReplicaAddress.TryParse(text, out var read)
+            ? read
+            : throw new UsageException($"'{text}' is not the address of a replica. Write it as example.org:7000.");
 
     private static ReplicaAddress[] AddressesOf(int replicas, string[] addresses, string host, int port)
     {
         if (replicas is not (1 or (>= 4 and <= ClusterSize.MaxReplicas)))
-            throw new UsageException($"A cluster has 4 to {ClusterSize.MaxReplicas} replicas, or 1 for development, but not {replicas}.");
+            throw new UsageException(
+                $"A cluster has 4 to {ClusterSize.MaxReplicas} replicas, or 1 for development, but not {replicas}."
+            );
         if (addresses.Length > 0 && addresses.Length != replicas)
         {
             throw new UsageException(
@@ -152,7 +255,12 @@ internal static class KeysVerb
         }
 
         var server = host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host;
-        return [.. (addresses.Length > 0 ? addresses : Enumerable.Range(port, replicas).Select(one => $"{server}:{one}")).Select(AddressOf)];
+        return
+        [
+            .. (
+                addresses.Length > 0 ? addresses : Enumerable.Range(port, replicas).Select(one => $"{server}:{one}")
+            ).Select(AddressOf),
+        ];
     }
 
     private static Command CreateClient(VerbContext context)
@@ -326,9 +434,7 @@ internal static class KeysVerb
         {
             path,
         };
-        context.SetAction(verb, (parse, _) =>
-            Task.FromResult(KeyDescription.Describe(parse.GetValue(path)!))
-        );
+        context.SetAction(verb, (parse, _) => Task.FromResult(KeyDescription.Describe(parse.GetValue(path)!)));
         return verb;
     }
 

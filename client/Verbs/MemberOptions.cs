@@ -14,7 +14,11 @@ internal sealed class MemberOptions(VerbContext context)
     private const int Looks = 10;
     private static readonly TimeSpan LookAfter = TimeSpan.FromMilliseconds(200);
 
-    private readonly Option<string?> _folder = new("--folder") { Description = "Your member's folder. By default that of --config.", HelpName = "folder" };
+    private readonly Option<string?> _folder = new("--folder")
+    {
+        Description = "Your member's folder. By default that of --config.",
+        HelpName = "folder",
+    };
     private readonly Option<string?> _adminKey = new("--admin-key")
     {
         Description = $"Your administrator's key. By default {ConfigFolder.AdminKey} in that folder.",
@@ -31,11 +35,17 @@ internal sealed class MemberOptions(VerbContext context)
 
     /// <summary>Connects, and follows the cluster into its current epoch.</summary>
     /// <exception cref="UsageException">It is a local cluster.</exception>
-    public static async Task<(ConfigurationClient Service, ClusterConfiguration Current)> ConnectAsync(VerbContext context, ParseResult parse, CancellationToken cancelled)
+    public static async Task<(ConfigurationClient Service, ClusterConfiguration Current)> ConnectAsync(
+        VerbContext context,
+        ParseResult parse,
+        CancellationToken cancelled
+    )
     {
         var client = await context.ConnectAsync(parse, cancelled);
         if (client.Cluster.Configuration is not { } known)
-            throw new UsageException("A local cluster has no members. Give --config and a folder of a federation, or the --endpoint of an Orleans cluster.");
+            throw new UsageException(
+                "A local cluster has no members. Give --config and a folder of a federation, or the --endpoint of an Orleans cluster."
+            );
         var service = new ConfigurationClient(client);
         await service.ReadAsync(known.Members[0].Name, cancelled); // only the current epoch answers
         return (service, client.Cluster.Configuration);
@@ -49,16 +59,21 @@ internal sealed class MemberOptions(VerbContext context)
 
     /// <exception cref="UsageException">No member's folder is named.</exception>
     public string FolderOf(ParseResult parse) =>
-        (parse.GetValue(_folder) ?? context.Options.TargetOf(parse).Folder) is { } folder && File.Exists(Path.Combine(folder, ConfigFolder.Member))
+        (parse.GetValue(_folder) ?? context.Options.TargetOf(parse).Folder) is { } folder
+        && File.Exists(Path.Combine(folder, ConfigFolder.Member))
             ? folder
-            : throw new UsageException($"This needs your member's folder, which has a {ConfigFolder.Member}. Give it with --config, or with --folder.");
+            : throw new UsageException(
+                $"This needs your member's folder, which has a {ConfigFolder.Member}. Give it with --config, or with --folder."
+            );
 
-    public string AdminKeyOf(ParseResult parse) => parse.GetValue(_adminKey) ?? Path.Combine(FolderOf(parse), ConfigFolder.AdminKey);
+    public string AdminKeyOf(ParseResult parse) =>
+        parse.GetValue(_adminKey) ?? Path.Combine(FolderOf(parse), ConfigFolder.AdminKey);
 
     /// <summary>Finds the member that the command line acts for.</summary>
     /// <exception cref="UsageException">It is no member in this epoch.</exception>
     public Member SelfIn(ClusterConfiguration current, ParseResult parse) =>
-        MemberFile.Load(Path.Combine(FolderOf(parse), ConfigFolder.Member)).Name is var name && current.Find(name) is { } self
+        MemberFile.Load(Path.Combine(FolderOf(parse), ConfigFolder.Member)).Name is var name
+        && current.Find(name) is { } self
             ? self
             : throw new UsageException($"{name} is no member in epoch {current.Epoch}.");
 
@@ -68,28 +83,46 @@ internal sealed class MemberOptions(VerbContext context)
         if (context.Options.TargetOf(parse).Endpoint is { } endpoint)
             return endpoint;
         var settings = Path.GetFullPath(Path.Combine(FolderOf(parse), ConfigFolder.Settings));
-        return new ConfigurationBuilder().AddJsonFile(settings, optional: true).Build()["Urls"]?.Split(';')[0] is { } url
+        return
+            new ConfigurationBuilder().AddJsonFile(settings, optional: true).Build()["Urls"]?.Split(';')[0] is { } url
             ? GlobalOptions.AddressOf(url.Replace("0.0.0.0", "127.0.0.1", StringComparison.Ordinal))
-            : throw new UsageException($"{settings} does not say where the silo listens. Give --endpoint and --folder.");
+            : throw new UsageException(
+                $"{settings} does not say where the silo listens. Give --endpoint and --folder."
+            );
     }
 
     /// <summary>Opens a proposal, which its proposer thereby approves.</summary>
     /// <param name="parse">The command line.</param>
     /// <param name="change">Changes the settings of the current configuration, and adds a proof for each new key.</param>
     /// <param name="cancelled">Stops waiting.</param>
-    public async Task<VerbResult> ProposeAsync(ParseResult parse, Action<ProposalDraft> change, CancellationToken cancelled)
+    public async Task<VerbResult> ProposeAsync(
+        ParseResult parse,
+        Action<ProposalDraft> change,
+        CancellationToken cancelled
+    )
     {
         var (service, current) = await ConnectAsync(context, parse, cancelled);
         var draft = new ProposalDraft(current, SelfIn(current, parse));
         change(draft);
         var changes = ConfigurationChanges.Between(current.Settings, draft.Settings);
         using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), draft.Proposer.AdminKey);
-        var propose = Propose.Of(current, await service.ReadAsync(draft.Proposer.Name, cancelled), changes, draft.Proofs, admin);
+        var propose = Propose.Of(
+            current,
+            await service.ReadAsync(draft.Proposer.Name, cancelled),
+            changes,
+            draft.Proofs,
+            admin
+        );
         return Describe(current, propose.Id, changes, await service.SubmitAsync(propose, cancelled));
     }
 
     /// <summary>Approves or withdraws a proposal.</summary>
-    public async Task<VerbResult> RespondAsync(ParseResult parse, string id, ProposalResponse response, CancellationToken cancelled)
+    public async Task<VerbResult> RespondAsync(
+        ParseResult parse,
+        string id,
+        ProposalResponse response,
+        CancellationToken cancelled
+    )
     {
         var (service, current) = await ConnectAsync(context, parse, cancelled);
         var (self, proposal) = (SelfIn(current, parse), await FindAsync(service, id, cancelled));
@@ -110,16 +143,37 @@ internal sealed class MemberOptions(VerbContext context)
     {
         var proposer = Proposal.ProposerOf(id);
         var record = IClientList.IsName(proposer) ? await service.ReadAsync(proposer, cancelled) : null;
-        return record?.Open is { } open && open.Id == id ? open : throw new PbftOperationException(OperationStatus.Rejected, $"{MemberRecord.WhyNotOpen(record, id)} 'proposals' lists the open ones.");
+        return record?.Open is { } open && open.Id == id
+            ? open
+            : throw new PbftOperationException(
+                OperationStatus.Rejected,
+                $"{MemberRecord.WhyNotOpen(record, id)} 'proposals' lists the open ones."
+            );
     }
 
-    private static VerbResult Describe(ClusterConfiguration current, string id, ConfigurationChanges changes, MemberRecord record)
+    private static VerbResult Describe(
+        ClusterConfiguration current,
+        string id,
+        ConfigurationChanges changes,
+        MemberRecord record
+    )
     {
         var open = record.Open?.Id == id ? ProposalDocument.Of(current, record.Open) : null;
         return VerbResult.Done(
             open is null
-                ? [$"proposal {id}", .. changes.Describe(current.Settings).Select(static line => $"  {line}"), $"  it {record.Outcome}"]
-                : [.. LinesOf(open), .. open.Approvals.Length < current.Membership.Cluster.Quorum ? [$"The others check it with 'proposals show {id}', and run 'proposals approve {id}'."] : Array.Empty<string>()],
+                ?
+                [
+                    $"proposal {id}",
+                    .. changes.Describe(current.Settings).Select(static line => $"  {line}"),
+                    $"  it {record.Outcome}",
+                ]
+                :
+                [
+                    .. LinesOf(open),
+                    .. open.Approvals.Length < current.Membership.Cluster.Quorum
+                        ? [$"The others check it with 'proposals show {id}', and run 'proposals approve {id}'."]
+                        : Array.Empty<string>(),
+                ],
             new()
             {
                 ["id"] = id,
@@ -149,7 +203,9 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
     public void Add(MemberFile file)
     {
         if (current.Find(file.Name) is not null || Settings.ContainsKey(Setting.Client + file.Name))
-            throw new UsageException($"The cluster has a member or a client {file.Name} already. The new member needs another name.");
+            throw new UsageException(
+                $"The cluster has a member or a client {file.Name} already. The new member needs another name."
+            );
         Settings[Setting.Members] += $",{file.Name}";
         Set(file.ToMember().Settings);
         if (current.Access == AccessMode.Listed)
@@ -186,5 +242,8 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
 
     /// <exception cref="UsageException">There is no such member.</exception>
     public Member Require(string name) =>
-        current.Find(name) ?? throw new UsageException($"There is no member {name}, but {current.Settings[Setting.Members].Replace(",", ", ", StringComparison.Ordinal)}.");
+        current.Find(name)
+        ?? throw new UsageException(
+            $"There is no member {name}, but {current.Settings[Setting.Members].Replace(",", ", ", StringComparison.Ordinal)}."
+        );
 }

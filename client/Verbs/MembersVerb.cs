@@ -27,14 +27,23 @@ internal static class MembersVerb
         var verb = new Command("members", "Show the members of a cluster, and propose to change them.")
         {
             Proposing(new("add", "Propose a new member.") { file }, (draft, parse) => draft.Add(FileOf(parse))),
-            Proposing(new("remove", "Propose to remove a member.") { name }, (draft, parse) => draft.Remove(parse.GetRequiredValue(name))),
+            Proposing(new("remove", "Propose to remove a member.") { name }, (draft, parse) =>
+                draft.Remove(parse.GetRequiredValue(name))
+            ),
             Proposing(new("replace", "Propose a new member in place of one.") { name, file }, (draft, parse) =>
             {
                 draft.Add(FileOf(parse));
                 draft.Remove(parse.GetRequiredValue(name));
             }),
             Proposing(new("move", "Propose another address for a member.") { name, address }, (draft, parse) =>
-                draft.Set((draft.Require(parse.GetRequiredValue(name)) with { Address = KeysVerb.AddressOf(parse.GetRequiredValue(address)) }).Settings)
+                draft.Set(
+                    (
+                        draft.Require(parse.GetRequiredValue(name)) with
+                        {
+                            Address = KeysVerb.AddressOf(parse.GetRequiredValue(address)),
+                        }
+                    ).Settings
+                )
             ),
             CreateRotate(context, member),
             CreateHistory(context),
@@ -62,7 +71,9 @@ internal static class MembersVerb
         Command Proposing(Command command, Action<ProposalDraft, ParseResult> change)
         {
             member.AddTo(command);
-            context.SetAction(command, (parse, cancelled) => member.ProposeAsync(parse, draft => change(draft, parse), cancelled));
+            context.SetAction(command, (parse, cancelled) =>
+                member.ProposeAsync(parse, draft => change(draft, parse), cancelled)
+            );
             return command;
         }
     }
@@ -76,9 +87,19 @@ internal static class MembersVerb
         {
             if (parse.GetValue(kind) != KeyKind.Voting)
                 return await member.ProposeAsync(parse, draft => Rotate(draft, parse), cancelled);
-            var answer = await SiloHttp.AskAsync(HttpMethod.Post, member.SiloOf(parse), MemberPaths.VotingKey, null, ConsoleSession.ConfiguredToken(), cancelled);
+            var answer = await SiloHttp.AskAsync(
+                HttpMethod.Post,
+                member.SiloOf(parse),
+                MemberPaths.VotingKey,
+                null,
+                ConsoleSession.ConfiguredToken(),
+                cancelled
+            );
             var key = Encoding.UTF8.GetString(answer);
-            return VerbResult.Done([$"The voting key is {key} from the next epoch on, which begins now. The silo erases the old one."], new() { ["votingKey"] = key });
+            return VerbResult.Done(
+                [$"The voting key is {key} from the next epoch on, which begins now. The silo erases the old one."],
+                new() { ["votingKey"] = key }
+            );
         });
         return verb;
 
@@ -87,7 +108,10 @@ internal static class MembersVerb
             if (parse.GetValue(kind) == KeyKind.Admin)
                 draft.Rotate(Setting.AdminKeyOf(draft.Proposer.Name), member.AdminKeyOf(parse));
             else
-                draft.Rotate(Setting.IdentityKeyOf(draft.Proposer.Name), Path.Combine(member.FolderOf(parse), ConfigFolder.IdentityKey));
+                draft.Rotate(
+                    Setting.IdentityKeyOf(draft.Proposer.Name),
+                    Path.Combine(member.FolderOf(parse), ConfigFolder.IdentityKey)
+                );
         }
     }
 
@@ -98,12 +122,27 @@ internal static class MembersVerb
         {
             var target = context.Options.TargetOf(parse);
             var document = target.Endpoint is { } silo
-                ? SiloHttp.Read(await SiloHttp.AskAsync(HttpMethod.Get, silo, MembersDocument.Path, null, cancelled), MembersJson.Default.MembersDocument, silo, MembersDocument.Path)
-                : Describe(await EpochSources.FollowMembersAsync(ClusterFile.Load(Path.Combine(target.Folder!, ConfigFolder.Cluster)), cancelled));
+                ? SiloHttp.Read(
+                    await SiloHttp.AskAsync(HttpMethod.Get, silo, MembersDocument.Path, null, cancelled),
+                    MembersJson.Default.MembersDocument,
+                    silo,
+                    MembersDocument.Path
+                )
+                : Describe(
+                    await EpochSources.FollowMembersAsync(
+                        ClusterFile.Load(Path.Combine(target.Folder!, ConfigFolder.Cluster)),
+                        cancelled
+                    )
+                );
             var history = document.History.Reverse().ToArray();
             return VerbResult.Done(
                 history
-                    .SelectMany(static one => one.Changes.Select(static line => $"  {line}").Prepend($"epoch {one.Epoch} from n{one.Sequence}, {one.Time:u}, signed by {string.Join(", ", one.Signers)}"))
+                    .SelectMany(static one =>
+                        one.Changes.Select(static line => $"  {line}")
+                            .Prepend(
+                                $"epoch {one.Epoch} from n{one.Sequence}, {one.Time:u}, signed by {string.Join(", ", one.Signers)}"
+                            )
+                    )
                     .DefaultIfEmpty("Nothing has changed since the cluster was founded."),
                 new() { ["epochs"] = JsonSerializer.SerializeToNode(history, MembersJson.Default.EpochDocumentArray) }
             );

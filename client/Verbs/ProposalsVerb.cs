@@ -24,7 +24,10 @@ internal static class ProposalsVerb
         {
             show,
             CreateProposal(context, member),
-            Responding(new("approve", "Approve a proposal. It takes effect once a quorum has.") { id }, ProposalResponse.Approve),
+            Responding(
+                new("approve", "Approve a proposal. It takes effect once a quorum has.") { id },
+                ProposalResponse.Approve
+            ),
             Responding(new("withdraw", "Take back your own proposal.") { id }, ProposalResponse.Withdraw),
         };
         context.SetAction(verb, async (parse, cancelled) =>
@@ -38,7 +41,9 @@ internal static class ProposalsVerb
         Command Responding(Command command, ProposalResponse response)
         {
             member.AddTo(command);
-            context.SetAction(command, (parse, cancelled) => member.RespondAsync(parse, parse.GetRequiredValue(id), response, cancelled));
+            context.SetAction(command, (parse, cancelled) =>
+                member.RespondAsync(parse, parse.GetRequiredValue(id), response, cancelled)
+            );
             return command;
         }
     }
@@ -46,21 +51,59 @@ internal static class ProposalsVerb
     private static Command CreateProposal(VerbContext context, MemberOptions member)
     {
         var options = FoundingOptions.SettingsOption();
-        var authentication = new Option<AuthenticationMode?>("--authentication") { Description = "How replicas authenticate votes and replies." };
-        var authority = FoundingOptions.RoleAuthorityOption();
-        var added = KeysVerb.ClientsOption("--add-client", "A client that may always use the cluster and allow others, or the new key of one");
-        var removed = new Option<string[]>("--remove-client") { Description = "The name of such a client. Those that it has allowed go with it.", HelpName = "name" };
-        var verb = new Command("create", "Propose other options, clients or a new role authority.") { options, authentication, authority, added, removed };
-        member.AddTo(verb);
-        context.SetAction(verb, (parse, cancelled) => member.ProposeAsync(parse, draft =>
+        var authentication = new Option<AuthenticationMode?>("--authentication")
         {
-            var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
-            draft.Set(ClusterConfiguration.SettingsOf(changed with { Authentication = parse.GetValue(authentication) ?? changed.Authentication }));
-            draft.Set(FoundingOptions.RoleAuthorityOf(parse.GetValue(authority)));
-            foreach (var name in (parse.GetValue(removed) ?? []).Where(name => !draft.Settings.Remove(Setting.Client + name)))
-                throw new UsageException($"The configuration has no client {name}. 'keys remove' takes off one that was only allowed.");
-            draft.Set(KeysVerb.ClientsOf(parse, added).Select(static one => KeyValuePair.Create(Setting.Client + one.Name, one.Key.ToString())));
-        }, cancelled));
+            Description = "How replicas authenticate votes and replies.",
+        };
+        var authority = FoundingOptions.RoleAuthorityOption();
+        var added = KeysVerb.ClientsOption(
+            "--add-client",
+            "A client that may always use the cluster and allow others, or the new key of one"
+        );
+        var removed = new Option<string[]>("--remove-client")
+        {
+            Description = "The name of such a client. Those that it has allowed go with it.",
+            HelpName = "name",
+        };
+        var verb = new Command("create", "Propose other options, clients or a new role authority.")
+        {
+            options,
+            authentication,
+            authority,
+            added,
+            removed,
+        };
+        member.AddTo(verb);
+        context.SetAction(verb, (parse, cancelled) => member.ProposeAsync(
+                parse,
+                draft =>
+                {
+                    var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
+                    draft.Set(
+                        ClusterConfiguration.SettingsOf(
+                            changed with
+                            {
+                                Authentication = parse.GetValue(authentication) ?? changed.Authentication,
+                            }
+                        )
+                    );
+                    draft.Set(FoundingOptions.RoleAuthorityOf(parse.GetValue(authority)));
+                    foreach (
+                        var name in (parse.GetValue(removed) ?? []).Where(name =>
+                            !draft.Settings.Remove(Setting.Client + name)
+                        )
+                    )
+                        throw new UsageException(
+                            $"The configuration has no client {name}. 'keys remove' takes off one that was only allowed."
+                        );
+                    draft.Set(
+                        KeysVerb
+                            .ClientsOf(parse, added)
+                            .Select(static one => KeyValuePair.Create(Setting.Client + one.Name, one.Key.ToString()))
+                    );
+                },
+                cancelled
+            ));
         return verb;
     }
 
@@ -69,7 +112,11 @@ internal static class ProposalsVerb
         ProposalDocument[] documents = [.. proposals.Select(one => ProposalDocument.Of(current, one))];
         return VerbResult.Done(
             documents.SelectMany(MemberOptions.LinesOf).DefaultIfEmpty("No proposal is open."),
-            new() { ["epoch"] = current.Epoch, ["proposals"] = JsonSerializer.SerializeToNode(documents, MembersJson.Default.ProposalDocumentArray) }
+            new()
+            {
+                ["epoch"] = current.Epoch,
+                ["proposals"] = JsonSerializer.SerializeToNode(documents, MembersJson.Default.ProposalDocumentArray),
+            }
         );
     }
 }

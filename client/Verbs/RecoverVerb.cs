@@ -17,22 +17,60 @@ internal static class RecoverVerb
 
     public static Command Create(VerbContext context)
     {
-        var journals = new Option<DirectoryInfo[]>("--journal") { Description = "The journal directory of a stopped member. Give all that are left.", HelpName = "folder" };
-        var backup = new Option<FileInfo?>("--backup") { Description = "A backup. Journals continue it.", HelpName = "file" };
+        var journals = new Option<DirectoryInfo[]>("--journal")
+        {
+            Description = "The journal directory of a stopped member. Give all that are left.",
+            HelpName = "folder",
+        };
+        var backup = new Option<FileInfo?>("--backup")
+        {
+            Description = "A backup. Journals continue it.",
+            HelpName = "file",
+        };
         var members = new Option<FileInfo[]>("--member")
         {
-            Description = $"The {ConfigFolder.Member} of a founder of the new cluster, from a new 'keys member'. Give one for each.",
+            Description =
+                $"The {ConfigFolder.Member} of a founder of the new cluster, from a new 'keys member'. Give one for each.",
             HelpName = "file",
             Required = true,
         };
-        var output = new Option<DirectoryInfo>("--out") { Description = "The new folder for the founding document and the state.", HelpName = "folder", Required = true };
-        var skipped = new Option<long[]>("--skip") { Description = "Leave out the batch with this sequence number, such as one that halts replicas.", HelpName = "number" };
-        var until = new Option<long?>("--until") { Description = "Leave out everything after this sequence number.", HelpName = "number" };
-        var resetsTime = new Option<bool>("--reset-time") { Description = "Set the agreed time back to this machine's." };
-        var command = SiloProgram.CommandArgument("the build that the cluster ran, if it had grains or services of its own", ArgumentArity.ZeroOrMore);
-        var verb = new Command("recover", "Found a new cluster from a backup or from surviving journals. It changes neither.")
+        var output = new Option<DirectoryInfo>("--out")
         {
-            command, journals, backup, members, output, skipped, until, resetsTime,
+            Description = "The new folder for the founding document and the state.",
+            HelpName = "folder",
+            Required = true,
+        };
+        var skipped = new Option<long[]>("--skip")
+        {
+            Description = "Leave out the batch with this sequence number, such as one that halts replicas.",
+            HelpName = "number",
+        };
+        var until = new Option<long?>("--until")
+        {
+            Description = "Leave out everything after this sequence number.",
+            HelpName = "number",
+        };
+        var resetsTime = new Option<bool>("--reset-time")
+        {
+            Description = "Set the agreed time back to this machine's.",
+        };
+        var command = SiloProgram.CommandArgument(
+            "the build that the cluster ran, if it had grains or services of its own",
+            ArgumentArity.ZeroOrMore
+        );
+        var verb = new Command(
+            "recover",
+            "Found a new cluster from a backup or from surviving journals. It changes neither."
+        )
+        {
+            command,
+            journals,
+            backup,
+            members,
+            output,
+            skipped,
+            until,
+            resetsTime,
         };
         context.SetAction(verb, async (parse, cancelled) =>
         {
@@ -46,15 +84,27 @@ internal static class RecoverVerb
                 throw new UsageException("Give the data with --journal or --backup.");
             var folder = parse.GetRequiredValue(output);
             KeyFolder.RequireEmpty(folder);
-            MemberFile[] founders = [.. parse.GetRequiredValue(members).Select(static one => MemberFile.Load(one.FullName))];
-            var (old, state, report) = await SalvageAsync(sources, parse.GetValue(command) ?? [], context.Io, cancelled);
+            MemberFile[] founders =
+            [
+                .. parse.GetRequiredValue(members).Select(static one => MemberFile.Load(one.FullName)),
+            ];
+            var (old, state, report) = await SalvageAsync(
+                sources,
+                parse.GetValue(command) ?? [],
+                context.Io,
+                cancelled
+            );
             var time = TimeOf(state, context.Io.Time.GetUtcNow(), parse.GetValue(resetsTime));
             var (file, start) = Found(old, state, founders, time);
             KeyFolder.Create(folder.FullName);
             BackupFile.Save(Path.Combine(folder.FullName, ConfigFolder.RecoveredState), file, start);
             file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
             var json = KeyDescription.JsonOf(file);
-            (json["from"], json["sequence"], json["report"]) = (old.Id.ToString(), state.Sequence.Value, JsonSerializer.SerializeToNode(report));
+            (json["from"], json["sequence"], json["report"]) = (
+                old.Id.ToString(),
+                state.Sequence.Value,
+                JsonSerializer.SerializeToNode(report)
+            );
             return VerbResult.Done(
                 [
                     .. report,
@@ -68,7 +118,12 @@ internal static class RecoverVerb
         return verb;
     }
 
-    private static async Task<(ClusterFile Cluster, StateSnapshot State, string[] Report)> SalvageAsync(RecoverySources sources, string[] command, ConsoleIo io, CancellationToken cancelled)
+    private static async Task<(ClusterFile Cluster, StateSnapshot State, string[] Report)> SalvageAsync(
+        RecoverySources sources,
+        string[] command,
+        ConsoleIo io,
+        CancellationToken cancelled
+    )
     {
         if (command is [])
         {
@@ -84,12 +139,19 @@ internal static class RecoverVerb
 
     private static IStateMachine[] CreateBuiltIn(ClusterConfiguration configuration)
     {
-        if (configuration.Program.IsEmpty || configuration.DescribeDifference(ClusterConfiguration.BuiltInProgram) is not null)
-            throw new UsageException("The journals have calls that only the cluster's own program can execute. Add -- and the command that starts it.");
+        if (
+            configuration.Program.IsEmpty
+            || configuration.DescribeDifference(ClusterConfiguration.BuiltInProgram) is not null
+        )
+            throw new UsageException(
+                "The journals have calls that only the cluster's own program can execute. Add -- and the command that starts it."
+            );
         var clients = configuration.Access == AccessMode.Listed ? RegisterOf(configuration.Clients) : null;
         return
         [
-            .. configuration.Service.Split(',').Select(static name => name == nameof(Counter) ? (IStateMachine)new Counter() : new KeyValueStore()),
+            .. configuration
+                .Service.Split(',')
+                .Select(static name => name == nameof(Counter) ? (IStateMachine)new Counter() : new KeyValueStore()),
             .. clients is null ? [] : new[] { clients },
             new ConfigurationService(configuration, clients),
         ];
@@ -99,29 +161,54 @@ internal static class RecoverVerb
     {
         var agreed = state.Header.Timestamp.ToDateTimeOffset();
         if (agreed > now + MaxAhead && !isReset)
-            throw new UsageException($"The agreed time is {agreed:u}, and it is {now:u} here. If this clock is right, add --reset-time.");
+            throw new UsageException(
+                $"The agreed time is {agreed:u}, and it is {now:u} here. If this clock is right, add --reset-time."
+            );
         // A whole minute, so that founders who repeat the recovery at once can get the same state.
         return isReset && agreed > now ? new(now.ToUnixTimeSeconds() / 60 * 60_000_000) : state.Header.Timestamp;
     }
 
     /// <summary>Makes the founding document, and the state that it names: without sessions, and with the new members' clients.</summary>
-    private static (ClusterFile File, StateSnapshot Start) Found(ClusterFile old, StateSnapshot state, MemberFile[] founders, Instant time)
+    private static (ClusterFile File, StateSnapshot Start) Found(
+        ClusterFile old,
+        StateSnapshot state,
+        MemberFile[] founders,
+        Instant time
+    )
     {
         var last = old.Current;
-        var used = old.Configurations.SelectMany(static one => one.Members).SelectMany(static one => one.Keys).ToHashSet();
+        var used = old
+            .Configurations.SelectMany(static one => one.Members)
+            .SelectMany(static one => one.Keys)
+            .ToHashSet();
         if (Array.Find(founders, one => one.ToMember().Keys.Any(used.Contains)) is { } stale)
-            throw new UsageException($"{stale.Name} has keys of the old cluster. Each founder runs 'keys member' again, with a new folder.");
-        ListedClient[] staying = [.. last.Clients.Where(client => last.Find(client.Name) is null && !founders.Any(one => one.Name == client.Name))];
+            throw new UsageException(
+                $"{stale.Name} has keys of the old cluster. Each founder runs 'keys member' again, with a new folder."
+            );
+        ListedClient[] staying =
+        [
+            .. last.Clients.Where(client =>
+                last.Find(client.Name) is null && !founders.Any(one => one.Name == client.Name)
+            ),
+        ];
         StateTree[] trees = [new SessionTable(last.Options).State, .. state.Trees[1..^1], new()];
         if (last.Access == AccessMode.Listed)
         {
             var register = RegisterOf([]);
             register.Restore(trees[^2].Fork());
-            register.SetPermanent(founders.Select(static one => one.ToClient()).Concat(staying).Select(static one => (one.Key.ClientId, one.Name)));
+            register.SetPermanent(
+                founders
+                    .Select(static one => one.ToClient())
+                    .Concat(staying)
+                    .Select(static one => (one.Key.ClientId, one.Name))
+            );
             trees[^2] = register.State;
         }
 
-        var header = new StateHeader(time, [.. state.Header.Trees.Zip(trees, static (named, tree) => StateHeader.Tree.Of(named.Name, tree))]);
+        var header = new StateHeader(
+            time,
+            [.. state.Header.Trees.Zip(trees, static (named, tree) => StateHeader.Tree.Of(named.Name, tree))]
+        );
         var sequence = state.Sequence.RoundUp(last.Options.CheckpointInterval);
         var start = new StateSnapshot(sequence, header.ComputeDigest(Digest.Zero, sequence), header, trees);
         KeyValuePair<string, string>[] more =
@@ -131,10 +218,22 @@ internal static class RecoverVerb
             new(Setting.RecoveredState, start.Digest.ToHex()),
             .. last.Settings.Where(static one => one.Key == Setting.RoleAuthority),
             // A quorum of the new silos declares any other program, which may be a repaired one.
-            .. last.DescribeDifference(ClusterConfiguration.BuiltInProgram) is null ? last.Program : last.Program.Clear(),
+            .. last.DescribeDifference(ClusterConfiguration.BuiltInProgram) is null
+                ? last.Program
+                : last.Program.Clear(),
         ];
-        return (FoundingOptions.Found(founders, last.Service, last.Options, last.Access == AccessMode.Listed ? staying : null, more), start);
+        return (
+            FoundingOptions.Found(
+                founders,
+                last.Service,
+                last.Options,
+                last.Access == AccessMode.Listed ? staying : null,
+                more
+            ),
+            start
+        );
     }
 
-    private static ClientRegister RegisterOf(IEnumerable<ListedClient> clients) => new(clients.Select(static one => (one.Key.ClientId, one.Name)));
+    private static ClientRegister RegisterOf(IEnumerable<ListedClient> clients) =>
+        new(clients.Select(static one => (one.Key.ClientId, one.Name)));
 }

@@ -58,7 +58,9 @@ internal static class StatusView
         {
             var digest = replica.StateDigest;
             table.AddRow([
-                Screen.Cell($"{replica.Id}{(replica.Member is { } name && name != $"replica-{replica.Id}" ? $" {name}" : "")}{(replica.Id == status.Primary ? " primary" : "")}"),
+                Screen.Cell(
+                    $"{replica.Id}{(replica.Member is { } name && name != $"replica-{replica.Id}" ? $" {name}" : "")}{(replica.Id == status.Primary ? " primary" : "")}"
+                ),
                 Screen.Cell(
                     replica.Fault is { } fault ? $"{replica.State}, {fault}" : replica.State,
                     ColourOf(replica)

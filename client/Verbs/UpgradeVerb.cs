@@ -11,23 +11,42 @@ internal static class UpgradeVerb
     public static Command Create(VerbContext context)
     {
         var member = new MemberOptions(context);
-        var propose = new Command("propose", "Propose the build that you have checked. All members must have checked it before it takes effect.");
+        var propose = new Command(
+            "propose",
+            "Propose the build that you have checked. All members must have checked it before it takes effect."
+        );
         member.AddTo(propose);
-        context.SetAction(propose, (parse, cancelled) => member.ProposeAsync(parse, draft =>
-        {
-            var program = NextProgram.Load(member.FolderOf(parse)) ?? throw new UsageException("Run 'upgrade check' with the new build first.");
-            foreach (var name in draft.Current.Program.Keys)
-                draft.Settings.Remove(name);
-            draft.Set(program);
-        }, cancelled));
+        context.SetAction(propose, (parse, cancelled) => member.ProposeAsync(
+                parse,
+                draft =>
+                {
+                    var program = NextProgram.Load(member.FolderOf(parse))
+                        ?? throw new UsageException("Run 'upgrade check' with the new build first.");
+                    foreach (var name in draft.Current.Program.Keys)
+                        draft.Settings.Remove(name);
+                    draft.Set(program);
+                },
+                cancelled
+            ));
         return new("upgrade", "Change the code of the grains and services.") { CreateCheck(context, member), propose };
     }
 
     private static Command CreateCheck(VerbContext context, MemberOptions member)
     {
         var command = SiloProgram.CommandArgument("the new build", ArgumentArity.OneOrMore);
-        var backup = new Option<FileInfo?>("--backup") { Description = "The data to try it on. By default a new backup from your silo.", HelpName = "file" };
-        var verb = new Command("check", "Try a new build on a copy of the data. If it passes, your silo tells the cluster that you have it.") { command, backup };
+        var backup = new Option<FileInfo?>("--backup")
+        {
+            Description = "The data to try it on. By default a new backup from your silo.",
+            HelpName = "file",
+        };
+        var verb = new Command(
+            "check",
+            "Try a new build on a copy of the data. If it passes, your silo tells the cluster that you have it."
+        )
+        {
+            command,
+            backup,
+        };
         member.AddTo(verb);
         context.SetAction(verb, async (parse, cancelled) =>
         {
@@ -38,20 +57,35 @@ internal static class UpgradeVerb
                 await BackupFiles.FetchAsync(member.SiloOf(parse), path, context.Io, cancelled);
             var data = BackupFiles.Verify(path, context.Io);
             var current = ClusterFile.Load(Path.Combine(folder, ConfigFolder.Cluster)).Newest(data.Cluster).Current;
-            var program = (await silo.RunAsync(parse.GetRequiredValue(command), new(new(path, [], [], null), IsRecovery: false), context.Io, cancelled)).Program;
+            var program = (
+                await silo.RunAsync(
+                    parse.GetRequiredValue(command),
+                    new(new(path, [], [], null), IsRecovery: false),
+                    context.Io,
+                    cancelled
+                )
+            ).Program;
             var difference = current.DescribeDifference(program);
             if (difference is not null)
                 NextProgram.Save(folder, program);
             return VerbResult.Done(
                 difference is null
-                    ? ["This build has the agreed program, so it needs no vote. Restart the silos with it, one at a time."]
+                    ?
+                    [
+                        "This build has the agreed program, so it needs no vote. Restart the silos with it, one at a time.",
+                    ]
                     :
                     [
                         $"This build is another program: {difference}.",
                         $"It reads all {data.Entries} entries of the state at {data.Id.Sequence}, and loses no value of a grain.",
                         "Install it so that the silo's next start runs it. One member then runs 'upgrade propose'.",
                     ],
-                new() { ["difference"] = difference, ["sequence"] = data.Id.Sequence.Value, ["program"] = JsonSerializer.SerializeToNode(program) }
+                new()
+                {
+                    ["difference"] = difference,
+                    ["sequence"] = data.Id.Sequence.Value,
+                    ["program"] = JsonSerializer.SerializeToNode(program),
+                }
             );
         });
         return verb;

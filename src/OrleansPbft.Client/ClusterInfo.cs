@@ -46,7 +46,8 @@ public sealed class ClusterInfo
 
     /// <summary>Describes one epoch of a cluster of several processes.</summary>
     internal ClusterInfo(ClusterConfiguration configuration)
-        : this(configuration.Membership, configuration.Options, configuration.AllServices) => Configuration = configuration;
+        : this(configuration.Membership, configuration.Options, configuration.AllServices) =>
+        Configuration = configuration;
 
     /// <summary>The public keys of the replicas.</summary>
     internal Membership Membership { get; }
@@ -265,7 +266,10 @@ public sealed class ClusterInfo
         try
         {
             var read = new ClusterInfo(new ClusterConfiguration(ConfigurationChanges.Of(settings)));
-            problem = read.Id.ToString() == id ? null : $"It claims to describe the cluster {id}, but its configuration belongs to {read.Id}.";
+            problem =
+                read.Id.ToString() == id
+                    ? null
+                    : $"It claims to describe the cluster {id}, but its configuration belongs to {read.Id}.";
             cluster = problem is null ? read : null;
         }
         catch (InvalidDataException wrong)

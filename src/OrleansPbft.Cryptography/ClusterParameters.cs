@@ -72,7 +72,11 @@ internal static class ClusterParameters
     /// <param name="service">The names of the services.</param>
     /// <param name="options">The cluster's options. Those in <see cref="Names"/> count, and the mode of authentication.</param>
     /// <param name="roleAuthority">The clients that may give names and roles, in any order.</param>
-    public static Digest DigestOf(string service, ProtocolOptions options, ReadOnlySpan<ClientId> roleAuthority = default)
+    public static Digest DigestOf(
+        string service,
+        ProtocolOptions options,
+        ReadOnlySpan<ClientId> roleAuthority = default
+    )
     {
         var name = Encoding.UTF8.GetBytes(
             roleAuthority.IsEmpty ? service : $"{service}\nrole-authority {RoleAuthorityList.Format(roleAuthority)}"
@@ -93,7 +97,12 @@ internal static class ClusterParameters
         return Digest.Of(bytes);
     }
 
-    private static ProtocolOptions With(ProtocolOptions options, ClusterSize cluster, ReadOnlySpan<int> values, AuthenticationMode authentication) =>
+    private static ProtocolOptions With(
+        ProtocolOptions options,
+        ClusterSize cluster,
+        ReadOnlySpan<int> values,
+        AuthenticationMode authentication
+    ) =>
         options with
         {
             Cluster = cluster,

@@ -19,7 +19,11 @@ internal sealed class StateReader : IDisposable
     public StateReader(IEnumerable<Chunk> chunks)
     {
         _chunks = chunks.GetEnumerator();
-        if (!_chunks.MoveNext() || !_chunks.Current.Id.IsHeader || !StateHeader.TryRead(_chunks.Current.Bytes, out var header))
+        if (
+            !_chunks.MoveNext()
+            || !_chunks.Current.Id.IsHeader
+            || !StateHeader.TryRead(_chunks.Current.Bytes, out var header)
+        )
             throw new InvalidDataException("The state does not begin with its header.");
         Header = header;
     }
@@ -118,7 +122,9 @@ internal sealed class StateReader : IDisposable
         {
             Span<byte> preimage = stackalloc byte[1 + (MerkleMap.MaxBucketEntries * MerkleNode.PairBytes)];
             if (_children is null)
-                return _last is null ? Digest.Zero : Digest.Of(preimage[..MerkleNode.WritePreimage([.. _bucket], preimage)]);
+                return _last is null
+                    ? Digest.Zero
+                    : Digest.Of(preimage[..MerkleNode.WritePreimage([.. _bucket], preimage)]);
             CloseChild();
             var writer = new WireWriter(preimage);
             writer.WriteByte(MerkleNode.InnerTag);

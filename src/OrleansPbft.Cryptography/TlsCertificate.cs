@@ -23,8 +23,14 @@ internal static class TlsCertificate
     public static X509Certificate2 Create(KeyPair keys)
     {
         using var key = keys.ToECDsa();
-        var request = new CertificateRequest($"CN={keys.PublicKey.Fingerprint}, O=OrleansPbft", key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
+        var request = new CertificateRequest(
+            $"CN={keys.PublicKey.Fingerprint}, O=OrleansPbft",
+            key,
+            HashAlgorithmName.SHA256
+        );
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
+        );
         request.CertificateExtensions.Add(
             new X509EnhancedKeyUsageExtension([new(ServerAuthentication), new(ClientAuthentication)], critical: false)
         );

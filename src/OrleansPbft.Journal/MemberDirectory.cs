@@ -45,7 +45,14 @@ internal sealed class MemberDirectory : IDisposable
     private readonly IDisposable _lock;
     private readonly BootstrapMarker _isUnused; // the voting key has never signed anything
 
-    private MemberDirectory(IJournalStorage storage, string name, ClusterFile cluster, JournalOptions options, Func<KeyPair> createKey, IDisposable held)
+    private MemberDirectory(
+        IJournalStorage storage,
+        string name,
+        ClusterFile cluster,
+        JournalOptions options,
+        Func<KeyPair> createKey,
+        IDisposable held
+    )
     {
         (_storage, Name, Cluster, _options, _createKey, _lock) = (storage, name, cluster, options, createKey, held);
         _isUnused = new(storage);
@@ -66,7 +73,8 @@ internal sealed class MemberDirectory : IDisposable
     public IJournalStorage Journal => JournalOf(_storage, Cluster.Current.Epoch);
 
     /// <summary>Gets the directory of an epoch's journal.</summary>
-    public static IJournalStorage JournalOf(IJournalStorage storage, long epoch) => storage.Subdirectory($"epoch-{epoch}");
+    public static IJournalStorage JournalOf(IJournalStorage storage, long epoch) =>
+        storage.Subdirectory($"epoch-{epoch}");
 
     /// <summary>Reads the cluster file of a member's directory; null if it has none.</summary>
     /// <exception cref="JournalDamagedException">The file is damaged.</exception>
@@ -78,14 +86,19 @@ internal sealed class MemberDirectory : IDisposable
         }
         catch (InvalidDataException damaged)
         {
-            throw new JournalDamagedException($"{storage.Name}/{ConfigFolder.Cluster}", 0, damaged.Message.TrimEnd('.'));
+            throw new JournalDamagedException(
+                $"{storage.Name}/{ConfigFolder.Cluster}",
+                0,
+                damaged.Message.TrimEnd('.')
+            );
         }
     }
 
     /// <summary>Keeps silos from using a member's directory, until the result is disposed of.</summary>
     /// <exception cref="JournalInUseException">One does.</exception>
     public static IDisposable Lock(IJournalStorage storage) =>
-        storage.TryLock(FileNames.Lock) ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
+        storage.TryLock(FileNames.Lock)
+        ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
 
     /// <summary>Makes the directory of a new member.</summary>
     public static void Create(IJournalStorage storage, KeyPair votingKey)
@@ -124,7 +137,14 @@ internal sealed class MemberDirectory : IDisposable
             }
 
             storage.WriteText(FileNames.Owner, options.Owner + "\n");
-            var directory = new MemberDirectory(storage, name, own ?? known, options, createKey ?? KeyPair.Create, held);
+            var directory = new MemberDirectory(
+                storage,
+                name,
+                own ?? known,
+                options,
+                createKey ?? KeyPair.Create,
+                held
+            );
             if (own is null || !directory.HasJournal)
                 directory.RenewIfLost(hasPointer: own is not null);
             if (own is null)
@@ -141,7 +161,8 @@ internal sealed class MemberDirectory : IDisposable
     }
 
     /// <summary>Loads the voting key: the epoch's, or the one that waits to be installed. The caller disposes of it.</summary>
-    public KeyPair LoadVotingKey() => Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
+    public KeyPair LoadVotingKey() =>
+        Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
 
     /// <summary>Makes the key that is to replace the voting key, unless it is there. The caller disposes of it.</summary>
     public KeyPair PrepareNextKey()
@@ -190,7 +211,13 @@ internal sealed class MemberDirectory : IDisposable
             var journal = JournalOf(_storage, cluster.Current.Epoch);
             journal.DeleteAll();
             var isStart = state is not null && new CheckpointId(state.Sequence, state.Digest) == cluster.Start;
-            JournalDirectory.Create(journal, cluster.Current.Membership.Id, cluster.Current.ReplicaOf(Name)!.Value, isStart ? state : null, _options);
+            JournalDirectory.Create(
+                journal,
+                cluster.Current.Membership.Id,
+                cluster.Current.ReplicaOf(Name)!.Value,
+                isStart ? state : null,
+                _options
+            );
         }
 
         _storage.WriteText(ConfigFolder.Cluster, cluster.ToJson());
@@ -236,7 +263,10 @@ internal sealed class MemberDirectory : IDisposable
         else
         {
             // Without this file the next start would take it for a lost disk, and take the identity back.
-            _storage.WriteText(RetiredFile, "The voting key of this directory was retired, and is erased. No replica runs from here again.\n");
+            _storage.WriteText(
+                RetiredFile,
+                "The voting key of this directory was retired, and is erased. No replica runs from here again.\n"
+            );
             _storage.Delete(ConfigFolder.VotingKey);
             _storage.Delete(NextKeyFile);
             _storage.FlushDirectory();
@@ -246,7 +276,8 @@ internal sealed class MemberDirectory : IDisposable
 
     /// <summary>True if this directory has the voting key of the cluster's current epoch.</summary>
     private bool Holds(ClusterFile cluster) =>
-        cluster.Current.Find(Name)?.VotingKey is { } key && (KeyIn(ConfigFolder.VotingKey) == key || KeyIn(NextKeyFile) == key);
+        cluster.Current.Find(Name)?.VotingKey is { } key
+        && (KeyIn(ConfigFolder.VotingKey) == key || KeyIn(NextKeyFile) == key);
 
     private PublicKey? KeyIn(string file)
     {

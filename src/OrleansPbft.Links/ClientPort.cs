@@ -218,11 +218,21 @@ internal sealed class ClientPort : IHostedLifecycleService
         }
 
         var own = gateway.Membership.Epoch;
-        var epoch = long.TryParse(context.Request.Query["epoch"], CultureInfo.InvariantCulture, out var named) ? named : own;
+        var epoch = long.TryParse(context.Request.Query["epoch"], CultureInfo.InvariantCulture, out var named)
+            ? named
+            : own;
         if (epoch < own)
-            return new("OldEpoch", StatusCodes.Status410Gone, $"Epoch {epoch} has ended. {ClusterFile.EpochsPath} proves what followed.");
+            return new(
+                "OldEpoch",
+                StatusCodes.Status410Gone,
+                $"Epoch {epoch} has ended. {ClusterFile.EpochsPath} proves what followed."
+            );
         if (epoch > own || !gateway.IsServing)
-            return new("NoReplica", StatusCodes.Status503ServiceUnavailable, $"This silo runs no replica of epoch {epoch} now.");
+            return new(
+                "NoReplica",
+                StatusCodes.Status503ServiceUnavailable,
+                $"This silo runs no replica of epoch {epoch} now."
+            );
 
         return _isStopping ? new("Stopping", StatusCodes.Status503ServiceUnavailable, "This silo is stopping.") : null;
     }

@@ -42,7 +42,10 @@ internal sealed class ClientPortConnection(
 
     private readonly WireLimits _limits = gateway.Verifier.Limits;
     private readonly AskedRequests _asked = new(new(gateway.Verifier.Limits.Replicas));
-    private readonly FramePump _pump = new(Math.Max(options.MaxReplyBytes, LinkFrame.BytesOf(gateway.Verifier.Limits.MaxReplyBytes)), options.PackedBytes);
+    private readonly FramePump _pump = new(
+        Math.Max(options.MaxReplyBytes, LinkFrame.BytesOf(gateway.Verifier.Limits.MaxReplyBytes)),
+        options.PackedBytes
+    );
     private readonly CancellationTokenSource _abort = new(Timeout.InfiniteTimeSpan, time);
 
     // This and the fields below, up to the blank line: only for the reading loop.

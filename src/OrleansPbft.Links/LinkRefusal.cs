@@ -70,7 +70,8 @@ internal static class LinkRefusals
                 LinkRefusal.NoCertificate => $"{peer} got no certificate from this silo.",
                 LinkRefusal.Key =>
                     $"{peer} does not accept this silo's key: its cluster.json has another one for {self}.",
-                LinkRefusal.Epoch => $"{peer} is in another epoch than this silo, or runs no replica. Whoever is behind follows by itself.",
+                LinkRefusal.Epoch =>
+                    $"{peer} is in another epoch than this silo, or runs no replica. Whoever is behind follows by itself.",
                 LinkRefusal.Penalty =>
                     $"{peer} closed the last link because of what this silo sent, and accepts no new one for a while.",
                 LinkRefusal.Stopping => $"{peer} is stopping.",

@@ -111,7 +111,11 @@ internal static class ReplicaLinkExtensions
         {
             var (current, context) = (certificate(), shown);
             if (!ReferenceEquals(context?.TargetCertificate, current))
-                context = shown = SslStreamCertificateContext.Create(current, additionalCertificates: null, offline: true);
+                context = shown = SslStreamCertificateContext.Create(
+                    current,
+                    additionalCertificates: null,
+                    offline: true
+                );
             tls.ServerCertificateContext = context;
             tls.AllowTlsResume = false; // so that every connection shows its certificate
             tls.AllowRenegotiation = false;

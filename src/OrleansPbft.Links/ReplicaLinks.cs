@@ -33,7 +33,13 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <param name="lifetime">Says when the host has started.</param>
     /// <param name="time">The clock.</param>
     /// <param name="log">The log.</param>
-    public ReplicaLinks(IOptions<ReplicaLinkOptions> options, IMeterFactory meters, IHostApplicationLifetime lifetime, TimeProvider time, ILogger<ReplicaLinks> log)
+    public ReplicaLinks(
+        IOptions<ReplicaLinkOptions> options,
+        IMeterFactory meters,
+        IHostApplicationLifetime lifetime,
+        TimeProvider time,
+        ILogger<ReplicaLinks> log
+    )
     {
         (_options, _metrics, _time, _log) = (options.Value, new(meters), time, log);
         _metrics.Observe(() => Links.Select(static link => link.Queue));
@@ -67,14 +73,22 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         [
             .. Enumerable
                 .Range(0, self.Membership.Cluster.Replicas)
-                .Select(i => i == self.Replica.Index ? null : new ReplicaLink(self, new(i), _options, _metrics, _time, _log, inbox.OnGone)),
+                .Select(i =>
+                    i == self.Replica.Index
+                        ? null
+                        : new ReplicaLink(self, new(i), _options, _metrics, _time, _log, inbox.OnGone)
+                ),
         ];
         lock (_gate)
         {
             Disconnect();
             if (_isStopping)
                 return;
-            _current = new(self, links, new(self, inbox, _options, _metrics, _time, _log, onOpened: peer => links[peer.Index]!.DialNow()));
+            _current = new(
+                self,
+                links,
+                new(self, inbox, _options, _metrics, _time, _log, onOpened: peer => links[peer.Index]!.DialNow())
+            );
             if (_hasStarted)
                 Dial(_current);
         }
@@ -104,7 +118,8 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     {
         if (_current is not { } current)
             return;
-        var link = current.Links[to.Index] ?? throw new ArgumentException($"{to} is this silo's own replica.", nameof(to));
+        var link = current.Links[to.Index]
+            ?? throw new ArgumentException($"{to} is this silo's own replica.", nameof(to));
         link.Send(envelope, traceParent);
     }
 
@@ -129,7 +144,12 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <summary>The state of the links with each peer.</summary>
     public LinkStatus[] GetStatus() =>
         _current is var (_, links, port)
-            ? [.. links.Select((link, i) => link?.GetStatus(port.IsOpen(new(i)), port.RefusalOf(new(i)))).OfType<LinkStatus>()]
+            ?
+            [
+                .. links
+                    .Select((link, i) => link?.GetStatus(port.IsOpen(new(i)), port.RefusalOf(new(i))))
+                    .OfType<LinkStatus>(),
+            ]
             : [];
 
     /// <summary>Serves one link from a peer until it ends.</summary>
@@ -139,7 +159,9 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         if (_current is { } current)
             return current.Port.HandleAsync(context);
         context.Response.Headers[ReplicaProtocol.RefusedHeader] = nameof(LinkRefusal.Epoch);
-        return TypedResults.Problem("This silo runs no replica now.", statusCode: LinkRefusal.Epoch.Status()).ExecuteAsync(context);
+        return TypedResults
+            .Problem("This silo runs no replica now.", statusCode: LinkRefusal.Epoch.Status())
+            .ExecuteAsync(context);
     }
 
     /// <inheritdoc/>
@@ -182,7 +204,10 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
 
     private void Dial(OfEpoch epoch) =>
         _running = Task.WhenAll(
-            epoch.Links.OfType<ReplicaLink>().Select(link => Task.Run(() => link.RunAsync(epoch.Stop.Token), CancellationToken.None)).Append(_running)
+            epoch
+                .Links.OfType<ReplicaLink>()
+                .Select(link => Task.Run(() => link.RunAsync(epoch.Stop.Token), CancellationToken.None))
+                .Append(_running)
         );
 
     /// <returns>Completes when no link is left.</returns>

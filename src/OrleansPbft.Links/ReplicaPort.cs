@@ -254,7 +254,14 @@ internal sealed class ReplicaPort
         }
 
         var certificate = context.Connection.ClientCertificate;
-        if (TlsCertificate.FindProblem(certificate, _self.Membership.Identities[peer.Value.Index], $"replica {peer.Value.Index}") is { } problem)
+        if (
+            TlsCertificate.FindProblem(
+                certificate,
+                _self.Membership.Identities[peer.Value.Index],
+                $"replica {peer.Value.Index}"
+            ) is
+            { } problem
+        )
             return (certificate is null ? LinkRefusal.NoCertificate : LinkRefusal.Key, problem);
         if (_isStopping)
             return (LinkRefusal.Stopping, "This silo is stopping.");
@@ -275,8 +282,7 @@ internal sealed class ReplicaPort
         _metrics.OnRefused(reason);
         var caller = Caller.Of(context);
         // Otherwise a stranger may be using its name.
-        var isItsKey =
-            peer is { } claimed && caller.Client == _self.Membership.Identities[claimed.Index].ClientId;
+        var isItsKey = peer is { } claimed && caller.Client == _self.Membership.Identities[claimed.Index].ClientId;
         if (peer is { } known && isItsKey && reason is not (LinkRefusal.NotWebSocket or LinkRefusal.Stopping))
         {
             lock (_gate)

@@ -21,5 +21,7 @@ internal static class ReplicaProtocol
 
     /// <summary>The address at which to connect to a peer.</summary>
     public static Uri AddressOf(Cryptography.ReplicaAddress address, LinkIdentity self, Core.ReplicaId to) =>
-        new($"wss://{address}{Path}?cluster={self.Membership.ClusterId}&epoch={self.Membership.Epoch}&from={self.Replica.Index}&to={to.Index}&process={self.Process}");
+        new(
+            $"wss://{address}{Path}?cluster={self.Membership.ClusterId}&epoch={self.Membership.Epoch}&from={self.Replica.Index}&to={to.Index}&process={self.Process}"
+        );
 }

@@ -75,9 +75,18 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     /// <inheritdoc/>
     public void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients)
     {
-        ListedEntry[] permanent = [.. clients.Select(static one => new ListedEntry($"{one.Client}", one.Name, MayChange: true))];
+        ListedEntry[] permanent =
+        [
+            .. clients.Select(static one => new ListedEntry($"{one.Client}", one.Name, MayChange: true)),
+        ];
         var staying = permanent.Select(static one => one.Client).ToHashSet(StringComparer.Ordinal);
-        foreach (var one in _store.From([]).Select(Read).Where(one => !staying.Contains(one.MayChange ? one.Client : one.By)).ToArray())
+        foreach (
+            var one in _store
+                .From([])
+                .Select(Read)
+                .Where(one => !staying.Contains(one.MayChange ? one.Client : one.By))
+                .ToArray()
+        )
             _store.Delete(Encoding.UTF8.GetBytes(one.Client));
         foreach (var one in permanent.Where(one => Find(one.Client) != one))
             _store.Put(Encoding.UTF8.GetBytes(one.Client), Write(one));

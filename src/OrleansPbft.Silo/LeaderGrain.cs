@@ -18,7 +18,8 @@ namespace OrleansPbft.Silo;
 [GrainDirectory(ReplicaDirectory.Name)]
 internal sealed class LeaderGrain(MachineHosts machines) : Grain, ILeaderGrain
 {
-    private MachineDriver<LeaderHost> Driver => field ??= new(this, () => machines.Find(this.GetPrimaryKeyLong())?.Leader);
+    private MachineDriver<LeaderHost> Driver =>
+        field ??= new(this, () => machines.Find(this.GetPrimaryKeyLong())?.Leader);
 
     public override Task OnActivateAsync(CancellationToken cancellationToken) => Wake();
 
@@ -33,5 +34,7 @@ internal sealed class LeaderGrain(MachineHosts machines) : Grain, ILeaderGrain
 
     // Not on this turn: see ReplicaGrain.
     public Task<LeaderStatus> GetStatus() =>
-        Driver.Claim() is { } machine ? Task.Run(machine.GetStatus) : throw new InvalidOperationException("This silo runs no such leader.");
+        Driver.Claim() is { } machine
+            ? Task.Run(machine.GetStatus)
+            : throw new InvalidOperationException("This silo runs no such leader.");
 }

@@ -151,8 +151,18 @@ internal static partial class Log
     [LoggerMessage(3102, LogLevel.Warning, "{Machine} of {Replica} sends again, because its journal has space")]
     public static partial void RoomAgain(this ILogger log, ReplicaId replica, string machine);
 
-    [LoggerMessage(1301, LogLevel.Information, "This silo runs {Replica} of epoch {Epoch} ({Cluster}), which starts at {Start}")]
-    public static partial void EpochEntered(this ILogger log, long epoch, ReplicaId replica, ClusterSize cluster, SequenceNumber start);
+    [LoggerMessage(
+        1301,
+        LogLevel.Information,
+        "This silo runs {Replica} of epoch {Epoch} ({Cluster}), which starts at {Start}"
+    )]
+    public static partial void EpochEntered(
+        this ILogger log,
+        long epoch,
+        ReplicaId replica,
+        ClusterSize cluster,
+        SequenceNumber start
+    );
 
     [LoggerMessage(EventId = 1302, Message = "This silo runs no replica in epoch {Epoch}. {Reason}")]
     public static partial void NoReplica(this ILogger log, LogLevel level, long epoch, string reason);
@@ -168,16 +178,27 @@ internal static partial class Log
     [LoggerMessage(1304, LogLevel.Error, "This silo cannot enter the next epoch, and tries again")]
     public static partial void EpochNotEntered(this ILogger log, Exception reason);
 
-    [LoggerMessage(1305, LogLevel.Warning, "Epoch {Epoch} has another program. This process ends with {ExitCode}. Start the new build in its place")]
+    [LoggerMessage(
+        1305,
+        LogLevel.Warning,
+        "Epoch {Epoch} has another program. This process ends with {ExitCode}. Start the new build in its place"
+    )]
     public static partial void StopsForUpgrade(this ILogger log, long epoch, int exitCode);
 
     [LoggerMessage(1306, LogLevel.Warning, "This silo is not ready for the proposal {Proposal}. {Reason}")]
     public static partial void NotReady(this ILogger log, string proposal, string reason);
 
-    [LoggerMessage(EventId = 1307, Message = "This silo could not tell the cluster of its key, its program or its readiness, and tries again. {Reason}")]
+    [LoggerMessage(
+        EventId = 1307,
+        Message = "This silo could not tell the cluster of its key, its program or its readiness, and tries again. {Reason}"
+    )]
     public static partial void NotSaid(this ILogger log, LogLevel level, string reason);
 
-    [LoggerMessage(1308, LogLevel.Warning, "A quorum works in epoch {Epoch} without this member. This silo is safe to stop, and its folder to delete")]
+    [LoggerMessage(
+        1308,
+        LogLevel.Warning,
+        "A quorum works in epoch {Epoch} without this member. This silo is safe to stop, and its folder to delete"
+    )]
     public static partial void SafeToStop(this ILogger log, long epoch);
 
     [LoggerMessage(1309, LogLevel.Warning, "The cluster file in this silo's folder stays out of date. {Reason}")]
@@ -186,6 +207,10 @@ internal static partial class Log
     [LoggerMessage(1310, LogLevel.Critical, "A member proves another history than this silo has. {Reason}")]
     public static partial void HistoriesDiffer(this ILogger log, string reason);
 
-    [LoggerMessage(1311, LogLevel.Warning, "The cluster reaches no checkpoint, so the backup has an older one. {Reason}")]
+    [LoggerMessage(
+        1311,
+        LogLevel.Warning,
+        "The cluster reaches no checkpoint, so the backup has an older one. {Reason}"
+    )]
     public static partial void BackupIsOlder(this ILogger log, string reason);
 }

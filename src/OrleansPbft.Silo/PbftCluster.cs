@@ -20,12 +20,23 @@ internal sealed class PbftCluster
     // All who ever were members, in the order in which they joined. The place of each is the key of its grains.
     private readonly ImmutableArray<string> _everybody;
 
-    private PbftCluster(ClusterInfo info, ClusterFile? file, ImmutableArray<ReplicaId> hosted, ImmutableArray<KeyPair?> keys, ProtocolOptions options, bool isOneOrleansCluster)
+    private PbftCluster(
+        ClusterInfo info,
+        ClusterFile? file,
+        ImmutableArray<ReplicaId> hosted,
+        ImmutableArray<KeyPair?> keys,
+        ProtocolOptions options,
+        bool isOneOrleansCluster
+    )
     {
         (Info, File, Hosted, _keys, Options) = (info, file, hosted, keys, options);
         Callable = isOneOrleansCluster ? [.. Membership.Cluster.All] : Hosted;
         Elsewhere = [.. Callable.Except(Hosted)];
-        _everybody = [.. file?.Configurations.SelectMany(static one => one.Members).Select(static one => one.Name).Distinct() ?? []];
+        _everybody =
+        [
+            .. file?.Configurations.SelectMany(static one => one.Members).Select(static one => one.Name).Distinct()
+                ?? [],
+        ];
         _access = Configuration is { Access: AccessMode.Listed }
             ? ClientAccess.Listed(Configuration.Clients.Select(static client => client.Key.ClientId))
             : ClientAccess.Open;
@@ -90,11 +101,26 @@ internal sealed class PbftCluster
     /// <param name="service">The service's name, which is part of the cluster's id.</param>
     /// <param name="roleAuthority">The clients that may give names and roles. Part of the cluster's id.</param>
     /// <param name="keys">The same keys at every start make it the same cluster. By default they are new.</param>
-    public static PbftCluster CreateLocal(ProtocolOptions options, string service, ImmutableArray<ClientId> roleAuthority, ImmutableArray<KeyPair>? keys = null)
+    public static PbftCluster CreateLocal(
+        ProtocolOptions options,
+        string service,
+        ImmutableArray<ClientId> roleAuthority,
+        ImmutableArray<KeyPair>? keys = null
+    )
     {
         var all = keys ?? [.. options.Cluster.All.ToIndexes().Select(static _ => KeyPair.Create())];
-        var membership = new Membership([.. all.Select(static key => key.PublicKey)], ClusterParameters.DigestOf(service, options, roleAuthority.AsSpan()));
-        return new(new(membership, options, service), file: null, [.. options.Cluster.All], [.. all], options, isOneOrleansCluster: true)
+        var membership = new Membership(
+            [.. all.Select(static key => key.PublicKey)],
+            ClusterParameters.DigestOf(service, options, roleAuthority.AsSpan())
+        );
+        return new(
+            new(membership, options, service),
+            file: null,
+            [.. options.Cluster.All],
+            [.. all],
+            options,
+            isOneOrleansCluster: true
+        )
         {
             RoleAuthority = roleAuthority,
         };
@@ -107,7 +133,14 @@ internal sealed class PbftCluster
     /// <param name="isOneOrleansCluster">True if the other members' silos are in the same Orleans cluster as this one.</param>
     /// <param name="votingKey">The key of its replica, which the caller disposes; null if none runs.</param>
     /// <param name="inactive">Why none runs; null if one does.</param>
-    public static PbftCluster CreateMember(ClusterFile file, string member, ProtocolOptions own, bool isOneOrleansCluster, KeyPair? votingKey, string? inactive)
+    public static PbftCluster CreateMember(
+        ClusterFile file,
+        string member,
+        ProtocolOptions own,
+        bool isOneOrleansCluster,
+        KeyPair? votingKey,
+        string? inactive
+    )
     {
         var self = file.Current.ReplicaOf(member);
         return new(
@@ -115,7 +148,10 @@ internal sealed class PbftCluster
             file,
             self is { } id ? [id] : [],
             [.. file.Current.Members.Select(one => one.Name == member ? votingKey : null)],
-            ClusterParameters.Merge(own, file.Current.Options) with { Start = file.Start },
+            ClusterParameters.Merge(own, file.Current.Options) with
+            {
+                Start = file.Start,
+            },
             isOneOrleansCluster
         )
         {
@@ -144,7 +180,9 @@ internal sealed class PbftCluster
     /// </summary>
     internal ClientRegister CreateRegister()
     {
-        var register = new ClientRegister(Configuration!.Clients.Select(static client => (client.Key.ClientId, client.Name)));
+        var register = new ClientRegister(
+            Configuration!.Clients.Select(static client => (client.Key.ClientId, client.Name))
+        );
         _access.Follow(register);
         return register;
     }
@@ -175,5 +213,6 @@ internal sealed class PbftCluster
 
     /// <summary>The voting key of a replica that this process runs.</summary>
     internal KeyPair KeyOf(ReplicaId replica) =>
-        _keys[replica.Index] ?? throw new InvalidOperationException($"{replica} does not run in this process, so its key is not here.");
+        _keys[replica.Index]
+        ?? throw new InvalidOperationException($"{replica} does not run in this process, so its key is not here.");
 }

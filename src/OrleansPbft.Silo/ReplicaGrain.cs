@@ -30,7 +30,9 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs) :
 
     private MachineDriver<ReplicaHost> Driver => field ??= new(this, () => machines.Find(Key)?.Replica);
 
-    private ReplicaHost Machine => Driver.Claim() ?? throw new InvalidOperationException($"This silo runs no replica now. {epochs.Cluster.Inactive}");
+    private ReplicaHost Machine =>
+        Driver.Claim()
+        ?? throw new InvalidOperationException($"This silo runs no replica now. {epochs.Cluster.Inactive}");
 
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
@@ -65,7 +67,10 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs) :
 
     public Task<ImmutableArray<UInt128>> Answer(ImmutableArray<ClientReply> replies) =>
         Task.FromResult<ImmutableArray<UInt128>>([
-            .. replies.Where(reply => !epochs.Value.Replicas.Answer(reply)).Select(static reply => reply.Client).Distinct(),
+            .. replies
+                .Where(reply => !epochs.Value.Replicas.Answer(reply))
+                .Select(static reply => reply.Client)
+                .Distinct(),
         ]);
 
     public async Task<ReplicaStatusDocument> GetStatus()
@@ -79,15 +84,28 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs) :
             {
                 HaltedBecause = cluster.Inactive ?? "It is entering the next epoch.",
             };
-        return status with { Epoch = cluster.Info.Epoch, Member = cluster.ReplicaOf(Key) is { } id ? cluster.NameOf(id) : null };
+        return status with
+        {
+            Epoch = cluster.Info.Epoch,
+            Member = cluster.ReplicaOf(Key) is { } id ? cluster.NameOf(id) : null,
+        };
     }
 
-    public Task<byte[]> GetEpochs(long from) => Task.FromResult(EpochCertificate.EncodePage(epochs.Cluster.File?.PageFrom(from) ?? []));
+    public Task<byte[]> GetEpochs(long from) =>
+        Task.FromResult(EpochCertificate.EncodePage(epochs.Cluster.File?.PageFrom(from) ?? []));
 
     public Task<TraceDocument?> GetTrace(string id) => Task.Run(() => epochs.Value.History.Find(id));
 
     public Task<FaultDocument> GetFault() =>
-        Task.FromResult(Driver.Claim()?.GetFault() ?? new() { Replica = epochs.Cluster.ReplicaOf(Key)?.Index ?? 0, Mode = null, Acts = 0 });
+        Task.FromResult(
+            Driver.Claim()?.GetFault()
+                ?? new()
+                {
+                    Replica = epochs.Cluster.ReplicaOf(Key)?.Index ?? 0,
+                    Mode = null,
+                    Acts = 0,
+                }
+        );
 
     public Task<FaultDocument> SetFault(string? mode)
     {

@@ -31,7 +31,12 @@ public sealed class ClusterConnection : IAsyncDisposable
     {
         Endpoint = endpoint;
         _time = time;
-        _follower = new(cluster, (follower, epoch) => new WebSocketClusterTransport(endpoint, epoch, options, time) { Follower = follower }, verifier ?? new(new()), time);
+        _follower = new(
+            cluster,
+            (follower, epoch) => new WebSocketClusterTransport(endpoint, epoch, options, time) { Follower = follower },
+            verifier ?? new(new()),
+            time
+        );
     }
 
     /// <summary>
@@ -61,7 +66,8 @@ public sealed class ClusterConnection : IAsyncDisposable
         _time = time;
         _follower = new(
             new(file.Current),
-            (follower, epoch) => new FederationTransport(follower, epoch, keyPair, options ?? new(), time ?? TimeProvider.System),
+            (follower, epoch) =>
+                new FederationTransport(follower, epoch, keyPair, options ?? new(), time ?? TimeProvider.System),
             verifier ?? new(new()),
             time
         )

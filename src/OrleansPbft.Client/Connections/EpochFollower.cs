@@ -30,7 +30,12 @@ internal sealed class EpochFollower : IAsyncDisposable
     /// <param name="connect">Makes the transport of an epoch.</param>
     /// <param name="verifier">Verifies signatures.</param>
     /// <param name="time">The clock; the system's by default.</param>
-    public EpochFollower(ClusterInfo cluster, Func<EpochFollower, ClusterInfo, IClusterTransport> connect, SignatureVerifier verifier, TimeProvider? time)
+    public EpochFollower(
+        ClusterInfo cluster,
+        Func<EpochFollower, ClusterInfo, IClusterTransport> connect,
+        SignatureVerifier verifier,
+        TimeProvider? time
+    )
     {
         (_connect, _verifier, _time) = (connect, verifier, time);
         _current = RouteTo(cluster);
@@ -102,7 +107,8 @@ internal sealed class EpochFollower : IAsyncDisposable
         await _closing;
     }
 
-    private static Task CloseAsync(EpochRoute route) => (route.Transport as IAsyncDisposable)?.DisposeAsync().AsTask() ?? Task.CompletedTask;
+    private static Task CloseAsync(EpochRoute route) =>
+        (route.Transport as IAsyncDisposable)?.DisposeAsync().AsTask() ?? Task.CompletedTask;
 
     private EpochRoute RouteTo(ClusterInfo cluster)
     {

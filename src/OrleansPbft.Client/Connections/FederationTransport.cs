@@ -30,7 +30,11 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
         _replicas =
         [
             .. cluster.Configuration!.Members.Select(
-                (member, i) => new WebSocketClusterTransport(new(i), member.Address, cluster, _certificate, options, time) { Follower = follower }
+                (member, i) =>
+                    new WebSocketClusterTransport(new(i), member.Address, cluster, _certificate, options, time)
+                    {
+                        Follower = follower,
+                    }
             ),
         ];
     }

@@ -188,7 +188,10 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 if (isOpen && await ServeAsync(socket))
                     wait = _options.ReconnectAfter;
                 if (Follower is not null && _state != TransportState.Closed && IsOutdated(socket))
-                    await Follower.FollowAsync(_tls is null ? EpochSources.OfSilo(new(Name)) : EpochSources.OfMember(_replica), _stop.Token);
+                    await Follower.FollowAsync(
+                        _tls is null ? EpochSources.OfSilo(new(Name)) : EpochSources.OfMember(_replica),
+                        _stop.Token
+                    );
 
                 // A connection that ends soon may only be slow: its ping waits behind a large request.
                 if (isOpen && _time.GetElapsedTime(began) > _options.MaxReconnectAfter + connectTimeout)
@@ -233,7 +236,9 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
 
     /// <summary>True if the other side has left our epoch, or has a key that a later epoch may have given it.</summary>
     private bool IsOutdated(ClientWebSocket socket) =>
-        socket.HttpStatusCode == HttpStatusCode.Gone || socket.CloseStatusDescription == LinkFrame.EpochEnded || _tls?.Problem is not null;
+        socket.HttpStatusCode == HttpStatusCode.Gone
+        || socket.CloseStatusDescription == LinkFrame.EpochEnded
+        || _tls?.Problem is not null;
 
     private async Task<bool> DelayAsync(TimeSpan wait)
     {
@@ -298,7 +303,8 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
             HttpStatusCode.Conflict =>
                 $"The silo at {Name} has only one replica of a federation, and one replica alone cannot be trusted. "
                     + "Connect to all of them with a client's folder, such as --config cluster/client.",
-            HttpStatusCode.Gone => $"The silo at {Name} has left epoch {_membership.Epoch}, but does not prove what followed.",
+            HttpStatusCode.Gone =>
+                $"The silo at {Name} has left epoch {_membership.Epoch}, but does not prove what followed.",
             0 => SiloHttp.NobodyAt(new(Name)),
             _ =>
                 $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft. Give the silo's address.",

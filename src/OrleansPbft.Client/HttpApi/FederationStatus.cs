@@ -49,7 +49,16 @@ internal static class FederationStatus
             Epoch = configuration.Epoch,
             View = view.Number,
             Primary = size.PrimaryOf(view).Index,
-            Replicas = [.. answers.Select((answer, i) => (answer.Status ?? ReplicaStatusDocument.Without(i, Unreachable)) with { Member = configuration.Members[i].Name })],
+            Replicas =
+            [
+                .. answers.Select(
+                    (answer, i) =>
+                        (answer.Status ?? ReplicaStatusDocument.Without(i, Unreachable)) with
+                        {
+                            Member = configuration.Members[i].Name,
+                        }
+                ),
+            ],
         };
     }
 

@@ -85,7 +85,10 @@ public sealed record StatusDocument
     /// <param name="configuration">The keys and addresses of the replicas.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftConnectionException">None of them answers.</exception>
-    internal static Task<StatusDocument> FetchAsync(ClusterConfiguration configuration, CancellationToken cancellationToken = default)
+    internal static Task<StatusDocument> FetchAsync(
+        ClusterConfiguration configuration,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(configuration);
         return FederationStatus.FetchAsync(configuration, cancellationToken);

@@ -24,7 +24,9 @@ internal sealed class ConfigurationClient(IPbftClient client)
         }
         catch (JsonException)
         {
-            throw new PbftFaultyClusterException($"Replicas {outcome.Replicas} agreed on an answer that no correct replica gives.");
+            throw new PbftFaultyClusterException(
+                $"Replicas {outcome.Replicas} agreed on an answer that no correct replica gives."
+            );
         }
     }
 }

@@ -31,22 +31,47 @@ internal sealed record MembersDocument(
     /// <summary>Why that silo runs no replica, and what to do; null if it runs one.</summary>
     public string? Inactive { get; init; }
 
-    public static MembersDocument Of(ClusterConfiguration current, IEnumerable<Proposal> proposals, ClusterFile? history) =>
+    public static MembersDocument Of(
+        ClusterConfiguration current,
+        IEnumerable<Proposal> proposals,
+        ClusterFile? history
+    ) =>
         new(
             current.Membership.ClusterId.ToString(),
             current.Epoch,
             current.Membership.Cluster.Quorum,
-            [.. current.Members.Select(static (one, id) => new MemberDocument(id, one.Name, $"{one.Address}", one.AdminKey.Fingerprint, one.IdentityKey.Fingerprint, one.VotingKey.Fingerprint))],
+            [
+                .. current.Members.Select(
+                    static (one, id) =>
+                        new MemberDocument(
+                            id,
+                            one.Name,
+                            $"{one.Address}",
+                            one.AdminKey.Fingerprint,
+                            one.IdentityKey.Fingerprint,
+                            one.VotingKey.Fingerprint
+                        )
+                ),
+            ],
             current
-                .Settings.Where(static one => !one.Key.StartsWith("member", StringComparison.Ordinal) && one.Key is not (Setting.Epoch or Setting.Previous or Setting.Cluster))
-                .ToDictionary(static one => one.Key, static one => PublicKey.TryParse(one.Value, out var key) ? key.Fingerprint : one.Value),
+                .Settings.Where(static one =>
+                    !one.Key.StartsWith("member", StringComparison.Ordinal)
+                    && one.Key is not (Setting.Epoch or Setting.Previous or Setting.Cluster)
+                )
+                .ToDictionary(
+                    static one => one.Key,
+                    static one => PublicKey.TryParse(one.Value, out var key) ? key.Fingerprint : one.Value
+                ),
             [.. proposals.Select(one => ProposalDocument.Of(current, one))],
             history is null ? [] : HistoryOf(history)
         );
 
     private static EpochDocument[] HistoryOf(ClusterFile file) =>
         [
-            .. file.Certificates.Index().TakeLast(MaxEpochs).Reverse()
+            .. file
+                .Certificates.Index()
+                .TakeLast(MaxEpochs)
+                .Reverse()
                 .Select(one => new EpochDocument(
                     one.Index + 1,
                     one.Item.State.Sequence,
@@ -58,7 +83,14 @@ internal sealed record MembersDocument(
 }
 
 /// <summary>A member. Its keys are given by their fingerprints.</summary>
-internal sealed record MemberDocument(int Replica, string Name, string Address, string AdminKey, string IdentityKey, string VotingKey);
+internal sealed record MemberDocument(
+    int Replica,
+    string Name,
+    string Address,
+    string AdminKey,
+    string IdentityKey,
+    string VotingKey
+);
 
 /// <summary>An open proposal.</summary>
 /// <param name="Id">Its id, such as "alice-3".</param>
@@ -69,7 +101,13 @@ internal sealed record MemberDocument(int Replica, string Name, string Address, 
 internal sealed record ProposalDocument(string Id, string[] Changes, string[] Approvals, string[] Ready, string? Needs)
 {
     public static ProposalDocument Of(ClusterConfiguration current, Proposal proposal) =>
-        new(proposal.Id, [.. proposal.Changes.Describe(current.Settings)], proposal.Approvals, proposal.Ready, proposal.FindObstacle(current));
+        new(
+            proposal.Id,
+            [.. proposal.Changes.Describe(current.Settings)],
+            proposal.Approvals,
+            proposal.Ready,
+            proposal.FindObstacle(current)
+        );
 }
 
 /// <summary>The beginning of an epoch.</summary>
@@ -78,7 +116,13 @@ internal sealed record ProposalDocument(string Id, string[] Changes, string[] Ap
 /// <param name="Time">The agreed time there.</param>
 /// <param name="Changes">A line for each setting that changed.</param>
 /// <param name="Signers">The members of the epoch before whose signatures its certificate has.</param>
-internal sealed record EpochDocument(long Epoch, long Sequence, DateTimeOffset Time, string[] Changes, string[] Signers);
+internal sealed record EpochDocument(
+    long Epoch,
+    long Sequence,
+    DateTimeOffset Time,
+    string[] Changes,
+    string[] Signers
+);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(MembersDocument))]

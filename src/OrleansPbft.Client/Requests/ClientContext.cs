@@ -48,7 +48,9 @@ internal sealed class ClientContext
 
     /// <summary>Chooses the signer of a request. One from an epoch with fewer members may have no room for all MACs.</summary>
     public ClientSigner SignerOf(ReadOnlyMemory<byte>[] operations) =>
-        RequestBytes(operations.Length, operations.Sum(static one => (long)one.Length)) <= Protocol.MaxRequestBytes ? Signer : _withoutMacs;
+        RequestBytes(operations.Length, operations.Sum(static one => (long)one.Length)) <= Protocol.MaxRequestBytes
+            ? Signer
+            : _withoutMacs;
 }
 
 /// <summary>The two clocks of a client.</summary>

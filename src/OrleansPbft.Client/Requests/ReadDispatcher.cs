@@ -43,7 +43,11 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         // The number is random, because nobody could count across restarts, or among several users of one key.
         var number = Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
         var context = _context;
-        var (signed, options, now) = (context.SignerOf(operations).SignRead(number, operations), context.Options, context.Now);
+        var (signed, options, now) = (
+            context.SignerOf(operations).SignRead(number, operations),
+            context.Options,
+            context.Now
+        );
         var readTimeout =
             timeout == Timeout.InfiniteTimeSpan || options.RetransmitAfter < timeout
                 ? options.RetransmitAfter

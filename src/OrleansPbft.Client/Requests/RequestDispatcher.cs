@@ -157,7 +157,9 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 
         try
         {
-            var signed = context.SignerOf(request.Operations).SignRequest(request.Session.Machine.Id, request.Number, request.Operations);
+            var signed = context
+                .SignerOf(request.Operations)
+                .SignRequest(request.Session.Machine.Id, request.Number, request.Operations);
             lock (_gate)
             {
                 if (context != _context)

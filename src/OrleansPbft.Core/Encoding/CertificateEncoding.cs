@@ -224,7 +224,10 @@ internal static class CertificateEncoding
         if (count is 0 or StartMarker)
         {
             var (sequence, digest) = (0L, Digest.Zero);
-            if (count == StartMarker && !(reader.TryReadNumber(min: 1, out sequence) && reader.TryReadDigest(out digest)))
+            if (
+                count == StartMarker
+                && !(reader.TryReadNumber(min: 1, out sequence) && reader.TryReadDigest(out digest))
+            )
                 return null;
             var start = new CheckpointId(new(sequence), digest);
             return start == (limits.Start ?? start) ? CheckpointCertificate.OfStart(start) : null;

@@ -80,7 +80,8 @@ internal static class EnvelopeEncoding
 
     /// <summary>Returns true if an envelope names this epoch. Nothing in it need be authenticated yet.</summary>
     public static bool IsOf(ReadOnlySpan<byte> envelope, ClusterId epoch) =>
-        envelope.Length >= 2 + ClusterId.Bytes && System.Buffers.Binary.BinaryPrimitives.ReadUInt128BigEndian(envelope[2..]) == epoch.Value;
+        envelope.Length >= 2 + ClusterId.Bytes
+        && System.Buffers.Binary.BinaryPrimitives.ReadUInt128BigEndian(envelope[2..]) == epoch.Value;
 
     /// <summary>
     /// Returns true when a replica passes on what only its sender may bring: a READ, a session key, a lone CHECKPOINT,

@@ -26,7 +26,10 @@ internal sealed class BackupFile : IDisposable
     {
         _stream = stream;
         var magic = new byte[Magic.Length];
-        if (stream.ReadAtLeast(magic, magic.Length, throwOnEndOfStream: false) < magic.Length || !Magic.SequenceEqual(magic))
+        if (
+            stream.ReadAtLeast(magic, magic.Length, throwOnEndOfStream: false) < magic.Length
+            || !Magic.SequenceEqual(magic)
+        )
             throw new InvalidDataException("It is no backup of this version of OrleansPbft.");
         var head = ReadHead();
         Cluster = ClusterFile.Of(head.Cluster, allowsUnsigned: !isCertified);
@@ -76,7 +79,11 @@ internal sealed class BackupFile : IDisposable
     /// <param name="cluster">The cluster, up to the epoch of the state.</param>
     /// <param name="state">The checkpoint.</param>
     /// <param name="chunks">The result of <see cref="StateSnapshot.ReadAll"/>.</param>
-    public static IEnumerable<ReadOnlyMemory<byte>> Encode(ClusterFile cluster, CertifiedState state, IEnumerable<Chunk> chunks)
+    public static IEnumerable<ReadOnlyMemory<byte>> Encode(
+        ClusterFile cluster,
+        CertifiedState state,
+        IEnumerable<Chunk> chunks
+    )
     {
         var head = JsonSerializer.SerializeToUtf8Bytes(new(cluster.ToContent(), state), EpochJson.Default.BackupHead);
         yield return Magic.ToArray();
@@ -93,10 +100,11 @@ internal sealed class BackupFile : IDisposable
 
     /// <summary>Writes a state that nobody has signed to a new file.</summary>
     /// <exception cref="IOException">It cannot be written.</exception>
-    public static void Save(string path, ClusterFile cluster, StateSnapshot state) =>
-        FileSync.Replace(path, file =>
+    public static void Save(string path, ClusterFile cluster, StateSnapshot state) => FileSync.Replace(path, file =>
         {
-            foreach (var piece in Encode(cluster, new(state.Sequence.Value, state.Header.Encode(), []), state.ReadAll()))
+            foreach (
+                var piece in Encode(cluster, new(state.Sequence.Value, state.Header.Encode(), []), state.ReadAll())
+            )
                 file.Write(piece.Span);
         });
 
@@ -159,7 +167,8 @@ internal sealed class BackupFile : IDisposable
         Span<byte> length = stackalloc byte[sizeof(uint)];
         if (
             _stream.ReadAtLeast(length, length.Length, throwOnEndOfStream: false) < length.Length
-            || BinaryPrimitives.ReadUInt32LittleEndian(length) > Math.Min(MaxFrameBytes, _stream.Length - _stream.Position)
+            || BinaryPrimitives.ReadUInt32LittleEndian(length)
+                > Math.Min(MaxFrameBytes, _stream.Length - _stream.Position)
         )
             throw new InvalidDataException("It ends too early.");
         var frame = new byte[BinaryPrimitives.ReadInt32LittleEndian(length)];

@@ -32,7 +32,10 @@ internal sealed class ClusterConfiguration
         Epoch = Number(Setting.Epoch);
         Members = ReadMembers();
         Service = Text(Setting.Service);
-        Require(Service.Length is > 0 and <= MaxServiceLength, $"The services' names must have 1 to {MaxServiceLength} characters.");
+        Require(
+            Service.Length is > 0 and <= MaxServiceLength,
+            $"The services' names must have 1 to {MaxServiceLength} characters."
+        );
         Options = ReadOptions();
         Clients = ReadClients();
         RoleAuthority = ReadRoleAuthority();
@@ -97,7 +100,9 @@ internal sealed class ClusterConfiguration
 
     /// <summary>The program of a cluster whose services all come with this library.</summary>
     public static ImmutableSortedDictionary<string, string> BuiltInProgram { get; } =
-        ImmutableSortedDictionary.Create<string, string>(StringComparer.Ordinal).Add(Setting.Program + "protocol", ProtocolVersion);
+        ImmutableSortedDictionary
+            .Create<string, string>(StringComparer.Ordinal)
+            .Add(Setting.Program + "protocol", ProtocolVersion);
 
     /// <summary>Makes a founding document.</summary>
     /// <param name="members">The founders.</param>
@@ -128,7 +133,9 @@ internal sealed class ClusterConfiguration
     /// <summary>The settings that a configuration has of these options.</summary>
     public static IEnumerable<KeyValuePair<string, string>> SettingsOf(ProtocolOptions options) =>
         ClusterParameters
-            .Names.Zip(ClusterParameters.ValuesOf(options), static (name, value) => KeyValuePair.Create(Setting.Option + name, Format(value)))
+            .Names.Zip(ClusterParameters.ValuesOf(options), static (name, value) =>
+                KeyValuePair.Create(Setting.Option + name, Format(value))
+            )
             .Append(new(Setting.Authentication, options.Authentication.ToString()));
 
     /// <summary>The member of this name; null if there is none.</summary>
@@ -143,7 +150,9 @@ internal sealed class ClusterConfiguration
         new(
             new(
                 changes
-                    .Values.Aggregate(Settings, static (all, one) => one.Value is null ? all.Remove(one.Key) : all.SetItem(one.Key, one.Value))
+                    .Values.Aggregate(Settings, static (all, one) =>
+                        one.Value is null ? all.Remove(one.Key) : all.SetItem(one.Key, one.Value)
+                    )
                     .SetItem(Setting.Epoch, Format(Epoch + 1))
                     .SetItem(Setting.Previous, Digest.ToHex())
                     .SetItem(Setting.Cluster, Membership.ClusterId.ToString())!
@@ -182,9 +191,13 @@ internal sealed class ClusterConfiguration
             )),
         ];
         RequireDistinct(names, static name => $"Two members have the name {name}.");
-        RequireDistinct(members.Select(static one => one.Address), static address => $"Two members have the address {address}.");
+        RequireDistinct(members.Select(static one => one.Address), static address =>
+            $"Two members have the address {address}."
+        );
         // Otherwise one holder would have two votes.
-        RequireDistinct(members.SelectMany(static one => one.Keys), static key => $"The key {key.Fingerprint} is used twice.");
+        RequireDistinct(members.SelectMany(static one => one.Keys), static key =>
+            $"The key {key.Fingerprint} is used twice."
+        );
         return members;
     }
 
@@ -211,8 +224,13 @@ internal sealed class ClusterConfiguration
         [
             .. Named(Setting.Client).Keys.Select(name => new ListedClient(KeyIn(name), name[Setting.Client.Length..])),
         ];
-        Require(clients.All(static one => IClientList.IsName(one.Name)), $"A client's name has {IClientList.NameRule}.");
-        RequireDistinct(clients.Select(static one => one.Key), static key => $"Two clients have the key {key.Fingerprint}.");
+        Require(
+            clients.All(static one => IClientList.IsName(one.Name)),
+            $"A client's name has {IClientList.NameRule}."
+        );
+        RequireDistinct(clients.Select(static one => one.Key), static key =>
+            $"Two clients have the key {key.Fingerprint}."
+        );
         return clients;
     }
 
@@ -222,7 +240,9 @@ internal sealed class ClusterConfiguration
             return [];
         var text = Text(Setting.RoleAuthority);
         Require(
-            RoleAuthorityList.TryParse(text, out var ids, out _) && !ids.IsEmpty && RoleAuthorityList.Format(ids.AsSpan()) == text,
+            RoleAuthorityList.TryParse(text, out var ids, out _)
+                && !ids.IsEmpty
+                && RoleAuthorityList.Format(ids.AsSpan()) == text,
             $"{Setting.RoleAuthority} must be client ids in lower case and ascending order, separated by commas."
         );
         return ids;
@@ -235,7 +255,10 @@ internal sealed class ClusterConfiguration
         if (Epoch == 0)
             return new(keys, Digest) { Identities = identities };
         DigestIn(Setting.Previous);
-        Require(ClientId.TryParse(Text(Setting.Cluster), out var cluster), $"{Setting.Cluster} must have 32 hexadecimal digits.");
+        Require(
+            ClientId.TryParse(Text(Setting.Cluster), out var cluster),
+            $"{Setting.Cluster} must have 32 hexadecimal digits."
+        );
         return new(keys, Digest)
         {
             Identities = identities,

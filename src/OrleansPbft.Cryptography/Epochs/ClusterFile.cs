@@ -62,7 +62,9 @@ internal sealed class ClusterFile
     public ClusterFile WithSignature(string founder, byte[] signature) =>
         Founding.Find(founder) is { } member && Statement.Founding(Founding).IsSignedBy(member.AdminKey, signature)
             ? new(Configurations, Signatures.SetItem(founder, signature), Certificates)
-            : throw new InvalidDataException("The founding document is not the one that its founders signed. Get it again.");
+            : throw new InvalidDataException(
+                "The founding document is not the one that its founders signed. Get it again."
+            );
 
     /// <summary>Adds the certificate that ends the current epoch.</summary>
     /// <exception cref="InvalidDataException">It does not.</exception>
@@ -73,11 +75,14 @@ internal sealed class ClusterFile
     public ClusterFile WithProven(EpochCertificate[] page)
     {
         var proven = EpochCertificate.Verify(Current, page);
-        return proven.Length == 0 ? this : new(Configurations.AddRange(proven), Signatures, Certificates.AddRange(page[..proven.Length]));
+        return proven.Length == 0
+            ? this
+            : new(Configurations.AddRange(proven), Signatures, Certificates.AddRange(page[..proven.Length]));
     }
 
     /// <summary>The file as it was in an earlier epoch.</summary>
-    public ClusterFile UpTo(long epoch) => new(Configurations.GetRange(0, (int)epoch + 1), Signatures, Certificates.GetRange(0, (int)epoch));
+    public ClusterFile UpTo(long epoch) =>
+        new(Configurations.GetRange(0, (int)epoch + 1), Signatures, Certificates.GetRange(0, (int)epoch));
 
     /// <summary>The certificates that one answer has for somebody who is in an epoch.</summary>
     public EpochCertificate[] PageFrom(long epoch) =>
@@ -149,9 +154,19 @@ internal sealed class ClusterFile
         try
         {
             // First, because other versions have other members.
-            if (JsonElement.Parse(json) is { ValueKind: JsonValueKind.Object } all && all.TryGetProperty("version", out var version) && $"{version}" != $"{Version}")
-                throw new InvalidDataException($"The cluster file has version {version}; this program reads version {Version}.");
-            return Of(JsonSerializer.Deserialize(json, EpochJson.Default.ClusterFileContent) ?? throw new JsonException("It is null."), allowsUnsigned);
+            if (
+                JsonElement.Parse(json) is { ValueKind: JsonValueKind.Object } all
+                && all.TryGetProperty("version", out var version)
+                && $"{version}" != $"{Version}"
+            )
+                throw new InvalidDataException(
+                    $"The cluster file has version {version}; this program reads version {Version}."
+                );
+            return Of(
+                JsonSerializer.Deserialize(json, EpochJson.Default.ClusterFileContent)
+                    ?? throw new JsonException("It is null."),
+                allowsUnsigned
+            );
         }
         catch (JsonException wrong)
         {
@@ -170,8 +185,12 @@ internal sealed class ClusterFile
             );
         file = content.Signatures.Aggregate(file, static (file, one) => file.WithSignature(one.Key, one.Value));
         if (file.Unsigned is [_, ..] unsigned && !(allowsUnsigned && content.Epochs.Length == 0))
-            throw new InvalidDataException($"The founding document is not signed by {string.Join(", ", unsigned)}. Each founder runs 'pbft keys sign'.");
-        return content.Epochs.Aggregate(file, static (file, one) => file.With(one ?? throw new InvalidDataException("An epoch is null.")));
+            throw new InvalidDataException(
+                $"The founding document is not signed by {string.Join(", ", unsigned)}. Each founder runs 'pbft keys sign'."
+            );
+        return content.Epochs.Aggregate(file, static (file, one) =>
+            file.With(one ?? throw new InvalidDataException("An epoch is null."))
+        );
     }
 }
 

@@ -20,13 +20,17 @@ internal sealed class ConfigurationChanges
         foreach (var (name, value) in values)
         {
             if ((name + value).Any(static letter => letter is < ' ' or > '~'))
-                throw new InvalidDataException("The names and values of settings may have only printable ASCII characters.");
+                throw new InvalidDataException(
+                    "The names and values of settings may have only printable ASCII characters."
+                );
             if (!sorted.TryAdd(name, value))
                 throw new InvalidDataException($"The setting {name} is given twice.");
         }
 
         Values = sorted.ToImmutable();
-        var text = string.Concat(Values.Select(static one => one.Value is null ? $"{one.Key}\n" : $"{one.Key}\0{one.Value}\n"));
+        var text = string.Concat(
+            Values.Select(static one => one.Value is null ? $"{one.Key}\n" : $"{one.Key}\0{one.Value}\n")
+        );
         (Digest, Length) = (Digest.Of(Encoding.ASCII.GetBytes($"OrleansPbft/1 settings\0{text}")), text.Length);
     }
 
@@ -68,11 +72,16 @@ internal sealed class ConfigurationChanges
             }
         );
 
-    private static string? Show(string? value) => PublicKey.TryParse(value, out var key) ? $"key {key.Fingerprint}" : value;
+    private static string? Show(string? value) =>
+        PublicKey.TryParse(value, out var key) ? $"key {key.Fingerprint}" : value;
 
     internal sealed class Converter : JsonConverter<ConfigurationChanges>
     {
-        public override ConfigurationChanges Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+        public override ConfigurationChanges Read(
+            ref Utf8JsonReader reader,
+            Type typeToConvert,
+            JsonSerializerOptions options
+        )
         {
             try
             {

@@ -37,8 +37,21 @@ internal sealed record Propose(
     byte[] Signature
 ) : ConfigurationCommand(Member)
 {
-    public static Propose Of(ClusterConfiguration current, MemberRecord proposer, ConfigurationChanges changes, Dictionary<string, byte[]> proofs, KeyPair admin) =>
-        new(proposer.Name, proposer.NextProposal, current.Epoch, changes, proofs, Statement.Proposal(current, proposer.NextProposal, changes).Sign(admin));
+    public static Propose Of(
+        ClusterConfiguration current,
+        MemberRecord proposer,
+        ConfigurationChanges changes,
+        Dictionary<string, byte[]> proofs,
+        KeyPair admin
+    ) =>
+        new(
+            proposer.Name,
+            proposer.NextProposal,
+            current.Epoch,
+            changes,
+            proofs,
+            Statement.Proposal(current, proposer.NextProposal, changes).Sign(admin)
+        );
 }
 
 /// <summary>What a member says to a proposal.</summary>
@@ -55,10 +68,22 @@ internal enum ProposalResponse
 }
 
 /// <summary>Answers an open proposal, with a signed <see cref="Statement.Response"/>.</summary>
-internal sealed record Respond(string Member, string Id, ProposalResponse Response, byte[] Signature) : ConfigurationCommand(Member)
+internal sealed record Respond(string Member, string Id, ProposalResponse Response, byte[] Signature)
+    : ConfigurationCommand(Member)
 {
-    public static Respond Of(ClusterConfiguration current, string member, Proposal proposal, ProposalResponse response, KeyPair key) =>
-        new(member, proposal.Id, response, Statement.Response(current.Membership.ClusterId, response, proposal.Id, proposal.Changes).Sign(key));
+    public static Respond Of(
+        ClusterConfiguration current,
+        string member,
+        Proposal proposal,
+        ProposalResponse response,
+        KeyPair key
+    ) =>
+        new(
+            member,
+            proposal.Id,
+            response,
+            Statement.Response(current.Membership.ClusterId, response, proposal.Id, proposal.Changes).Sign(key)
+        );
 }
 
 /// <summary>Replaces a member's voting key, which needs nobody's approval.</summary>
@@ -66,7 +91,8 @@ internal sealed record Respond(string Member, string Id, ProposalResponse Respon
 /// <param name="Key">The new key, in 128 hexadecimal digits.</param>
 /// <param name="Proof">The new key's <see cref="Statement.Possession"/>.</param>
 /// <param name="Signature">The identity key's <see cref="Statement.Renewal"/>.</param>
-internal sealed record RenewVotingKey(string Member, string Key, byte[] Proof, byte[] Signature) : ConfigurationCommand(Member)
+internal sealed record RenewVotingKey(string Member, string Key, byte[] Proof, byte[] Signature)
+    : ConfigurationCommand(Member)
 {
     public static RenewVotingKey Of(ClusterConfiguration current, Member member, KeyPair next, KeyPair identity) =>
         new(
@@ -78,10 +104,15 @@ internal sealed record RenewVotingKey(string Member, string Key, byte[] Proof, b
 }
 
 /// <summary>Says which program a silo of a new cluster has. The first one that a quorum declares is the agreed one.</summary>
-internal sealed record DeclareProgram(string Member, ConfigurationChanges Program, byte[] Signature) : ConfigurationCommand(Member)
+internal sealed record DeclareProgram(string Member, ConfigurationChanges Program, byte[] Signature)
+    : ConfigurationCommand(Member)
 {
-    public static DeclareProgram Of(ClusterConfiguration current, string member, ConfigurationChanges program, KeyPair identity) =>
-        new(member, program, Statement.Program(current.Membership.ClusterId, program).Sign(identity));
+    public static DeclareProgram Of(
+        ClusterConfiguration current,
+        string member,
+        ConfigurationChanges program,
+        KeyPair identity
+    ) => new(member, program, Statement.Program(current.Membership.ClusterId, program).Sign(identity));
 }
 
 /// <summary>What the replicated state has about one member.</summary>
@@ -91,7 +122,14 @@ internal sealed record DeclareProgram(string Member, ConfigurationChanges Progra
 /// <param name="Outcome">How its last proposal ended, such as "took effect in epoch 3".</param>
 /// <param name="Renewals">When it last replaced its voting key, in microseconds of agreed time, the oldest first.</param>
 /// <param name="Program">The digest of the program that it has declared.</param>
-internal sealed record MemberRecord(string Name, long Proposals, Proposal? Open, string? Outcome, long[] Renewals, string? Program)
+internal sealed record MemberRecord(
+    string Name,
+    long Proposals,
+    Proposal? Open,
+    string? Outcome,
+    long[] Renewals,
+    string? Program
+)
 {
     /// <summary>The id of its next proposal, such as "alice-3".</summary>
     [JsonIgnore]
@@ -99,10 +137,13 @@ internal sealed record MemberRecord(string Name, long Proposals, Proposal? Open,
 
     /// <summary>Says what became of a proposal that is not open, as far as its proposer's record knows.</summary>
     public static string WhyNotOpen(MemberRecord? record, string id) =>
-        record?.Outcome is { } outcome && id == $"{record.Name}-{record.Proposals}" ? $"The proposal {id} {outcome}." : "There is no open proposal with this id.";
+        record?.Outcome is { } outcome && id == $"{record.Name}-{record.Proposals}"
+            ? $"The proposal {id} {outcome}."
+            : "There is no open proposal with this id.";
 
     /// <exception cref="JsonException">The bytes are no record.</exception>
-    public static MemberRecord Decode(ReadOnlySpan<byte> json) => JsonSerializer.Deserialize(json, EpochJson.Default.MemberRecord)!;
+    public static MemberRecord Decode(ReadOnlySpan<byte> json) =>
+        JsonSerializer.Deserialize(json, EpochJson.Default.MemberRecord)!;
 
     public byte[] Encode() => JsonSerializer.SerializeToUtf8Bytes(this, EpochJson.Default.MemberRecord);
 }
@@ -124,11 +165,15 @@ internal sealed record Proposal(string Id, ConfigurationChanges Changes, string[
         var staying = ConfigurationRules.Staying(current, next);
         var approvals = current.Membership.Cluster.Quorum - Approvals.Length;
         // With new code, a replica that is not ready would drop out at once.
-        var silos = (Changes.Touches(Setting.Program) ? staying.Length : next.Membership.Cluster.Quorum) - staying.Count(Ready.Contains);
+        var silos =
+            (Changes.Touches(Setting.Program) ? staying.Length : next.Membership.Cluster.Quorum)
+            - staying.Count(Ready.Contains);
         string[] needs =
         [
             .. approvals > 0 ? [$"{approvals} more approval{(approvals == 1 ? "" : "s")}"] : Array.Empty<string>(),
-            .. silos > 0 ? [$"{silos} more ready silo{(silos == 1 ? "" : "s")}, of {string.Join(", ", staying.Except(Ready))}"] : Array.Empty<string>(),
+            .. silos > 0
+                ? [$"{silos} more ready silo{(silos == 1 ? "" : "s")}, of {string.Join(", ", staying.Except(Ready))}"]
+                : Array.Empty<string>(),
         ];
         return needs.Length == 0 ? null : string.Join(" and ", needs);
     }

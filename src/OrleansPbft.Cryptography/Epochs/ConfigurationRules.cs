@@ -34,7 +34,9 @@ internal static class ConfigurationRules
     public static string[] Staying(ClusterConfiguration current, ClusterConfiguration next) =>
         [
             .. next
-                .Members.Where(one => current.Find(one.Name) is { } old && (old.VotingKey, old.Address) == (one.VotingKey, one.Address))
+                .Members.Where(one =>
+                    current.Find(one.Name) is { } old && (old.VotingKey, old.Address) == (one.VotingKey, one.Address)
+                )
                 .Select(static one => one.Name),
         ];
 
@@ -55,10 +57,17 @@ internal static class ConfigurationRules
     private static string? FindProblem(ClusterConfiguration current, ClusterConfiguration next)
     {
         var (before, after) = (ClusterParameters.ValuesOf(current.Options), ClusterParameters.ValuesOf(next.Options));
-        if (ClusterParameters.Names.Where((name, i) => after[i] < before[i] && OnlyRaised.Contains(name)).FirstOrDefault() is { } lowered)
+        if (
+            ClusterParameters
+                .Names.Where((name, i) => after[i] < before[i] && OnlyRaised.Contains(name))
+                .FirstOrDefault() is
+            { } lowered
+        )
             return $"{lowered} can only be raised, because sessions and requests may need what it allows now.";
         if (next.Access != current.Access)
-            return current.Access == AccessMode.Open ? "This cluster serves all clients, so it has no list." : "The last client cannot be removed.";
+            return current.Access == AccessMode.Open
+                ? "This cluster serves all clients, so it has no list."
+                : "The last client cannot be removed.";
         if (!next.Program.ContainsKey(Setting.Program + "protocol"))
             return "A program names its version of the protocol. 'pbft upgrade propose' makes such a proposal.";
 

@@ -12,7 +12,9 @@ namespace OrleansPbft.Cryptography;
 /// </remarks>
 /// <param name="current">The configuration of this replica's epoch.</param>
 /// <param name="clients">The list of clients, which follows the configuration; null if all are served.</param>
-internal sealed class ConfigurationService(ClusterConfiguration current, IClientList? clients) : IStateMachine, IConfigurationService
+internal sealed class ConfigurationService(ClusterConfiguration current, IClientList? clients)
+    : IStateMachine,
+        IConfigurationService
 {
     /// <summary>How often a member may replace its voting key within <see cref="RenewalPeriod"/>. Each time is an epoch.</summary>
     public const int MaxRenewals = 3;
@@ -34,17 +36,35 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     /// <summary>Makes the certificate of an epoch that has ended.</summary>
     /// <inheritdoc cref="CertifiedState.Of"/>
-    public static EpochCertificate Certify(ClusterConfiguration configuration, CheckpointCertificate certificate, StateSnapshot final, KeyPair votingKey) =>
+    public static EpochCertificate Certify(
+        ClusterConfiguration configuration,
+        CheckpointCertificate certificate,
+        StateSnapshot final,
+        KeyPair votingKey
+    ) =>
         new(
-            JsonSerializer.Deserialize(final.Trees[^1].Find(LastChanges)!.Value.AsSpan(), EpochJson.Default.ConfigurationChanges)!,
+            JsonSerializer.Deserialize(
+                final.Trees[^1].Find(LastChanges)!.Value.AsSpan(),
+                EpochJson.Default.ConfigurationChanges
+            )!,
             CertifiedState.Of(configuration, certificate, final.Header, votingKey)
         );
 
     public MemberRecord RecordOf(string member) =>
-        State.Find(KeyOf("member", member)) is { } entry ? MemberRecord.Decode(entry.Value.AsSpan()) : new(member, 0, null, null, [], null);
+        State.Find(KeyOf("member", member)) is { } entry
+            ? MemberRecord.Decode(entry.Value.AsSpan())
+            : new(member, 0, null, null, [], null);
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
-        result.Write(RecordOf((Read(operation) as ReadMember ?? throw new OperationRejectedException("Only reading is a query.")).Member).Encode());
+        result.Write(
+            RecordOf(
+                    (
+                        Read(operation) as ReadMember
+                        ?? throw new OperationRejectedException("Only reading is a query.")
+                    ).Member
+                )
+                .Encode()
+        );
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -101,8 +121,12 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     private string Execute(ConfigurationCommand command, Instant now, out ClusterConfiguration? next)
     {
         Require(!HasEnded, $"Epoch {current.Epoch} has just ended. Try again.");
-        var member = current.Find(command.Member) ?? throw new OperationRejectedException($"{command.Member} is no member in epoch {current.Epoch}.");
-        Require(IsProgramAgreed || command is DeclareProgram or RenewVotingKey, "The replicas have yet to agree on their program. Start a quorum of silos.");
+        var member = current.Find(command.Member)
+            ?? throw new OperationRejectedException($"{command.Member} is no member in epoch {current.Epoch}.");
+        Require(
+            IsProgramAgreed || command is DeclareProgram or RenewVotingKey,
+            "The replicas have yet to agree on their program. Start a quorum of silos."
+        );
         next = command switch
         {
             Propose propose => Open(member, propose),
@@ -116,12 +140,29 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     private ClusterConfiguration? Open(Member member, Propose propose)
     {
         var record = RecordOf(member.Name);
-        Require(propose.Id == record.NextProposal, $"The proposal is a replay or out of turn: the next one of {member.Name} is {record.NextProposal}.");
-        Require(propose.Epoch == current.Epoch, $"The proposal is stale: it was made for epoch {propose.Epoch}, and this is epoch {current.Epoch}. Make it again.");
-        RequireSignature(Statement.Proposal(current, propose.Id, propose.Changes), member, isOfAdmin: true, propose.Signature);
+        Require(
+            propose.Id == record.NextProposal,
+            $"The proposal is a replay or out of turn: the next one of {member.Name} is {record.NextProposal}."
+        );
+        Require(
+            propose.Epoch == current.Epoch,
+            $"The proposal is stale: it was made for epoch {propose.Epoch}, and this is epoch {current.Epoch}. Make it again."
+        );
+        RequireSignature(
+            Statement.Proposal(current, propose.Id, propose.Changes),
+            member,
+            isOfAdmin: true,
+            propose.Signature
+        );
         Require(record.Open is null, $"{member.Name} has an open proposal already. Withdraw {record.Open?.Id} first.");
         RequireNewKeys(ConfigurationRules.Check(current, propose.Changes), propose.Proofs);
-        return Keep(record with { Proposals = record.Proposals + 1 }, new(propose.Id, propose.Changes, [member.Name], []));
+        return Keep(
+            record with
+            {
+                Proposals = record.Proposals + 1,
+            },
+            new(propose.Id, propose.Changes, [member.Name], [])
+        );
     }
 
     private ClusterConfiguration? Count(Member member, Respond respond)
@@ -138,7 +179,10 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         switch (respond.Response)
         {
             case ProposalResponse.Approve:
-                Require(!proposal.Approvals.Contains(member.Name), $"{member.Name} has approved {proposal.Id} already.");
+                Require(
+                    !proposal.Approvals.Contains(member.Name),
+                    $"{member.Name} has approved {proposal.Id} already."
+                );
                 return Keep(record, proposal with { Approvals = [.. proposal.Approvals, member.Name] });
             case ProposalResponse.Ready:
                 return Keep(record, proposal with { Ready = [.. proposal.Ready.Union([member.Name])] });
@@ -157,8 +201,13 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             return null;
 
         // Each was approved for the configuration that goes now.
-        foreach (var open in current.Members.Select(one => RecordOf(one.Name)).Where(static one => one.Open is not null))
-            Close(open, $"{(open.Name == record.Name ? "took effect in" : "became stale with")} epoch {current.Epoch + 1}");
+        foreach (
+            var open in current.Members.Select(one => RecordOf(one.Name)).Where(static one => one.Open is not null)
+        )
+            Close(
+                open,
+                $"{(open.Name == record.Name ? "took effect in" : "became stale with")} epoch {current.Epoch + 1}"
+            );
         return End(proposal.Changes, ConfigurationRules.Check(current, proposal.Changes));
     }
 
@@ -169,9 +218,19 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     {
         Require(PublicKey.TryParse(renew.Key, out var key), "The key is malformed.");
         Require(key != member.VotingKey, $"{member.Name} has this voting key already.");
-        RequireSignature(Statement.Renewal(current.Membership.ClusterId, member.VotingKey, key), member, isOfAdmin: false, renew.Signature);
+        RequireSignature(
+            Statement.Renewal(current.Membership.ClusterId, member.VotingKey, key),
+            member,
+            isOfAdmin: false,
+            renew.Signature
+        );
         var record = RecordOf(member.Name);
-        if (record.Renewals is [var oldest, ..] && record.Renewals.Length == MaxRenewals && new Instant(oldest).Plus(RenewalPeriod) is var free && now < free)
+        if (
+            record.Renewals is [var oldest, ..]
+            && record.Renewals.Length == MaxRenewals
+            && new Instant(oldest).Plus(RenewalPeriod) is var free
+            && now < free
+        )
         {
             throw new OperationRejectedException(
                 $"{member.Name} has replaced its voting key {MaxRenewals} times within a day, and can do so again at {free.ToDateTimeOffset():u}."
@@ -179,7 +238,10 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         }
 
         // Otherwise it could make that proposal unworkable, with a key that it has put there itself.
-        Require(!Proposals.Any(one => one.Changes.Values.ContainsValue(key.ToString())), "An open proposal has this key.");
+        Require(
+            !Proposals.Any(one => one.Changes.Values.ContainsValue(key.ToString())),
+            "An open proposal has this key."
+        );
         var changes = ConfigurationChanges.Of([new(Setting.VotingKeyOf(member.Name), key.ToString())]);
         var next = current.Next(changes);
         RequireNewKeys(next, new() { [key.Fingerprint] = renew.Proof });
@@ -190,8 +252,16 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     private ClusterConfiguration? Declare(Member member, DeclareProgram declare)
     {
         Require(!IsProgramAgreed, "The program is agreed already. 'pbft upgrade' changes it.");
-        RequireSignature(Statement.Program(current.Membership.ClusterId, declare.Program), member, isOfAdmin: false, declare.Signature);
-        Require(declare.Program.Values.Keys.All(static name => name.StartsWith(Setting.Program, StringComparison.Ordinal)), "This is no program.");
+        RequireSignature(
+            Statement.Program(current.Membership.ClusterId, declare.Program),
+            member,
+            isOfAdmin: false,
+            declare.Signature
+        );
+        Require(
+            declare.Program.Values.Keys.All(static name => name.StartsWith(Setting.Program, StringComparison.Ordinal)),
+            "This is no program."
+        );
         var (next, digest) = (ConfigurationRules.Check(current, declare.Program), declare.Program.Digest.ToHex());
         Write(RecordOf(member.Name) with { Program = digest });
         return current.Members.Count(one => RecordOf(one.Name).Program == digest) >= current.Membership.Cluster.Quorum
@@ -209,7 +279,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         State.SetHeader(header);
         return next;
 
-        static IEnumerable<PublicKey> KeysOf(ClusterConfiguration one) => one.Members.SelectMany(static member => member.Keys);
+        static IEnumerable<PublicKey> KeysOf(ClusterConfiguration one) =>
+            one.Members.SelectMany(static member => member.Keys);
     }
 
     /// <summary>Requires that each key which gets a new use is held by its member, and never had one.</summary>
@@ -220,7 +291,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             foreach (var key in member.Keys.Where((key, i) => current.Find(member.Name)?.Keys[i] != key))
             {
                 Require(
-                    State.Find(KeyOf("retired", key.Fingerprint)) is null && !current.Members.Any(one => one.Keys.Contains(key)),
+                    State.Find(KeyOf("retired", key.Fingerprint)) is null
+                        && !current.Members.Any(one => one.Keys.Contains(key)),
                     $"The key {key.Fingerprint} was used before. Make a new one."
                 );
                 Require(

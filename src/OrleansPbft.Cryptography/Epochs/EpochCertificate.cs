@@ -14,7 +14,12 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
     /// <param name="certificate">Its stable checkpoint.</param>
     /// <param name="header">The header of its state there.</param>
     /// <param name="votingKey">Its key. A replica signs its own CHECKPOINT only when it sends it.</param>
-    public static CertifiedState Of(ClusterConfiguration configuration, CheckpointCertificate certificate, StateHeader header, KeyPair votingKey) =>
+    public static CertifiedState Of(
+        ClusterConfiguration configuration,
+        CheckpointCertificate certificate,
+        StateHeader header,
+        KeyPair votingKey
+    ) =>
         new(
             certificate.Sequence.Value,
             header.Encode(),
@@ -43,13 +48,19 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
         {
             if (
                 configuration.ReplicaOf(name) is not { } signer
-                || !Statement.Checkpoint(configuration.Membership.Id, signer, id).IsSignedBy(configuration.Members[signer.Index].VotingKey, signature)
+                || !Statement
+                    .Checkpoint(configuration.Membership.Id, signer, id)
+                    .IsSignedBy(configuration.Members[signer.Index].VotingKey, signature)
             )
-                throw new InvalidDataException($"A signature of the checkpoint {id.Sequence} is not that of a member of epoch {configuration.Epoch}.");
+                throw new InvalidDataException(
+                    $"A signature of the checkpoint {id.Sequence} is not that of a member of epoch {configuration.Epoch}."
+                );
         }
 
         if (Signatures.Count < quorum)
-            throw new InvalidDataException($"{Signatures.Count} members of epoch {configuration.Epoch} have signed the checkpoint {id.Sequence}, and {quorum} must.");
+            throw new InvalidDataException(
+                $"{Signatures.Count} members of epoch {configuration.Epoch} have signed the checkpoint {id.Sequence}, and {quorum} must."
+            );
     }
 }
 
@@ -71,7 +82,8 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
         }
     }
 
-    public static byte[] EncodePage(EpochCertificate[] page) => JsonSerializer.SerializeToUtf8Bytes(page, EpochJson.Default.EpochCertificateArray);
+    public static byte[] EncodePage(EpochCertificate[] page) =>
+        JsonSerializer.SerializeToUtf8Bytes(page, EpochJson.Default.EpochCertificateArray);
 
     /// <summary>Returns the configurations that certificates lead to, up to the first false one.</summary>
     public static ClusterConfiguration[] Verify(ClusterConfiguration current, EpochCertificate[] page)
@@ -96,7 +108,9 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
     {
         State.Verify(current);
         var next = current.Next(Changes);
-        return State.Read().Header.Trees[^1] is { Name: IConfigurationService.TreeName, Header: { Length: Digest.Bytes } named }
+        return
+            State.Read().Header.Trees[^1]
+                is { Name: IConfigurationService.TreeName, Header: { Length: Digest.Bytes } named }
             && new Digest(named.AsSpan()) == next.Digest
             ? next
             : throw new InvalidDataException($"The members of epoch {current.Epoch} have not signed these changes.");

@@ -29,7 +29,17 @@ internal sealed partial class EpochJson : JsonSerializerContext
     public static string Indent<T>(T value, JsonTypeInfo<T> type)
     {
         var text = new ArrayBufferWriter<byte>();
-        using (var writer = new Utf8JsonWriter(text, new() { Indented = true, NewLine = "\n", Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
+        using (
+            var writer = new Utf8JsonWriter(
+                text,
+                new()
+                {
+                    Indented = true,
+                    NewLine = "\n",
+                    Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+                }
+            )
+        )
             JsonSerializer.Serialize(writer, value, type);
         return Encoding.UTF8.GetString(text.WrittenSpan) + "\n";
     }

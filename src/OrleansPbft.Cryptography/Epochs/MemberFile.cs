@@ -21,8 +21,23 @@ internal sealed record MemberFile(
 )
 {
     /// <summary>Describes the holder of these keys.</summary>
-    public static MemberFile Of(string name, ReplicaAddress address, KeyPair admin, KeyPair identity, KeyPair voting, KeyPair client) =>
-        new(name, $"{address}", $"{admin}", $"{identity}", $"{voting}", $"{client}", Prove(name, admin, identity, voting, client));
+    public static MemberFile Of(
+        string name,
+        ReplicaAddress address,
+        KeyPair admin,
+        KeyPair identity,
+        KeyPair voting,
+        KeyPair client
+    ) =>
+        new(
+            name,
+            $"{address}",
+            $"{admin}",
+            $"{identity}",
+            $"{voting}",
+            $"{client}",
+            Prove(name, admin, identity, voting, client)
+        );
 
     /// <summary>Proves that a member holds these keys.</summary>
     public static Dictionary<string, byte[]> Prove(string member, params KeyPair[] keys) =>
@@ -35,13 +50,17 @@ internal sealed record MemberFile(
     {
         try
         {
-            var file = JsonSerializer.Deserialize(File.ReadAllBytes(path), EpochJson.Default.MemberFile) ?? throw new JsonException("It is null.");
+            var file = JsonSerializer.Deserialize(File.ReadAllBytes(path), EpochJson.Default.MemberFile)
+                ?? throw new JsonException("It is null.");
             _ = (file.ToMember(), file.ToClient());
             return file;
         }
         catch (Exception wrong) when (wrong is JsonException or InvalidDataException)
         {
-            throw new InvalidDataException($"{path} is not a member's file, as 'pbft keys member' makes it: {wrong.Message}", wrong);
+            throw new InvalidDataException(
+                $"{path} is not a member's file, as 'pbft keys member' makes it: {wrong.Message}",
+                wrong
+            );
         }
     }
 
@@ -55,7 +74,8 @@ internal sealed record MemberFile(
     public string ToJson() => EpochJson.Indent(this, EpochJson.Default.MemberFile);
 
     private PublicKey Proven(string text) =>
-        PublicKey.TryParse(text, out var key) && Statement.Possession(Name).IsSignedBy(key, Proofs.GetValueOrDefault(key.Fingerprint))
+        PublicKey.TryParse(text, out var key)
+        && Statement.Possession(Name).IsSignedBy(key, Proofs.GetValueOrDefault(key.Fingerprint))
             ? key
             : throw new InvalidDataException("A key has not signed the member's name. Was the file edited?");
 }

@@ -13,7 +13,11 @@ internal static class NextProgram
         var path = Path.Combine(folder, ConfigFolder.NextProgram);
         try
         {
-            return File.Exists(path) ? JsonSerializer.Deserialize(File.ReadAllBytes(path), EpochJson.Default.ConfigurationChanges)?.Values.ToDictionary(static one => one.Key, static one => one.Value ?? "") : null;
+            return File.Exists(path)
+                ? JsonSerializer
+                    .Deserialize(File.ReadAllBytes(path), EpochJson.Default.ConfigurationChanges)
+                    ?.Values.ToDictionary(static one => one.Key, static one => one.Value ?? "")
+                : null;
         }
         catch (JsonException wrong)
         {
@@ -23,6 +27,10 @@ internal static class NextProgram
 
     public static void Save(string folder, IReadOnlyDictionary<string, string> program) =>
         FileSync.Replace(Path.Combine(folder, ConfigFolder.NextProgram), file =>
-            file.Write(Encoding.UTF8.GetBytes(EpochJson.Indent(ConfigurationChanges.Of(program), EpochJson.Default.ConfigurationChanges)))
+            file.Write(
+                Encoding.UTF8.GetBytes(
+                    EpochJson.Indent(ConfigurationChanges.Of(program), EpochJson.Default.ConfigurationChanges)
+                )
+            )
         );
 }

@@ -6,9 +6,16 @@ namespace OrleansPbft.Cryptography;
 internal static class ProgramDifference
 {
     /// <summary>Says which parts differ, such as "Bank.Grains has changed, Bank.Fees is new"; null if none does.</summary>
-    public static string? Describe(IReadOnlyDictionary<string, string> before, IReadOnlyDictionary<string, string> after)
+    public static string? Describe(
+        IReadOnlyDictionary<string, string> before,
+        IReadOnlyDictionary<string, string> after
+    )
     {
-        var differences = ConfigurationChanges.Between(before, after).Values.Select(one => $"{one.Key.Split(':', 3)[^1]} {Describe(before.GetValueOrDefault(one.Key), one.Value)}");
+        var differences = ConfigurationChanges
+            .Between(before, after)
+            .Values.Select(one =>
+                $"{one.Key.Split(':', 3)[^1]} {Describe(before.GetValueOrDefault(one.Key), one.Value)}"
+            );
         return string.Join(", ", differences) is { Length: > 0 } text ? text : null;
     }
 

@@ -22,8 +22,12 @@ internal readonly struct Statement
         Of("propose", current.Digest.ToHex(), id, changes.Digest.ToHex());
 
     /// <summary>By a member: its answer to a proposal, whose id never comes again in this cluster.</summary>
-    public static Statement Response(ClusterId cluster, ProposalResponse response, string id, ConfigurationChanges changes) =>
-        Of(response.ToString(), cluster.ToString(), id, changes.Digest.ToHex());
+    public static Statement Response(
+        ClusterId cluster,
+        ProposalResponse response,
+        string id,
+        ConfigurationChanges changes
+    ) => Of(response.ToString(), cluster.ToString(), id, changes.Digest.ToHex());
 
     /// <summary>By an identity key: this voting key is to replace that one, which never comes again.</summary>
     public static Statement Renewal(ClusterId cluster, PublicKey retired, PublicKey next) =>

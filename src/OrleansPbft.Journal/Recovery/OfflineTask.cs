@@ -20,10 +20,16 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     public const string StateFile = "state.pbft";
 
     public static OfflineTask Load(string directory) =>
-        JsonSerializer.Deserialize(File.ReadAllBytes(Path.Combine(directory, "task.json")), OfflineJson.Default.OfflineTask)!;
+        JsonSerializer.Deserialize(
+            File.ReadAllBytes(Path.Combine(directory, "task.json")),
+            OfflineJson.Default.OfflineTask
+        )!;
 
     public void Save(string directory) =>
-        File.WriteAllBytes(Path.Combine(directory, "task.json"), JsonSerializer.SerializeToUtf8Bytes(this, OfflineJson.Default.OfflineTask));
+        File.WriteAllBytes(
+            Path.Combine(directory, "task.json"),
+            JsonSerializer.SerializeToUtf8Bytes(this, OfflineJson.Default.OfflineTask)
+        );
 }
 
 /// <summary>What a silo's program answers to an <see cref="OfflineTask"/>.</summary>
@@ -39,7 +45,10 @@ internal sealed record OfflineResult(Dictionary<string, string> Program, string[
             : null;
 
     public void Save(string directory) =>
-        File.WriteAllBytes(Path.Combine(directory, "result.json"), JsonSerializer.SerializeToUtf8Bytes(this, OfflineJson.Default.OfflineResult));
+        File.WriteAllBytes(
+            Path.Combine(directory, "result.json"),
+            JsonSerializer.SerializeToUtf8Bytes(this, OfflineJson.Default.OfflineResult)
+        );
 }
 
 [JsonSerializable(typeof(OfflineTask))]

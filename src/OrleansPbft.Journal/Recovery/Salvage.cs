@@ -46,18 +46,28 @@ internal sealed class Salvage
     public StateSnapshot Run(Func<ClusterConfiguration, IStateMachine[]> createServices)
     {
         var (epoch, state) = FindBase();
-        _report.Add(state is null ? "It starts from the empty state." : $"It starts from the certified state at {state.Sequence}, in epoch {epoch}.");
+        _report.Add(
+            state is null
+                ? "It starts from the empty state."
+                : $"It starts from the certified state at {state.Sequence}, in epoch {epoch}."
+        );
         var hasEnded = true;
         for (; hasEnded && epoch <= Cluster.Current.Epoch; epoch++)
         {
             // An epoch's last state is also the first of the next.
-            if (state is not null && epoch < Cluster.Current.Epoch && state.Sequence.Value == Cluster.Certificates[(int)epoch].State.Sequence)
+            if (
+                state is not null
+                && epoch < Cluster.Current.Epoch
+                && state.Sequence.Value == Cluster.Certificates[(int)epoch].State.Sequence
+            )
                 continue;
             hasEnded = Execute(Cluster.Configurations[(int)epoch], createServices, ref state);
         }
 
         if (state is null)
-            throw new InvalidDataException("These journals have neither a state nor a batch from the cluster's start. Give more journals, or a backup.");
+            throw new InvalidDataException(
+                "These journals have neither a state nor a batch from the cluster's start. Give more journals, or a backup."
+            );
         ReportRisk(state.Sequence);
         return state;
     }
@@ -84,11 +94,17 @@ internal sealed class Salvage
     private ClusterFile ReadJournal(string path)
     {
         var storage = new DirectoryStorage(path);
-        var cluster = MemberDirectory.ReadCluster(storage) ?? throw new InvalidDataException($"It is no member's journal directory: it has no {ConfigFolder.Cluster}.");
+        var cluster = MemberDirectory.ReadCluster(storage)
+            ?? throw new InvalidDataException(
+                $"It is no member's journal directory: it has no {ConfigFolder.Cluster}."
+            );
         using var held = MemberDirectory.Lock(storage);
         foreach (var configuration in cluster.Configurations)
         {
-            if (JournalDirectory.ReadOnly(MemberDirectory.JournalOf(storage, configuration.Epoch)) is not var (id, records))
+            if (
+                JournalDirectory.ReadOnly(MemberDirectory.JournalOf(storage, configuration.Epoch))
+                is not var (id, records)
+            )
                 continue;
             if (id != configuration.Membership.Id)
                 throw new InvalidDataException($"Its journal of epoch {configuration.Epoch} is of another cluster.");
@@ -104,11 +120,18 @@ internal sealed class Salvage
 
     private (long Epoch, StateSnapshot? State) FindBase()
     {
-        var states = _logs.SelectMany(static log => log.Value.States.Select(state => (Epoch: log.Key, State: state)))
+        var states = _logs
+            .SelectMany(static log => log.Value.States.Select(state => (Epoch: log.Key, State: state)))
             .Where(one => !(one.State.Sequence.Value > _sources.Until))
             .ToArray();
-        foreach (var same in states.GroupBy(static one => one.State.Sequence).Where(static same => same.DistinctBy(static one => one.State.Digest).Count() > 1))
-            throw new InvalidDataException($"The sources have different states at {same.Key}. Give only those that you trust.");
+        foreach (
+            var same in states
+                .GroupBy(static one => one.State.Sequence)
+                .Where(static same => same.DistinctBy(static one => one.State.Digest).Count() > 1)
+        )
+            throw new InvalidDataException(
+                $"The sources have different states at {same.Key}. Give only those that you trust."
+            );
         if (states.Length > 0)
             return states.MaxBy(static one => (one.State.Sequence, one.Epoch));
         return Cluster.Founding.Recovered == default
@@ -117,24 +140,40 @@ internal sealed class Salvage
     }
 
     /// <returns>True if the epoch has ended.</returns>
-    private bool Execute(ClusterConfiguration configuration, Func<ClusterConfiguration, IStateMachine[]> createServices, ref StateSnapshot? snapshot)
+    private bool Execute(
+        ClusterConfiguration configuration,
+        Func<ClusterConfiguration, IStateMachine[]> createServices,
+        ref StateSnapshot? snapshot
+    )
     {
         var (log, first) = (LogOf(configuration.Epoch), (snapshot?.Sequence ?? default).Next);
         if (FindBatch(log, first, out _) is null)
             return false;
-        var state = new ReplicatedState(configuration.Options, configuration.Membership.Id, createServices(configuration));
+        var state = new ReplicatedState(
+            configuration.Options,
+            configuration.Membership.Id,
+            createServices(configuration)
+        );
         if (snapshot is not null && !state.RestoreSnapshot(snapshot))
-            throw new InvalidDataException($"This program cannot read the state at {snapshot.Sequence}. Use the build that the cluster ran.");
+            throw new InvalidDataException(
+                $"This program cannot read the state at {snapshot.Sequence}. Use the build that the cluster ran."
+            );
         var (outbox, prepared) = (new Outbox(), 0);
         for (var n = first; !state.HasEnded && FindBatch(log, n, out var isCommitted) is { } batch; n = n.Next)
         {
             var isSkipped = _sources.Skipped.Contains(n.Value);
             if (isSkipped)
-                _report.Add($"Lost: the {batch.Requests.Length} requests of {n}, which is skipped. Later calls may have other results than their callers got.");
+                _report.Add(
+                    $"Lost: the {batch.Requests.Length} requests of {n}, which is skipped. Later calls may have other results than their callers got."
+                );
             prepared += isCommitted ? 0 : 1;
             state.Execute(n, isSkipped ? BatchEncoding.Null : batch, View.Initial, default, outbox);
             outbox.Clear();
-            if (!_sources.Skipped.Any(one => one <= n.Value) && log.Certified.TryGetValue(state.LastExecuted, out var digest) && digest != state.ComputeDigest())
+            if (
+                !_sources.Skipped.Any(one => one <= n.Value)
+                && log.Certified.TryGetValue(state.LastExecuted, out var digest)
+                && digest != state.ComputeDigest()
+            )
             {
                 throw new InvalidDataException(
                     $"Executing the journals gives another state at {state.LastExecuted} than the cluster certified. Use the build that the cluster ran, or a backup from there on."
@@ -145,7 +184,11 @@ internal sealed class Salvage
         snapshot = state.TakeSnapshot();
         _report.Add(
             $"It executes {first} to {snapshot.Sequence}."
-                + (prepared == 0 ? "" : $" {prepared} of these batches were only prepared: their callers may have got no answer.")
+                + (
+                    prepared == 0
+                        ? ""
+                        : $" {prepared} of these batches were only prepared: their callers may have got no answer."
+                )
         );
         return state.HasEnded;
     }
@@ -164,17 +207,27 @@ internal sealed class Salvage
 
         // Each acknowledged batch was prepared by a quorum, so it is in any n - q + 1 journals.
         var size = Cluster.Current.Membership.Cluster;
-        var (journals, needed) = (_epochOfJournal.Values.Count(one => one == Cluster.Current.Epoch), size.Replicas - size.Quorum + 1);
+        var (journals, needed) = (
+            _epochOfJournal.Values.Count(one => one == Cluster.Current.Epoch),
+            size.Replicas - size.Quorum + 1
+        );
         if (journals < needed)
-            _report.Add($"May be lost: calls that were acknowledged after {last}. Only {needed} journals together are sure to have all, and there are {journals}.");
+            _report.Add(
+                $"May be lost: calls that were acknowledged after {last}. Only {needed} journals together are sure to have all, and there are {journals}."
+            );
         else if (known <= last && _sources.Skipped.Length == 0)
-            _report.Add($"No acknowledged call is lost, if these {journals} journals are up to date and no member has lied.");
+            _report.Add(
+                $"No acknowledged call is lost, if these {journals} journals are up to date and no member has lied."
+            );
     }
 
     /// <summary>What all sources together have of one epoch.</summary>
     private sealed class EpochLog
     {
-        private readonly Dictionary<Digest, Batch> _batches = new() { [BatchEncoding.Null.Digest] = BatchEncoding.Null };
+        private readonly Dictionary<Digest, Batch> _batches = new()
+        {
+            [BatchEncoding.Null.Digest] = BatchEncoding.Null,
+        };
         private readonly Dictionary<SequenceNumber, HashSet<Digest>> _committed = [];
         private readonly Dictionary<SequenceNumber, (View View, Digest Digest)> _prepared = [];
 
@@ -197,7 +250,8 @@ internal sealed class Salvage
                     _committed.TryAdd(record.Sequence, []);
                     _committed[record.Sequence].Add(record.Digest);
                     break;
-                case JournalRecordKind.Prepared when !_prepared.TryGetValue(record.Sequence, out var known) || known.View < record.View:
+                case JournalRecordKind.Prepared
+                    when !_prepared.TryGetValue(record.Sequence, out var known) || known.View < record.View:
                     _prepared[record.Sequence] = (record.View, record.Digest);
                     break;
                 case JournalRecordKind.Certificate:

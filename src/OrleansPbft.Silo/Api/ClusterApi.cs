@@ -42,9 +42,7 @@ internal static class ClusterApi
     }
 
     private static ContentHttpResult DescribeCluster(PbftCluster cluster) =>
-        TypedResults.Text(cluster.Info.ToJson(),
-            "application/json"
-        );
+        TypedResults.Text(cluster.Info.ToJson(), "application/json");
 
     private static async Task<IResult> ReadReplicaAsync(
         int id,
@@ -60,10 +58,9 @@ internal static class ClusterApi
             return null;
         var replicas = cluster.Options.Cluster.Replicas;
         var detail =
-            cluster.Callable.Length == replicas
-                ? $"There is no replica {id}. The replicas are 0 to {replicas - 1}."
+            cluster.Callable.Length == replicas ? $"There is no replica {id}. The replicas are 0 to {replicas - 1}."
             : cluster.Hosted.IsEmpty ? $"This silo has no replica. {cluster.Inactive}"
-                : $"This silo has only replica {cluster.Hosted[0].Index}. Each other replica is at its own organisation's silo.";
+            : $"This silo has only replica {cluster.Hosted[0].Index}. Each other replica is at its own organisation's silo.";
         return ProblemMapper.Answer(StatusCodes.Status404NotFound, "not-found", detail);
     }
 }

@@ -55,9 +55,19 @@ internal sealed class ClusterStatus(
     }
 
     /// <summary>Asks one replica.</summary>
-    public async Task<ReplicaStatusDocument> ReadAsync(PbftCluster cluster, ReplicaId id, CancellationToken cancellationToken) =>
-        await grains.AskAsync<ReplicaStatusDocument>(cluster, id, async replica => await replica.GetStatus(), AnswerTimeout, time, cancellationToken)
-        ?? ReplicaStatusDocument.Without(id.Index, Silent) with { Member = cluster.NameOf(id) };
+    public async Task<ReplicaStatusDocument> ReadAsync(
+        PbftCluster cluster,
+        ReplicaId id,
+        CancellationToken cancellationToken
+    ) =>
+        await grains.AskAsync<ReplicaStatusDocument>(
+            cluster,
+            id,
+            async replica => await replica.GetStatus(),
+            AnswerTimeout,
+            time,
+            cancellationToken
+        ) ?? ReplicaStatusDocument.Without(id.Index, Silent) with { Member = cluster.NameOf(id) };
 }
 
 /// <summary>Asks replicas that may not answer.</summary>
@@ -79,7 +89,8 @@ internal static class ReplicaQueries
     {
         try
         {
-            return await ask(grains.GetGrain<IReplicaGrain>(cluster.GrainKeyOf(replica))).WaitAsync(timeout, time, cancellationToken);
+            return await ask(grains.GetGrain<IReplicaGrain>(cluster.GrainKeyOf(replica)))
+                .WaitAsync(timeout, time, cancellationToken);
         }
         catch (Exception failure) when (failure is TimeoutException or OrleansException)
         {

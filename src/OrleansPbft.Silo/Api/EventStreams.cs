@@ -88,7 +88,11 @@ internal sealed class EventStreams : IDisposable
     /// <param name="after">The number of the last protocol event that it knows.</param>
     public async Task SendAsync(HttpContext context, long after)
     {
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, _stopping, _epochs.Value.Ended);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(
+            context.RequestAborted,
+            _stopping,
+            _epochs.Value.Ended
+        );
         // A number from before the silo's restart, so all events are new.
         var listener = new Listener(after > History.LastEvent ? 0 : after);
         using var timer = new PeriodicTimer(Interval, _time);

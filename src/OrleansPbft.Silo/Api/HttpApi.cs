@@ -104,8 +104,7 @@ internal static class HttpApi
                 ResponseWriter = QuorumHealthCheck.WriteAsync,
             }
         );
-        var api = app.MapGroup("")
-            .WithMetadata(new BodyLimit(app.Services.GetRequiredService<CurrentEpoch>()));
+        var api = app.MapGroup("").WithMetadata(new BodyLimit(app.Services.GetRequiredService<CurrentEpoch>()));
         api.MapClusterApi();
         api.MapMembersApi();
         api.MapFaultApi();

@@ -19,16 +19,25 @@ internal static class MembersApi
             .MapGet(ClusterFile.EpochsPath, static (PbftCluster cluster, long from = 0) =>
                 TypedResults.Bytes(EpochCertificate.EncodePage(cluster.File?.PageFrom(from) ?? []), "application/json")
             )
-            .WithSummary($"The certificates of up to {ClusterFile.PageSize} epochs, beginning with 'from'. They prove themselves, so anybody may ask.");
+            .WithSummary(
+                $"The certificates of up to {ClusterFile.PageSize} epochs, beginning with 'from'. They prove themselves, so anybody may ask."
+            );
         group
             .MapPost(MemberPaths.VotingKey, RenewAsync)
-            .WithSummary("Has an epoch replace the voting key of this silo's member. The answer is the new key's fingerprint.");
+            .WithSummary(
+                "Has an epoch replace the voting key of this silo's member. The answer is the new key's fingerprint."
+            );
         group
             .MapPost(MemberPaths.Backup, BackUpAsync)
-            .WithSummary($"The certified state, as a file. The header {MemberPaths.MissingHeader} says how many executed batches it lacks.");
+            .WithSummary(
+                $"The certified state, as a file. The header {MemberPaths.MissingHeader} says how many executed batches it lacks."
+            );
     }
 
-    private static ValueTask<object?> RequireMembersAsync(EndpointFilterInvocationContext invocation, EndpointFilterDelegate next) =>
+    private static ValueTask<object?> RequireMembersAsync(
+        EndpointFilterInvocationContext invocation,
+        EndpointFilterDelegate next
+    ) =>
         invocation.HttpContext.RequestServices.GetRequiredService<PbftCluster>().IsLocal
             ? new(
                 ProblemMapper.Answer(
@@ -41,14 +50,22 @@ internal static class MembersApi
 
     private static IResult Describe(PbftCluster cluster, [FromServices] MemberAgent? agent) =>
         TypedResults.Json(
-            MembersDocument.Of(cluster.Configuration!, agent!.Proposals, cluster.File) with { Self = agent.Member, Inactive = cluster.Inactive },
+            MembersDocument.Of(cluster.Configuration!, agent!.Proposals, cluster.File) with
+            {
+                Self = agent.Member,
+                Inactive = cluster.Inactive,
+            },
             MembersJson.Default.MembersDocument
         );
 
     private static async Task<IResult> RenewAsync([FromServices] MemberAgent? agent, CancellationToken cancelled) =>
         TypedResults.Text((await agent!.RenewVotingKeyAsync(cancelled)).Fingerprint);
 
-    private static async Task<IResult> BackUpAsync([FromServices] MemberAgent? agent, HttpResponse response, CancellationToken cancelled)
+    private static async Task<IResult> BackUpAsync(
+        [FromServices] MemberAgent? agent,
+        HttpResponse response,
+        CancellationToken cancelled
+    )
     {
         if (await agent!.BackUpAsync(cancelled) is not var (bytes, missing))
         {

@@ -24,7 +24,9 @@ internal sealed class ReplicaFaults(
         Task.WhenAll(
             cluster.Callable.Select(async id =>
             {
-                var answer = await grains.AskAsync<FaultDocument>(cluster, id,
+                var answer = await grains.AskAsync<FaultDocument>(
+                    cluster,
+                    id,
                     async replica => await replica.GetFault(),
                     AnswerTimeout,
                     time,
@@ -41,7 +43,10 @@ internal sealed class ReplicaFaults(
         );
 
     public Task<FaultDocument> ReadAsync(int id, CancellationToken cancellationToken) =>
-        grains.GetGrain<IReplicaGrain>(cluster.GrainKeyOf(new(id))).GetFault().WaitAsync(AnswerTimeout, time, cancellationToken);
+        grains
+            .GetGrain<IReplicaGrain>(cluster.GrainKeyOf(new(id)))
+            .GetFault()
+            .WaitAsync(AnswerTimeout, time, cancellationToken);
 
     public async Task<FaultAnswer> SetAsync(int id, Fault? fault, CancellationToken cancellationToken)
     {

@@ -9,7 +9,12 @@ namespace OrleansPbft.Silo.Clients;
 /// Reaches the replicas through any silo of an Orleans cluster, for a program with an Orleans client. If a silo does
 /// not answer at once, the next call goes elsewhere, and whatever waits is sent again.
 /// </summary>
-internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, TimeProvider time, EpochFollower? follower = null) : IClusterTransport
+internal sealed class GatewayTransport(
+    IGrainFactory grains,
+    ReplicaSet all,
+    TimeProvider time,
+    EpochFollower? follower = null
+) : IClusterTransport
 {
     // A silo answers within a tenth of a second, also if there is nothing to tell. One that is far away or busy is
     // given more time.
@@ -64,7 +69,13 @@ internal sealed class GatewayTransport(IGrainFactory grains, ReplicaSet all, Tim
                     receiver.OnEnvelope(reply);
                 // Perhaps nobody answers because the epoch has ended.
                 if (replies.IsEmpty && receiver.IsWaiting && follower is not null)
-                    await follower.FollowAsync(async (from, stop) => EpochCertificate.DecodePage(await Gateway.GetEpochs(from).WaitAsync(pollTimeout, time, stop)), ended);
+                    await follower.FollowAsync(
+                        async (from, stop) =>
+                            EpochCertificate.DecodePage(
+                                await Gateway.GetEpochs(from).WaitAsync(pollTimeout, time, stop)
+                            ),
+                        ended
+                    );
             }
             catch (OperationCanceledException) when (ended.IsCancellationRequested)
             {

@@ -11,8 +11,7 @@ namespace OrleansPbft.Silo.Clients;
 /// In an Orleans cluster, those are the replies to all clients of this silo. In a federation, they are the replies to
 /// the silo's own clients.
 /// </remarks>
-internal sealed class ReplyMonitor(CurrentEpoch epochs, ILogger<ReplyMonitor> log)
-    : IClientObserver
+internal sealed class ReplyMonitor(CurrentEpoch epochs, ILogger<ReplyMonitor> log) : IClientObserver
 {
     /// <summary>
     /// Looks into an envelope on its way to a client. Only the client can verify it, but an event decides nothing.
@@ -42,7 +41,10 @@ internal sealed class ReplyMonitor(CurrentEpoch epochs, ILogger<ReplyMonitor> lo
     {
         var epoch = epochs.Value;
         if (epoch.Cluster.Options.Cluster.Contains(reply.Sender))
-            epoch.History.Compare(new(reply.View, reply.Request, reply.Sequence, reply.Status, reply.Results.ToArray(), reply.Sender), log);
+            epoch.History.Compare(
+                new(reply.View, reply.Request, reply.Sequence, reply.Status, reply.Results.ToArray(), reply.Sender),
+                log
+            );
     }
 
     public void OnSent(RequestId request, ReplicaSet to) { }

@@ -36,7 +36,12 @@ internal sealed class SiloClient : IPbftClient, IAsyncDisposable
 
         if (keys is null)
             keys = _keys = KeyPair.Create();
-        var follower = new EpochFollower(epochs.Cluster.Info, (_, _) => new GrainTransport(epochs.Value.Replicas, replies), epochs.Cluster.Signatures, time);
+        var follower = new EpochFollower(
+            epochs.Cluster.Info,
+            (_, _) => new GrainTransport(epochs.Value.Replicas, replies),
+            epochs.Cluster.Signatures,
+            time
+        );
         _unsubscribe = epochs.Lead(follower);
         _client = new(follower, keys, behaviour, time);
     }

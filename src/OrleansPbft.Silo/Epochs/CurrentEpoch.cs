@@ -18,9 +18,16 @@ internal sealed class SiloEpoch(PbftCluster cluster, IServiceProvider services)
 
     // Both on first use, because Orleans asks for the cluster before it has the services that these need.
     private readonly Lazy<ProtocolHistory> _history = new(() =>
-        new(cluster.Options, cluster.Hosted, services.GetRequiredService<IOptions<PbftOptions>>().Value.Telemetry.Recorder, services.GetRequiredService<TimeProvider>())
+        new(
+            cluster.Options,
+            cluster.Hosted,
+            services.GetRequiredService<IOptions<PbftOptions>>().Value.Telemetry.Recorder,
+            services.GetRequiredService<TimeProvider>()
+        )
     );
-    private readonly Lazy<ReplicaGrains> _replicas = new(() => ActivatorUtilities.CreateInstance<ReplicaGrains>(services, cluster));
+    private readonly Lazy<ReplicaGrains> _replicas = new(() =>
+        ActivatorUtilities.CreateInstance<ReplicaGrains>(services, cluster)
+    );
 
     public PbftCluster Cluster => cluster;
 

@@ -9,8 +9,14 @@ namespace OrleansPbft.Silo.Epochs;
 
 /// <summary>Asks the other members whether there is a later epoch, for a silo whose replica has not seen its own end.</summary>
 /// <remarks>A peer with an open link is in this silo's epoch, and is not asked. Each peer is asked by itself, so none delays another.</remarks>
-internal sealed class EpochWatcher(MemberHost host, CurrentEpoch epochs, ReplicaFolder folder, IServiceProvider services, TimeProvider time, ILogger<EpochWatcher> log)
-    : BackgroundService
+internal sealed class EpochWatcher(
+    MemberHost host,
+    CurrentEpoch epochs,
+    ReplicaFolder folder,
+    IServiceProvider services,
+    TimeProvider time,
+    ILogger<EpochWatcher> log
+) : BackgroundService
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
@@ -25,8 +31,16 @@ internal sealed class EpochWatcher(MemberHost host, CurrentEpoch epochs, Replica
             var cluster = epochs.Cluster;
             foreach (var (index, member) in cluster.Configuration!.Members.Index())
             {
-                if (member.Name != folder.Member && _links?.IsOpen(new(index)) != true && asking.GetValueOrDefault(member.Name)?.IsCompleted != false)
-                    asking[member.Name] = AskAsync(_links is null ? OfSilo(cluster, new(index)) : EpochSources.OfMember(member.Address), cluster.File!, stoppingToken);
+                if (
+                    member.Name != folder.Member
+                    && _links?.IsOpen(new(index)) != true
+                    && asking.GetValueOrDefault(member.Name)?.IsCompleted != false
+                )
+                    asking[member.Name] = AskAsync(
+                        _links is null ? OfSilo(cluster, new(index)) : EpochSources.OfMember(member.Address),
+                        cluster.File!,
+                        stoppingToken
+                    );
             }
         } while (await timer.WaitForNextTickAsync(stoppingToken));
     }
@@ -46,9 +60,21 @@ internal sealed class EpochWatcher(MemberHost host, CurrentEpoch epochs, Replica
     private EpochSource OfSilo(PbftCluster cluster, ReplicaId replica) =>
         async (from, cancelled) =>
         {
-            if (ReplicaPlacement.TryFind(replica, cluster, services.GetRequiredService<IClusterMembershipService>()) is null)
+            if (
+                ReplicaPlacement.TryFind(replica, cluster, services.GetRequiredService<IClusterMembershipService>())
+                is null
+            )
                 return [];
-            var page = await services.GetRequiredService<IGrainFactory>().AskAsync<byte[]>(cluster, replica, async grain => await grain.GetEpochs(from), Interval, time, cancelled);
+            var page = await services
+                .GetRequiredService<IGrainFactory>()
+                .AskAsync<byte[]>(
+                    cluster,
+                    replica,
+                    async grain => await grain.GetEpochs(from),
+                    Interval,
+                    time,
+                    cancelled
+                );
             return page is null ? [] : EpochCertificate.DecodePage(page);
         };
 }

@@ -35,7 +35,8 @@ internal sealed class MemberAgent(
     public string Member => folder.Member;
 
     /// <summary>The open proposals, as this silo's replica has them.</summary>
-    public Proposal[] Proposals => ReadState(static service => service.HasEnded ? [] : service.Proposals.ToArray()) ?? [];
+    public Proposal[] Proposals =>
+        ReadState(static service => service.HasEnded ? [] : service.Proposals.ToArray()) ?? [];
 
     /// <summary>Has an epoch install a new voting key, and erase the old one.</summary>
     /// <returns>The new key.</returns>
@@ -46,19 +47,28 @@ internal sealed class MemberAgent(
         if (host.Standing is not (MemberStanding.Voting or MemberStanding.Renewing))
             throw new PbftOperationException(OperationStatus.Rejected, epochs.Cluster.Inactive!);
         using var key = host.PrepareVotingKey();
-        await _client.Value.SubmitAsync(RenewVotingKey.Of(current, current.Find(Member)!, key, folder.Identity), cancellationToken);
+        await _client.Value.SubmitAsync(
+            RenewVotingKey.Of(current, current.Find(Member)!, key, folder.Identity),
+            cancellationToken
+        );
         return key.PublicKey;
     }
 
     /// <summary>Makes a backup of the newest certified state. First it has the cluster reach a checkpoint, if that works.</summary>
     /// <returns>Its bytes, and how many executed batches it lacks. Null if the replica has no certified state.</returns>
-    public async Task<(IEnumerable<ReadOnlyMemory<byte>> Bytes, long Missing)?> BackUpAsync(CancellationToken cancellationToken)
+    public async Task<(IEnumerable<ReadOnlyMemory<byte>> Bytes, long Missing)?> BackUpAsync(
+        CancellationToken cancellationToken
+    )
     {
         var wanted = machines.Own?.Gauges.LastExecuted ?? 0;
         try
         {
             // Each of these is a batch that changes nothing. A lagging replica is not waited for longer than a window.
-            for (var left = epochs.Cluster.Options.LogWindow; left > 0 && machines.Own?.Gauges.StableCheckpoint < wanted; left--)
+            for (
+                var left = epochs.Cluster.Options.LogWindow;
+                left > 0 && machines.Own?.Gauges.StableCheckpoint < wanted;
+                left--
+            )
                 await _client.Value.SubmitAsync(new ReadMember(Member), cancellationToken);
         }
         catch (PbftException failure)
@@ -66,11 +76,19 @@ internal sealed class MemberAgent(
             log.BackupIsOlder(failure.Message);
         }
 
-        if (machines.Own is not { Halted: null } replica || replica.Inspect(static machine => (machine.StableState, machine.Stable)) is not ({ } state, var certificate))
+        if (
+            machines.Own is not { Halted: null } replica
+            || replica.Inspect(static machine => (machine.StableState, machine.Stable))
+                is not
+                ({ } state, var certificate)
+        )
             return null;
         var cluster = machines.Cluster;
         var certified = CertifiedState.Of(cluster.Configuration!, certificate, state.Header, cluster.KeyOf(replica.Id));
-        return (BackupFile.Encode(cluster.File!, certified, state.ReadAll()), Math.Max(0, wanted - state.Sequence.Value));
+        return (
+            BackupFile.Encode(cluster.File!, certified, state.ReadAll()),
+            Math.Max(0, wanted - state.Sequence.Value)
+        );
     }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -82,7 +100,14 @@ internal sealed class MemberAgent(
             {
                 await SpeakAsync(epochs.Cluster, stoppingToken);
             }
-            catch (Exception failure) when (failure is PbftException or IOException or InvalidDataException or CryptographicException or UnauthorizedAccessException)
+            catch (Exception failure)
+                when (failure
+                        is PbftException
+                            or IOException
+                            or InvalidDataException
+                            or CryptographicException
+                            or UnauthorizedAccessException
+                )
             {
                 // Other refusals are usual, such as when the others have just decided without this silo.
                 var matters = host.Standing == MemberStanding.Renewing || failure is not PbftException;
@@ -108,13 +133,19 @@ internal sealed class MemberAgent(
         else if (current.Program.IsEmpty)
         {
             var program = ConfigurationChanges.Of(host.OwnProgram);
-            if (ReadState(service => service.HasEnded ? null : service.RecordOf(Member)) is { } record && record.Program != program.Digest.ToHex())
+            if (
+                ReadState(service => service.HasEnded ? null : service.RecordOf(Member)) is { } record
+                && record.Program != program.Digest.ToHex()
+            )
                 await _client.Value.SubmitAsync(DeclareProgram.Of(current, Member, program, folder.Identity), stop);
         }
         else
         {
             foreach (var proposal in Proposals.Where(one => !one.Ready.Contains(Member) && IsReady(current, one)))
-                await _client.Value.SubmitAsync(Respond.Of(current, Member, proposal, ProposalResponse.Ready, folder.Identity), stop);
+                await _client.Value.SubmitAsync(
+                    Respond.Of(current, Member, proposal, ProposalResponse.Ready, folder.Identity),
+                    stop
+                );
         }
     }
 
@@ -126,7 +157,8 @@ internal sealed class MemberAgent(
         var obstacle =
             member.IdentityKey != folder.Identity.PublicKey && member.IdentityKey != folder.NextIdentity
                 ? $"The new identity key is not in {folder.Path}."
-            : next.DescribeDifference(host.OwnProgram) is not null && next.DescribeDifference(NextProgram.Load(folder.Path) ?? host.OwnProgram) is { } difference
+            : next.DescribeDifference(host.OwnProgram) is not null
+            && next.DescribeDifference(NextProgram.Load(folder.Path) ?? host.OwnProgram) is { } difference
                 ? $"The proposed program is not installed here: {difference}. Install it, and run 'pbft upgrade check'."
             : host.FindProblemWithOptions(next);
         if (obstacle is not null && _said.Add(proposal.Id + obstacle))
@@ -142,7 +174,11 @@ internal sealed class MemberAgent(
         var status = services.GetService<ReplicaLinks>() is null
             ? await ActivatorUtilities.CreateInstance<ClusterStatus>(services).ReadAsync(stop)
             : await StatusDocument.FetchAsync(cluster.Configuration!, stop);
-        if (status.Replicas.Count(one => one.Epoch >= cluster.Info.Epoch && one.State == nameof(ReplicaCondition.Normal)) < status.Quorum)
+        if (
+            status.Replicas.Count(one =>
+                one.Epoch >= cluster.Info.Epoch && one.State == nameof(ReplicaCondition.Normal)
+            ) < status.Quorum
+        )
             return;
         _said.Add(nameof(MemberStanding.Removed));
         log.SafeToStop(cluster.Info.Epoch);

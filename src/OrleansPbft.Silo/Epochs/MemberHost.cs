@@ -109,7 +109,9 @@ internal sealed class MemberHost(
     {
         var merged = ClusterParameters.Merge(options.Value.Protocol, configuration.Options);
         var problems = merged.Problems() is { Count: > 0 } found ? found : _links?.FindProblems(new(merged)) ?? [];
-        return problems.Count == 0 ? null : $"Its own settings do not fit the agreed options. {string.Join(' ', problems)} Change them, and restart it.";
+        return problems.Count == 0
+            ? null
+            : $"Its own settings do not fit the agreed options. {string.Join(' ', problems)} Change them, and restart it.";
     }
 
     public void Dispose()
@@ -125,7 +127,13 @@ internal sealed class MemberHost(
         lock (_gate)
         {
             _directory?.Dispose();
-            _directory = MemberDirectory.Open(new DirectoryStorage(options.Value.JournalDirectory), folder.Member, folder.File, new(), LoadRecoveredState);
+            _directory = MemberDirectory.Open(
+                new DirectoryStorage(options.Value.JournalDirectory),
+                folder.Member,
+                folder.File,
+                new(),
+                LoadRecoveredState
+            );
             _newest = _directory.Cluster.Newest(_newest);
         }
 
@@ -144,14 +152,27 @@ internal sealed class MemberHost(
         folder.UseIdentityOf(file.Current);
         var inactive = FindObstacle(file.Current);
         _votingKey = inactive is null ? directory.LoadVotingKey() : null;
-        var cluster = PbftCluster.CreateMember(file, folder.Member, options.Value.Protocol, isOneOrleansCluster: _links is null, _votingKey, inactive);
+        var cluster = PbftCluster.CreateMember(
+            file,
+            folder.Member,
+            options.Value.Protocol,
+            isOneOrleansCluster: _links is null,
+            _votingKey,
+            inactive
+        );
         var epoch = new SiloEpoch(cluster, provider);
         if (inactive is null)
         {
             journals.Open(cluster, directory.Journal);
             machines.Start(epoch, services.Create(cluster, provider), onEnded: () => _wake.Release());
             _links?.Connect(
-                new(cluster.Hosted[0], cluster.Membership, [.. file.Current.Members.Select(static one => one.Address)], folder.Certificate, cluster.Verifier.Limits),
+                new(
+                    cluster.Hosted[0],
+                    cluster.Membership,
+                    [.. file.Current.Members.Select(static one => one.Address)],
+                    folder.Certificate,
+                    cluster.Verifier.Limits
+                ),
                 new PeerInbox(machines.Own!, epoch)
             );
             log.EpochEntered(file.Current.Epoch, cluster.Hosted[0], cluster.Options.Cluster, file.Start.Sequence);
@@ -159,7 +180,11 @@ internal sealed class MemberHost(
         else
         {
             _links?.Disconnect();
-            log.NoReplica(Standing is MemberStanding.Voting or MemberStanding.Superseded ? LogLevel.Error : LogLevel.Warning, file.Current.Epoch, inactive);
+            log.NoReplica(
+                Standing is MemberStanding.Voting or MemberStanding.Superseded ? LogLevel.Error : LogLevel.Warning,
+                file.Current.Epoch,
+                inactive
+            );
         }
 
         _hasOldJournals = true;
@@ -169,15 +194,18 @@ internal sealed class MemberHost(
     private string? FindObstacle(ClusterConfiguration configuration) =>
         Standing switch
         {
-            MemberStanding.Joining => $"{folder.Member} is no member yet. It joins by itself once a proposal has added it.",
-            MemberStanding.Removed => $"{folder.Member} was removed, and its voting key is erased. The log says when this silo is safe to stop.",
+            MemberStanding.Joining =>
+                $"{folder.Member} is no member yet. It joins by itself once a proposal has added it.",
+            MemberStanding.Removed =>
+                $"{folder.Member} was removed, and its voting key is erased. The log says when this silo is safe to stop.",
             MemberStanding.Superseded =>
                 $"Another process has the identity of {folder.Member}, and has replaced the voting key of this one. Stop one of the two. "
                     + $"To go on with this one, stop the other, move {options.Value.JournalDirectory} away, and restart it.",
             _ when configuration.Find(folder.Member)!.IdentityKey != folder.Identity.PublicKey =>
                 $"The identity key of {folder.Member} is {configuration.Find(folder.Member)!.IdentityKey.Fingerprint}, which is not in {folder.Path}. "
                     + "Put it there and restart, or have it replaced: pbft members rotate identity",
-            MemberStanding.Renewing => "Its journal was lost. It waits for an epoch with its new voting key, which needs a quorum of the other members.",
+            MemberStanding.Renewing =>
+                "Its journal was lost. It waits for an epoch with its new voting key, which needs a quorum of the other members.",
             _ when configuration.DescribeDifference(OwnProgram) is { } difference =>
                 $"It has another program than the agreed one: {difference}. Start the agreed build. If an upgrade to this one is under way, it joins by itself.",
             _ => FindProblemWithOptions(configuration),
@@ -190,13 +218,20 @@ internal sealed class MemberHost(
         if (folder.File.Current.Epoch > 0 || folder.File.Start == default)
             return null;
         if (!File.Exists(path))
-            throw new JournalMismatchException($"This cluster was recovered, and begins with the state in {ConfigFolder.RecoveredState}. Put that file into {folder.Path}.");
+            throw new JournalMismatchException(
+                $"This cluster was recovered, and begins with the state in {ConfigFolder.RecoveredState}. Put that file into {folder.Path}."
+            );
         try
         {
             using var backup = BackupFile.Open(path, isCertified: false);
-            var state = backup.Id == folder.File.Start ? backup.ToSnapshot() : throw new InvalidDataException("It is not the state that the founding document names.");
+            var state =
+                backup.Id == folder.File.Start
+                    ? backup.ToSnapshot()
+                    : throw new InvalidDataException("It is not the state that the founding document names.");
             return Program.FindLosses(state) is [_, ..] losses
-                ? throw new JournalMismatchException($"This build would lose some of the recovered state:{string.Concat(losses.Select(static loss => $"\n  * {loss}"))}")
+                ? throw new JournalMismatchException(
+                    $"This build would lose some of the recovered state:{string.Concat(losses.Select(static loss => $"\n  * {loss}"))}"
+                )
                 : state;
         }
         catch (InvalidDataException damaged)
@@ -238,7 +273,10 @@ internal sealed class MemberHost(
         // After a restart it first executes its journal, which may lead to the state that the next epoch needs.
         if (replica is { HasStarted: false, Halted: null })
             return;
-        if (replica?.Inspect(static machine => (machine.FinalState, machine.Stable)) is ({ } final, var stable) && stable.Sequence == final.Sequence)
+        if (
+            replica?.Inspect(static machine => (machine.FinalState, machine.Stable)) is ({ } final, var stable)
+            && stable.Sequence == final.Sequence
+        )
             Learn(current.With(ConfigurationService.Certify(current.Current, stable, final, _votingKey!)));
         ClusterFile newest;
         lock (_gate)
@@ -250,7 +288,11 @@ internal sealed class MemberHost(
         if (newest.Current.Epoch == current.Current.Epoch)
             return;
         await RestartAsync(newest);
-        if (replica is not null && Standing == MemberStanding.Voting && newest.Current.DescribeDifference(OwnProgram) is not null)
+        if (
+            replica is not null
+            && Standing == MemberStanding.Voting
+            && newest.Current.DescribeDifference(OwnProgram) is not null
+        )
         {
             log.StopsForUpgrade(newest.Current.Epoch, UpgradeExitCode);
             await Task.Delay(Pause, time, _stopping.Token);

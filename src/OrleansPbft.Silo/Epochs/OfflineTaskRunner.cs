@@ -37,12 +37,16 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             var salvage = new Salvage(task.Sources);
             var file = salvage.Cluster;
             if (file.Current.Service.Split(',').Except(services.Names).ToArray() is [_, ..] missing)
-                throw new InvalidDataException($"This program does not have the service {string.Join(" and ", missing)}.");
+                throw new InvalidDataException(
+                    $"This program does not have the service {string.Join(" and ", missing)}."
+                );
             var program = new ApplicationProgram(provider, services.CreateApplication(ClusterOf(file), provider));
             var settings = program.Identify().ToSettings();
             var state = salvage.Run(configuration =>
                 configuration.DescribeDifference(settings) is { } difference
-                    ? throw new InvalidDataException($"The calls of epoch {configuration.Epoch} ran under another program than this one: {difference}. Use that build.")
+                    ? throw new InvalidDataException(
+                        $"The calls of epoch {configuration.Epoch} ran under another program than this one: {difference}. Use that build."
+                    )
                     : services.Create(ClusterOf(file.UpTo(configuration.Epoch)), provider)
             );
             if (!task.IsRecovery)
@@ -57,10 +61,19 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
     }
 
     private IEnumerable<string> FindRefusals(ClusterFile file, StateSnapshot state) =>
-        new ReplicatedState(file.Current.Options, file.Id, services.Create(ClusterOf(file), provider)).RestoreSnapshot(state)
+        new ReplicatedState(file.Current.Options, file.Id, services.Create(ClusterOf(file), provider)).RestoreSnapshot(
+            state
+        )
             ? []
             : ["Its services cannot restore the state. A service must keep its Name, and read what it has stored."];
 
     private static PbftCluster ClusterOf(ClusterFile file) =>
-        PbftCluster.CreateMember(file, member: "", file.Current.Options, isOneOrleansCluster: false, votingKey: null, "It works offline.");
+        PbftCluster.CreateMember(
+            file,
+            member: "",
+            file.Current.Options,
+            isOneOrleansCluster: false,
+            votingKey: null,
+            "It works offline."
+        );
 }

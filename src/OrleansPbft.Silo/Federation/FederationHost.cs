@@ -27,7 +27,12 @@ internal static class FederationHost
         services.AddSingleton(provider =>
         {
             var epochs = provider.GetRequiredService<CurrentEpoch>();
-            var connection = new ClusterConnection(folder.File, folder.ClientKeys, verifier: epochs.Cluster.Signatures, time: provider.GetRequiredService<TimeProvider>());
+            var connection = new ClusterConnection(
+                folder.File,
+                folder.ClientKeys,
+                verifier: epochs.Cluster.Signatures,
+                time: provider.GetRequiredService<TimeProvider>()
+            );
             epochs.Lead(connection.Follower);
             return connection;
         });
@@ -52,7 +57,9 @@ internal static class FederationHost
                 Listen(kestrel, new(url.IdnHost, url.Port), endpoint =>
                     endpoint.UsePbftPlaces(settings.Http.MaxConnections)
                 );
-            Listen(kestrel, listen, endpoint => endpoint.UsePbftTls(() => folder.Certificate, settings.Http.MaxConnections));
+            Listen(kestrel, listen, endpoint =>
+                endpoint.UsePbftTls(() => folder.Certificate, settings.Http.MaxConnections)
+            );
         });
     }
 
@@ -72,7 +79,9 @@ internal static class FederationHost
                 {
                     if (path == LinkFrame.ClientPath || path == ReplicaLinkExtensions.Path)
                         return next(context);
-                    var isPublic = path == ClusterFile.EpochsPath || epochs.Cluster.Hosted.Any(own => path == $"/v1/replicas/{own.Index}");
+                    var isPublic =
+                        path == ClusterFile.EpochsPath
+                        || epochs.Cluster.Hosted.Any(own => path == $"/v1/replicas/{own.Index}");
                     return isPublic && HttpMethods.IsGet(context.Request.Method)
                         ? asked.ServeAsync(context, next)
                         : ProblemMapper.WriteAsync(

@@ -31,7 +31,13 @@ internal abstract class MachineHost : ILoopObserver
     private volatile bool _isStopped; // written under _gate
     private Claim? _driving; // the claim under which the loop runs
 
-    protected MachineHost(ReplicaSigner signer, HostClock clock, FaultSwitch? faults, ILoopObserver observer, ILogger log)
+    protected MachineHost(
+        ReplicaSigner signer,
+        HostClock clock,
+        FaultSwitch? faults,
+        ILoopObserver observer,
+        ILogger log
+    )
     {
         (Id, _epoch) = (signer.Replica, signer.Cluster);
         Clock = clock;
@@ -68,7 +74,14 @@ internal abstract class MachineHost : ILoopObserver
     /// <summary>Takes an envelope. Never waits, never fails.</summary>
     /// <remarks>A grain may still have one that was verified for the last epoch. That proves nothing here.</remarks>
     public void Deliver(in Envelope envelope) =>
-        Loop.Deliver(new(envelope.Bytes, envelope.Origin, envelope.TraceParent, EnvelopeEncoding.IsOf(envelope.Bytes.Span, _epoch) ? envelope.Verified : null));
+        Loop.Deliver(
+            new(
+                envelope.Bytes,
+                envelope.Origin,
+                envelope.TraceParent,
+                EnvelopeEncoding.IsOf(envelope.Bytes.Span, _epoch) ? envelope.Verified : null
+            )
+        );
 
     /// <summary>Tells the machine that time has passed.</summary>
     public void Tick() => Loop.Tick();

@@ -53,7 +53,10 @@ internal sealed class MachineHosts : IDisposable
         var opening = clock.Now;
         var all = cluster.Hosted.Select(_ => services.Create(cluster, provider)).ToArray();
         journals.Open(cluster, new ApplicationProgram(provider, all[0]));
-        _running = new(cluster, [.. cluster.Hosted.Select(id => Create(epochs.Value, id, all[id.Index], clock, opening, onEnded: null))]);
+        _running = new(
+            cluster,
+            [.. cluster.Hosted.Select(id => Create(epochs.Value, id, all[id.Index], clock, opening, onEnded: null))]
+        );
     }
 
     /// <summary>The epoch of the machines that run.</summary>
@@ -77,8 +80,15 @@ internal sealed class MachineHosts : IDisposable
     {
         var (cluster, machines) = _running;
         return Task.WhenAll(
-            machines.Select(one => cluster.GrainKeyOf(one.Replica.Id))
-                .SelectMany(key => new Task[] { _grains.GetGrain<ILeaderGrain>(key).GetStatus(), _grains.GetGrain<IReplicaGrain>(key).GetStatus() })
+            machines
+                .Select(one => cluster.GrainKeyOf(one.Replica.Id))
+                .SelectMany(key =>
+                    new Task[]
+                    {
+                        _grains.GetGrain<ILeaderGrain>(key).GetStatus(),
+                        _grains.GetGrain<IReplicaGrain>(key).GetStatus(),
+                    }
+                )
         );
     }
 
@@ -86,7 +96,9 @@ internal sealed class MachineHosts : IDisposable
     public async Task StopAsync()
     {
         var (cluster, machines) = _running;
-        await Task.WhenAll(machines.SelectMany(static one => new[] { one.Leader.StopAsync(), one.Replica.StopAsync() }));
+        await Task.WhenAll(
+            machines.SelectMany(static one => new[] { one.Leader.StopAsync(), one.Replica.StopAsync() })
+        );
         if (cluster.IsLocal)
             return; // its status can still be read
         // Its last CHECKPOINT may be what the others wait for.
@@ -135,7 +147,14 @@ internal sealed class MachineHosts : IDisposable
         _running.Machines.FirstOrDefault(one => one.Replica.Id.Index == id)
         ?? throw new ArgumentOutOfRangeException(nameof(id), id, $"There is no replica {id} in this process.");
 
-    private Machines Create(SiloEpoch epoch, ReplicaId id, IStateMachine[] services, HostClock clock, Instant opening, Action? onEnded)
+    private Machines Create(
+        SiloEpoch epoch,
+        ReplicaId id,
+        IStateMachine[] services,
+        HostClock clock,
+        Instant opening,
+        Action? onEnded
+    )
     {
         var cluster = epoch.Cluster;
         ReplicaHost replica = null!; // nothing is sent before it is made
@@ -149,14 +168,44 @@ internal sealed class MachineHosts : IDisposable
         // Not for what was executed again: that was logged the first time.
         state.OnOperationFailed = _failures.Report;
         var replicaLog = _logs.CreateLogger<ReplicaHost>();
-        var observer = new ReplicaObserver(id, machine, cluster.Membership.Id, cluster.Options, epoch.History, _metrics, clock, replicaLog);
+        var observer = new ReplicaObserver(
+            id,
+            machine,
+            cluster.Membership.Id,
+            cluster.Options,
+            epoch.History,
+            _metrics,
+            clock,
+            replicaLog
+        );
         if (journal is not NullJournal)
             observer.OnRecovered(opening, clock.Now);
         var leader = new LeaderHost(
-            new(id, cluster.Options), keys, cluster.Verifier, cluster.Options, clock, journal, peers, _metrics, faults, observer.Leader, _logs.CreateLogger<LeaderHost>()
+            new(id, cluster.Options),
+            keys,
+            cluster.Verifier,
+            cluster.Options,
+            clock,
+            journal,
+            peers,
+            _metrics,
+            faults,
+            observer.Leader,
+            _logs.CreateLogger<LeaderHost>()
         );
         replica = new(
-            machine, keys, cluster.CreateVerifier(id, sessions), cluster.Options, clock, journal, peers, new(leader, _grains, cluster.GrainKeyOf(id)), _metrics, faults, observer, replicaLog
+            machine,
+            keys,
+            cluster.CreateVerifier(id, sessions),
+            cluster.Options,
+            clock,
+            journal,
+            peers,
+            new(leader, _grains, cluster.GrainKeyOf(id)),
+            _metrics,
+            faults,
+            observer,
+            replicaLog
         )
         {
             OnEnded = onEnded,
@@ -165,7 +214,12 @@ internal sealed class MachineHosts : IDisposable
     }
 
     /// <summary>What this process runs for one replica.</summary>
-    internal sealed record Machines(ReplicaHost Replica, LeaderHost Leader, IStateMachine[] Services, SessionKeys? Sessions);
+    internal sealed record Machines(
+        ReplicaHost Replica,
+        LeaderHost Leader,
+        IStateMachine[] Services,
+        SessionKeys? Sessions
+    );
 
     private sealed record Running(PbftCluster Cluster, ImmutableArray<Machines> Machines);
 }

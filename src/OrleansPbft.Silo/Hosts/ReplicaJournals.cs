@@ -22,7 +22,10 @@ internal sealed class ReplicaJournals(
 ) : IAsyncDisposable, IDisposable
 {
     private readonly Dictionary<ReplicaId, JournalDirectory> _directories = [];
-    private volatile ImmutableSortedDictionary<ReplicaId, ReplicaJournal> _opened = ImmutableSortedDictionary<ReplicaId, ReplicaJournal>.Empty;
+    private volatile ImmutableSortedDictionary<ReplicaId, ReplicaJournal> _opened = ImmutableSortedDictionary<
+        ReplicaId,
+        ReplicaJournal
+    >.Empty;
     private string? _memberPath; // of a member's journal in the current epoch
 
     // Each only until its replica has recovered, because it holds the whole state.
@@ -78,7 +81,10 @@ internal sealed class ReplicaJournals(
         _memberPath = storage.Name;
         Acquire(cluster.Membership.Id, replica);
         Open(replica);
-        if (options.Value.Durability == Durability.None && _recovered[replica].Records.Any(static one => one.Subject is not StateSnapshot))
+        if (
+            options.Value.Durability == Durability.None
+            && _recovered[replica].Records.Any(static one => one.Subject is not StateSnapshot)
+        )
             throw PassedOver(replica, "make another federation with the console's 'keys init'.");
     }
 
@@ -95,7 +101,9 @@ internal sealed class ReplicaJournals(
         }
         catch (InvalidDataException other)
         {
-            throw new JournalMismatchException($"{options.Value.JournalDirectory} does not fit the cluster file in the silo's folder. {other.Message}");
+            throw new JournalMismatchException(
+                $"{options.Value.JournalDirectory} does not fit the cluster file in the silo's folder. {other.Message}"
+            );
         }
     }
 
@@ -132,7 +140,9 @@ internal sealed class ReplicaJournals(
 
     /// <summary>The open journals and their folders, in the order of their replicas.</summary>
     public IEnumerable<(ReplicaId Replica, ReplicaJournal Journal, string Directory)> Opened =>
-        _opened.Where(_ => options.Value.Durability != Durability.None).Select(one => (one.Key, one.Value, PathOf(one.Key)));
+        _opened
+            .Where(_ => options.Value.Durability != Durability.None)
+            .Select(one => (one.Key, one.Value, PathOf(one.Key)));
 
     /// <summary>Closes the journals. A member opens that of its next epoch afterwards.</summary>
     public async ValueTask DisposeAsync()
@@ -179,11 +189,7 @@ internal sealed class ReplicaJournals(
     /// Refuses other code than that which wrote a journal, unless it would execute no old request and can read all that
     /// is stored.
     /// </summary>
-    private void RequireCompatible(
-        ReplicaId replica,
-        ApplicationProgram program,
-        ProgramIdentity identity
-    )
+    private void RequireCompatible(ReplicaId replica, ApplicationProgram program, ProgramIdentity identity)
     {
         var directory = _directories[replica];
         if (directory.Program == identity.ToString())
@@ -270,5 +276,6 @@ internal sealed class ReplicaJournals(
     private IJournalStorage MediumOf(ReplicaId replica) =>
         media?.Invoke(PathOf(replica)) ?? new DirectoryStorage(PathOf(replica));
 
-    private string PathOf(ReplicaId replica) => _memberPath ?? ConfigFolder.JournalOf(options.Value.JournalDirectory, replica.Index);
+    private string PathOf(ReplicaId replica) =>
+        _memberPath ?? ConfigFolder.JournalOf(options.Value.JournalDirectory, replica.Index);
 }

@@ -46,9 +46,11 @@ internal sealed class ProgramIdentity
         if (IsEmpty)
             return settings;
         settings[Setting.Program + "runtime"] = $".NET {Environment.Version.Major}";
-        settings[Setting.Program + "globalization"] = CultureInfo.InvariantCulture.CompareInfo.Compare("a", "B") > 0 ? "invariant" : "cultures";
+        settings[Setting.Program + "globalization"] =
+            CultureInfo.InvariantCulture.CompareInfo.Compare("a", "B") > 0 ? "invariant" : "cultures";
         foreach (var (name, digest) in _digests)
-            settings[$"{Setting.Program}code:{(System.Text.Ascii.IsValid(name) ? name : Uri.EscapeDataString(name))}"] = digest;
+            settings[$"{Setting.Program}code:{(System.Text.Ascii.IsValid(name) ? name : Uri.EscapeDataString(name))}"] =
+                digest;
         return settings;
     }
 

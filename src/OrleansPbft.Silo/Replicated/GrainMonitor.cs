@@ -34,7 +34,8 @@ internal sealed class GrainMonitor(IServiceProvider services, FailureLog failure
         services
             .GetRequiredService<MachineHosts>()
             .TryInspect<ReplicatedGrainService, StrongBox<JsonElement>>(grains => new(grains.Inspect(call)))
-            ?.Value ?? throw new OperationRejectedException("This silo runs no replica now. Ask another member.");
+            ?.Value
+        ?? throw new OperationRejectedException("This silo runs no replica now. Ask another member.");
 
     public void OnEnded(GrainOperationTrace operation)
     {

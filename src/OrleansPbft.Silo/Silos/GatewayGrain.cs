@@ -11,14 +11,12 @@ namespace OrleansPbft.Silo.Silos;
 /// </summary>
 [StatelessWorker]
 [Reentrant]
-internal sealed class GatewayGrain(CurrentEpoch epochs, GatewayMailboxes mailboxes)
-    : Grain,
-        IGatewayGrain
+internal sealed class GatewayGrain(CurrentEpoch epochs, GatewayMailboxes mailboxes) : Grain, IGatewayGrain
 {
-    public Task<string> Describe() =>
-        Task.FromResult(epochs.Cluster.Info.ToJson());
+    public Task<string> Describe() => Task.FromResult(epochs.Cluster.Info.ToJson());
 
-    public Task<byte[]> GetEpochs(long from) => Task.FromResult(EpochCertificate.EncodePage(epochs.Cluster.File?.PageFrom(from) ?? []));
+    public Task<byte[]> GetEpochs(long from) =>
+        Task.FromResult(EpochCertificate.EncodePage(epochs.Cluster.File?.PageFrom(from) ?? []));
 
     public Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {

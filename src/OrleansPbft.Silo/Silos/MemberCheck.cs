@@ -6,8 +6,12 @@ namespace OrleansPbft.Silo.Silos;
 /// Before the silo joins an Orleans cluster of several, makes sure that its replica does not run elsewhere. Two
 /// processes with one key could contradict each other, and Orleans would take the first one for dead.
 /// </summary>
-internal sealed class MemberCheck(PbftCluster cluster, ReplicaFolder folder, TimeProvider time, IServiceProvider services)
-    : IHostedLifecycleService
+internal sealed class MemberCheck(
+    PbftCluster cluster,
+    ReplicaFolder folder,
+    TimeProvider time,
+    IServiceProvider services
+) : IHostedLifecycleService
 {
     // How long after its last sign of life a dead silo may still be one that was paused, and will continue.
     private static readonly TimeSpan MaxPaused = TimeSpan.FromMinutes(1);

@@ -61,7 +61,9 @@ internal sealed class ReplicaFolder
         var before = problems.Count;
         if (!Directory.Exists(path))
         {
-            problems.Add($"There is no folder '{path}'. '{Commands.Console} keys init' makes one for each organisation.");
+            problems.Add(
+                $"There is no folder '{path}'. '{Commands.Console} keys init' makes one for each organisation."
+            );
             return null;
         }
 
@@ -72,9 +74,15 @@ internal sealed class ReplicaFolder
         var clientKeys = Try(ConfigFolder.ClientKey, KeyFile.Load);
         if (problems.Count > before)
             return null;
-        if (wanted is null || wanted == identity!.PublicKey || file!.Configurations.Any(one => one.Find(member!.Name)?.IdentityKey == member.IdentityKey))
+        if (
+            wanted is null
+            || wanted == identity!.PublicKey
+            || file!.Configurations.Any(one => one.Find(member!.Name)?.IdentityKey == member.IdentityKey)
+        )
             return new(path, file!, member!, identity!, clientKeys!);
-        problems.Add($"The keys in {path} are not those of {member!.Name} in its {ConfigFolder.Cluster}. That file is from another cluster.");
+        problems.Add(
+            $"The keys in {path} are not those of {member!.Name} in its {ConfigFolder.Cluster}. That file is from another cluster."
+        );
         return null;
 
         T? Try<T>(string name, Func<string, T> load)

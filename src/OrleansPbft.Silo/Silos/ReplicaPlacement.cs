@@ -54,7 +54,10 @@ internal sealed class ReplicaPlacement(CurrentEpoch epochs, IClusterMembershipSe
     )
     {
         var (cluster, key) = (epochs.Cluster, target.GrainIdentity.GetIntegerKey());
-        var replica = cluster.ReplicaOf(key) ?? throw new SiloUnavailableException($"The grain key {key} is that of no replica in epoch {cluster.Info.Epoch}.");
+        var replica = cluster.ReplicaOf(key)
+            ?? throw new SiloUnavailableException(
+                $"The grain key {key} is that of no replica in epoch {cluster.Info.Epoch}."
+            );
         return Task.FromResult(cluster.Hosted.Contains(replica) ? context.LocalSilo : Find(replica, cluster, members));
     }
 }

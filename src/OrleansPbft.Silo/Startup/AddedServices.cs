@@ -63,7 +63,12 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     public IStateMachine[] CreateApplication(PbftCluster cluster, IServiceProvider provider)
     {
         // The last one of a name wins, as in any service collection.
-        IStateMachine[] own = [.. (cluster.Configuration?.Service ?? cluster.Service).Split(',').Select(name => _all.Last(one => one.Name == name).Create(provider))];
+        IStateMachine[] own =
+        [
+            .. (cluster.Configuration?.Service ?? cluster.Service)
+                .Split(',')
+                .Select(name => _all.Last(one => one.Name == name).Create(provider)),
+        ];
         foreach (var grains in own.OfType<ReplicatedGrainService>())
             grains.RoleAuthority = cluster.RoleAuthority;
         return own;

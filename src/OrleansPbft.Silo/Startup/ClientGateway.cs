@@ -12,14 +12,16 @@ internal sealed class ClientGateway : IClientGateway
     private readonly SiloEpoch _epoch;
     private readonly ReplyRouter _replies;
 
-    public ClientGateway(CurrentEpoch epochs, ReplyRouter replies) => (_epochs, _epoch, _replies) = (epochs, epochs.Value, replies);
+    public ClientGateway(CurrentEpoch epochs, ReplyRouter replies) =>
+        (_epochs, _epoch, _replies) = (epochs, epochs.Value, replies);
 
     public IClientGateway Current => new ClientGateway(_epochs, _replies);
 
     public Membership Membership => _epoch.Cluster.Membership;
 
     // The other silos of an Orleans cluster answer any member, even one that runs no replica.
-    public bool IsServing => _epoch.Cluster is { Inactive: null } or { Hosted.IsEmpty: false, Elsewhere.IsEmpty: false };
+    public bool IsServing =>
+        _epoch.Cluster is { Inactive: null } or { Hosted.IsEmpty: false, Elsewhere.IsEmpty: false };
 
     public CancellationToken Ended => _epoch.Ended;
 

@@ -136,8 +136,14 @@ public static class PbftSiloBuilderExtensions
         {
             var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
             var authority = RoleAuthorityList.Parse(options.RoleAuthority);
-            ImmutableArray<KeyPair>? keys = options.Durability == Durability.None ? null : LocalKeys.LoadOrCreate(options.JournalDirectory, options.Replicas, authority);
-            return new CurrentEpoch(PbftCluster.CreateLocal(options.ToProtocolOptions(), options.Service, authority, keys), provider);
+            ImmutableArray<KeyPair>? keys =
+                options.Durability == Durability.None
+                    ? null
+                    : LocalKeys.LoadOrCreate(options.JournalDirectory, options.Replicas, authority);
+            return new CurrentEpoch(
+                PbftCluster.CreateLocal(options.ToProtocolOptions(), options.Service, authority, keys),
+                provider
+            );
         });
         services.AddCurrentEpoch();
         services.TryAddSingleton<ReplicaJournals>();
@@ -167,7 +173,11 @@ public static class PbftSiloBuilderExtensions
         services.TryAddSingleton<FailureLog>();
         services.TryAddSingleton<MachineHosts>();
         services.TryAddSingleton<FinalCheckpoint>();
-        if (!services.Any(static one => one.ServiceType == typeof(IHostedService) && one.ImplementationType == typeof(OfflineTaskRunner)))
+        if (
+            !services.Any(static one =>
+                one.ServiceType == typeof(IHostedService) && one.ImplementationType == typeof(OfflineTaskRunner)
+            )
+        )
             services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OfflineTaskRunner>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, PbftStarter>());
         return builder;
@@ -236,7 +246,17 @@ public static class PbftSiloBuilderExtensions
         builder.Services.AddSingleton(provider =>
         {
             var own = provider.GetRequiredService<IOptions<PbftOptions>>().Value.Protocol;
-            return new CurrentEpoch(PbftCluster.CreateMember(folder.File, folder.Member, own, isOneOrleansCluster: !isFederation, votingKey: null, "It is starting."), provider);
+            return new CurrentEpoch(
+                PbftCluster.CreateMember(
+                    folder.File,
+                    folder.Member,
+                    own,
+                    isOneOrleansCluster: !isFederation,
+                    votingKey: null,
+                    "It is starting."
+                ),
+                provider
+            );
         });
         builder
             .Services.AddOptions<PbftOptions>()
@@ -247,10 +267,14 @@ public static class PbftSiloBuilderExtensions
             );
         builder.Services.PostConfigure<PbftOptions>(options =>
             // Also without durability, because the voting key is there.
-            options.JournalDirectory = folder.PathOf(options.JournalDirectory.Trim().Length > 0 ? options.JournalDirectory : ConfigFolder.Journals)
+            options.JournalDirectory = folder.PathOf(
+                options.JournalDirectory.Trim().Length > 0 ? options.JournalDirectory : ConfigFolder.Journals
+            )
         );
         if (!isFederation)
-            builder.Services.PostConfigure<Orleans.Configuration.SiloOptions>(silo => silo.SiloName = ReplicaPlacement.NameOf(folder.Member, folder.File.Id));
+            builder.Services.PostConfigure<Orleans.Configuration.SiloOptions>(silo =>
+                silo.SiloName = ReplicaPlacement.NameOf(folder.Member, folder.File.Id)
+            );
         builder.Services.AddSingleton<PrimaryMonitor>();
         builder.Configure<SiloConnectionOptions>(static connections =>
         {
@@ -263,7 +287,10 @@ public static class PbftSiloBuilderExtensions
             .AddHostedService<MemberCheck>()
             .AddHostedService(static provider => provider.GetRequiredService<MemberHost>());
         // After the replica, so that they stop before it.
-        builder.AddPbft().Services.AddHostedService(static provider => provider.GetRequiredService<MemberAgent>()).AddHostedService<EpochWatcher>();
+        builder
+            .AddPbft()
+            .Services.AddHostedService(static provider => provider.GetRequiredService<MemberAgent>())
+            .AddHostedService<EpochWatcher>();
         return builder;
     }
 
@@ -295,7 +322,9 @@ public static class PbftSiloBuilderExtensions
                 ClientCertificateMode = RemoteCertificateMode.RequireCertificate,
                 RemoteCertificateValidation = (certificate, _, _) =>
                     TlsCertificate.TryReadKey(certificate, out var key)
-                    && connections.ApplicationServices.GetRequiredService<CurrentEpoch>().Cluster.Membership.TryFind(key, out _),
+                    && connections
+                        .ApplicationServices.GetRequiredService<CurrentEpoch>()
+                        .Cluster.Membership.TryFind(key, out _),
                 // The key decides, not the name.
                 OnAuthenticateAsClient = static (_, authentication) => authentication.TargetHost = "silo",
             };

@@ -62,9 +62,7 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         services.AddSingleton(_ => application.GetRequiredService<GrainClient>());
         services.AddSingleton(_ => new OrderingClients(application, settings.Http.Sessions));
         if (links is not null)
-            services
-                .AddSingleton(links)
-                .AddSingleton<IStartupFilter, HandshakeLog.Filter>();
+            services.AddSingleton(links).AddSingleton<IStartupFilter, HandshakeLog.Filter>();
         builder.AddEndpoints(settings, federation);
         _server = builder.Build();
         _server.MapEndpoints(federation);

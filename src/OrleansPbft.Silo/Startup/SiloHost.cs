@@ -131,9 +131,7 @@ internal static class SiloHost
     {
         var found = new List<string>();
         var federation = FederationArguments.Parse(arguments, found);
-        var folder = federation.Folder is null
-            ? null
-            : ReplicaFolder.Load(federation.Folder, found);
+        var folder = federation.Folder is null ? null : ReplicaFolder.Load(federation.Folder, found);
         if (federation.Folder is not null && folder is null)
             throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), found);
 
@@ -155,7 +153,10 @@ internal static class SiloHost
             otlp,
             folder is null
                 ? new(TelemetryResource.Silo)
-                : TelemetryResource.OfMember(folder.File.Current.ReplicaOf(folder.Member)?.Index ?? folder.File.Current.Members.Length, folder.File.Id.ToString())
+                : TelemetryResource.OfMember(
+                    folder.File.Current.ReplicaOf(folder.Member)?.Index ?? folder.File.Current.Members.Length,
+                    folder.File.Id.ToString()
+                )
         );
         var isFederation = folder is not null && settings.Silos.File.Length == 0;
         if (folder is null && settings.Silos.File.Length > 0)

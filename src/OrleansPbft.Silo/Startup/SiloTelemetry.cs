@@ -53,17 +53,15 @@ internal sealed class SiloTelemetry(
             );
         foreach (var replica in cluster.Hosted.DefaultIfEmpty(new(cluster.Options.Cluster.Replicas)))
         {
-            _exports.Add(
-                TelemetryExport.Start(configuration, own =>
-                    own.ExportSpans(
+            _exports.Add(TelemetryExport.Start(configuration, own => own.ExportSpans(
                         // A later epoch may give a member's replica another id.
-                        cluster.IsLocal ? PbftTelemetry.SourceOf(replica).Name : PbftTelemetry.AnyReplica,
+                        cluster.IsLocal
+                            ? PbftTelemetry.SourceOf(replica).Name
+                            : PbftTelemetry.AnyReplica,
                         resource.OfReplica(replica.Index),
                         otlp.Traces,
                         isPrinted
-                    )
-                )
-            );
+                    )));
         }
 
         return Task.CompletedTask;
