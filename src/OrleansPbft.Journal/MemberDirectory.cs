@@ -136,15 +136,9 @@ internal sealed class MemberDirectory : IDisposable
                 );
             }
 
+            var directory = new MemberDirectory(storage, name, own ?? known, options, createKey ?? KeyPair.Create, held);
+            directory.RequireOwnKey();
             storage.WriteText(FileNames.Owner, options.Owner + "\n");
-            var directory = new MemberDirectory(
-                storage,
-                name,
-                own ?? known,
-                options,
-                createKey ?? KeyPair.Create,
-                held
-            );
             if (own is null || !directory.HasJournal)
                 directory.RenewIfLost(hasPointer: own is not null);
             if (own is null)
@@ -223,6 +217,14 @@ internal sealed class MemberDirectory : IDisposable
         _storage.WriteText(ConfigFolder.Cluster, cluster.ToJson());
         Cluster = cluster;
         Settle();
+    }
+
+    /// <summary>Refuses the directory of another member, whose key would otherwise pass for a new one of this member.</summary>
+    private void RequireOwnKey()
+    {
+        var key = KeyIn(ConfigFolder.VotingKey);
+        if (Cluster.Current.Members.FirstOrDefault(one => one.VotingKey == key && one.Name != Name) is { } owner)
+            throw new JournalMismatchException($"The journal in {_storage.Name} is of {owner.Name}, and this is {Name}. Nothing was changed.");
     }
 
     /// <summary>Replaces a voting key that may have signed something which no journal records.</summary>

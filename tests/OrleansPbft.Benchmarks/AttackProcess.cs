@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Security.Cryptography.X509Certificates;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
@@ -98,39 +97,24 @@ internal sealed class AttackProcess : IAsyncDisposable
             var port = new UriBuilder(new Uri(target.Endpoint!, LinkFrame.ClientPath))
             {
                 Scheme = "ws",
-                Query = $"cluster={cluster.Id}",
+                Query = $"cluster={cluster.Id}&epoch={cluster.Epoch}",
             }.Uri;
             return Find(name, new(cluster, port, certificate: null), key);
         }
 
-        var file = ClusterFile.Load(Path.Combine(folder, ConfigFolder.Cluster));
-        var address = new Uri($"wss://{file.Addresses[0]}{LinkFrame.ClientPath}?cluster={cluster.Id}");
-        var now = DateTimeOffset.UtcNow;
+        var members = ClusterFile.Load(Path.Combine(folder, ConfigFolder.Cluster)).Current.Members;
+        var address = new Uri($"wss://{members[0].Address}{LinkFrame.ClientPath}?cluster={cluster.Id}&epoch={cluster.Epoch}");
         if (!name.StartsWith("peer-", StringComparison.Ordinal))
-        {
-            return Find(
-                name,
-                new(cluster, address, ClientCertificate.Create(key, now.AddDays(-1), now.AddDays(1))),
-                key
-            );
-        }
+            return Find(name, new(cluster, address, TlsCertificate.Create(key)), key);
 
-        var self = new ReplicaId(file.Addresses.Length - 1);
-        var peer = KeyFile.Load(
-            Path.Combine(
-                Path.GetDirectoryName(Path.GetFullPath(folder))!,
-                $"replica-{self.Index}",
-                ConfigFolder.ReplicaKey
-            )
+        var peer = Path.Combine(Path.GetDirectoryName(Path.GetFullPath(folder))!, members[^1].Name);
+        var certificate = TlsCertificate.Create(KeyFile.Load(Path.Combine(peer, ConfigFolder.IdentityKey)));
+        return new Attacker(cluster, address, certificate).Peer(
+            name["peer-".Length..],
+            KeyFile.Load(Path.Combine(peer, ConfigFolder.Journals, ConfigFolder.VotingKey)),
+            new(members.Length - 1),
+            [.. members.Select(static one => one.Address)]
         );
-        X509Certificate2 certificate = ReplicaCertificate.Create(
-            peer,
-            self,
-            cluster.Id,
-            now.AddDays(-1),
-            now.AddDays(1)
-        );
-        return new Attacker(cluster, address, certificate).Peer(name["peer-".Length..], peer, self, file.Addresses);
     }
 
     private static Func<CancellationToken, Task> Find(string name, Attacker attacker, KeyPair key) =>

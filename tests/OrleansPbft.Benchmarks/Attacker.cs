@@ -191,7 +191,7 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
                         if (to == self.Index)
                             return Task.CompletedTask;
                         var link = new Uri(
-                            $"wss://{address}{ReplicaLinkExtensions.Path}?cluster={cluster.Id}&from={self.Index}&to={to}"
+                            $"wss://{address}{ReplicaLinkExtensions.Path}?cluster={cluster.Id}&epoch={cluster.Epoch}&from={self.Index}&to={to}"
                         );
                         var messages = what == "garbage" ? [new byte[64 << 10]] : Pack(envelopes, to);
                         return AgainAsync(link, "orleans-pbft.replica.v3", messages, stop);

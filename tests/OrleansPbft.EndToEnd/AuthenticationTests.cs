@@ -18,7 +18,7 @@ public sealed class AuthenticationTests
             keys: ["--authentication", mode],
             settings: ["--Pbft:SessionKeyLifetime=00:00:02"]
         );
-        Assert.Equal(mode, federation.File.Options.Authentication.ToString());
+        Assert.Equal(mode, federation.File.Current.Options.Authentication.ToString());
         await federation.StartAllAsync();
         await using var load = federation.BeginLoad(clients: 2);
         await load.GoesOnAsync();

@@ -1,3 +1,5 @@
+using OrleansPbft.Cryptography;
+
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
@@ -41,6 +43,7 @@ public sealed class CrashLoopTests
         await load.GoesOnAsync();
 
         var random = new Random(LongForm.Seed);
+        var lostDisks = new int[Federation.Replicas];
         for (var round = 2; round <= LongForm.Rounds; round++)
         {
             // The first clients check the answers; these only add load. They give up after a long time without an
@@ -61,7 +64,7 @@ public sealed class CrashLoopTests
                     "3600",
                 ]
             );
-            var what = await RoundAsync(federation, load, random);
+            var what = await RoundAsync(federation, load, random, lostDisks);
             kills += what.Kills;
             LongForm.Tell(
                 $"round {round}: {what.Name}; {kills} kills, {load.Acknowledged} acknowledged, {load.Unknown} unknown"
@@ -78,7 +81,8 @@ public sealed class CrashLoopTests
     private static async Task<(string Name, int Kills)> RoundAsync(
         Federation federation,
         CheckedLoad load,
-        Random random
+        Random random,
+        int[] lostDisks
     )
     {
         int[] order = [0, 1, 2, 3];
@@ -133,7 +137,8 @@ public sealed class CrashLoopTests
 
                 await load.GoesOnAsync();
                 return ("all killed one after another", Federation.Replicas);
-            case 7:
+            case 7 when lostDisks[one] < ConfigurationService.MaxRenewals:
+                lostDisks[one]++;
                 await federation.LoseDiskAsync(one);
                 await load.GoesOnAsync();
                 await federation.StartAsync(one);

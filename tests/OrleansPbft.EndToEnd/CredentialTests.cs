@@ -2,12 +2,11 @@ using System.Net;
 using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
 using OrleansPbft.Cryptography;
-using PublicKey = OrleansPbft.Cryptography.PublicKey;
 
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// Processes with wrong keys or expired certificates are refused. Both sides log why, and the others continue.
+/// Processes with wrong keys are refused. Both sides log why, and the others continue.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class CredentialTests
@@ -15,28 +14,39 @@ public sealed class CredentialTests
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_replica_with_another_key_is_refused_by_all_and_both_sides_say_why()
+    public async Task A_silo_of_another_cluster_at_a_members_address_is_refused_and_both_sides_say_why()
     {
-        await using var federation = await Federation.CreateAsync();
-        using var stranger = KeyPair.Create();
-        ReplaceKey(federation, 2, stranger);
+        await using var federation = await Federation.StartAsync(without: 2);
+        var port = federation.File.Current.Members[0].Address.Port;
+        await Federation.RunAsync("keys", "init", "--out", federation.PathOf("other"), "--port", $"{port}");
 
-        await using (var refused = federation.BeginAnother(2))
-        {
-            Assert.Equal(2, await refused.ExitAsync());
-            Assert.Contains("belongs to no replica in its cluster.json", refused.Errors, StringComparison.Ordinal);
-        }
+        await using var stranger = ProgramProcess.Start("Silo", ["--config", federation.PathOf("other", "replica-2"), "--Urls=http://127.0.0.1:0"]);
 
-        await WriteFileAsync(federation, 2, keys => keys[2] = stranger.PublicKey);
-        Assert.Equal(0, (await Federation.RunAsync("keys", "renew", federation.PathOf("replica-2"))).ExitCode);
-        await federation.StartAllAsync();
-
-        await federation[2].SaidAsync("replica 0", "belongs to another cluster", "Compare the cluster.json of both");
-        await federation[0].SaidAsync("Refused a link from replica 2", "(Cluster)");
+        await stranger.SaidAsync("The certificate of replica 0", "but the cluster file has");
         await federation[0].SaidAsync("The certificate of replica 2", "but the cluster file has");
-        await federation[2].SaidAsync("ended before its first request");
         var put = await federation.AskAsync("put", "without", "two");
         Assert.True(put.ExitCode == 0, put.Output);
+    }
+
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task A_copy_of_a_member_is_reported_and_counts_as_one_faulty_replica()
+    {
+        await using var federation = await Federation.CreateAsync(settings: Federation.Quick);
+        var (original, copy) = (federation.PathOf("replica-3"), federation.PathOf("copy"));
+        await using (var copying = ProgramProcess.StartCommand("cp", ["-a", original, copy]))
+            Assert.Equal(0, await copying.ExitAsync());
+        await federation.StartAllAsync();
+        await using var load = federation.BeginLoad();
+
+        var listen = $"--Pbft:Links:Listen=127.0.0.1:{Federation.FreePorts().Port}";
+        await using (ProgramProcess.Start("Silo", ["--config", copy, "--Urls=http://127.0.0.1:0", listen]))
+        {
+            await federation[0].SaidAsync("Two processes run as replica 3");
+            await load.GoesOnAsync(100);
+        }
+
+        await federation.EndAsync(load);
     }
 
     /// <summary>The stranger claims to be replica 2 of the right cluster, but can not prove it.</summary>
@@ -45,13 +55,7 @@ public sealed class CredentialTests
     {
         await using var federation = await Federation.StartAsync(without: [1, 2, 3]);
         using var stranger = KeyPair.Create();
-        using var certificate = ReplicaCertificate.Create(
-            stranger,
-            new(2),
-            federation.File.Membership.Id,
-            DateTimeOffset.UtcNow.AddDays(-1),
-            DateTimeOffset.UtcNow.AddDays(1)
-        );
+        using var certificate = TlsCertificate.Create(stranger);
 
         foreach (var (own, reason) in ((X509Certificate2?, string)[])[(certificate, "Key"), (null, "NoCertificate")])
         {
@@ -63,7 +67,7 @@ public sealed class CredentialTests
             if (own is not null)
                 socket.Options.ClientCertificates.Add(own);
             var address = new Uri(
-                $"wss://{federation.File.Addresses[0]}/pbft/v1/replica?cluster={federation.File.Membership.Id}&from=2&to=0"
+                $"wss://{federation.File.Current.Members[0].Address}/pbft/v1/replica?cluster={federation.File.Id}&epoch=0&from=2&to=0"
             );
 
             await Assert.ThrowsAsync<WebSocketException>(() => socket.ConnectAsync(address, Cancelled));
@@ -71,95 +75,5 @@ public sealed class CredentialTests
             Assert.Equal(HttpStatusCode.Forbidden, socket.HttpStatusCode);
             await federation[0].SaidAsync("Refused a link from replica 2", $"({reason})");
         }
-    }
-
-    /// <summary>
-    /// A silo's clock is an hour ahead, so a certificate that ends in half an hour has expired for it. It refuses the
-    /// certificate, both sides log that, and the other replicas are not affected. It accepts a new certificate.
-    /// </summary>
-    [Fact]
-    [Trait("Category", "Nightly")]
-    public async Task An_expired_certificate_is_refused_and_reported_until_it_is_renewed()
-    {
-        await using var federation = await Federation.CreateAsync(
-            keys: Federation.SmallWindow,
-            settings: Federation.Quick
-        );
-        SaveCertificate(federation, 2, DateTimeOffset.UtcNow.AddMinutes(30));
-        await federation.StartAllAsync(without: 3);
-        await federation.StartAsync(
-            3,
-            "--Pbft:FaultInjection:Enabled=true",
-            "--Pbft:FaultInjection:ClockOffset=01:00:00"
-        );
-
-        await federation[3].SaidAsync("Refused a link from replica 2", "(Expired)");
-        await federation[2].SaidAsync("replica 3", "says that the certificate of this silo has expired", "keys renew");
-        await federation[3].SaidAsync("The certificate of replica 2", "expired at");
-        await using var load = federation.BeginLoad(clients: 2);
-        await load.GoesOnAsync(60);
-
-        await federation.KillAsync(2);
-        SaveCertificate(federation, 2, DateTimeOffset.UtcNow.AddMinutes(-1));
-        await using (var expired = federation.BeginAnother(2))
-        {
-            Assert.Equal(2, await expired.ExitAsync());
-            Assert.Contains(
-                $"client -- keys renew {federation.PathOf("replica-2")}",
-                expired.Errors,
-                StringComparison.Ordinal
-            );
-        }
-
-        var (exitCode, said) = await Federation.RunAsync("keys", "renew", federation.PathOf("replica-2"));
-        Assert.True(exitCode == 0, said);
-        await federation.StartAsync(2);
-
-        await federation[3].SaidAsync("The link from replica 2 is open");
-        await load.GoesOnAsync();
-        await federation.CaughtUpAsync(3);
-        await federation.EndAsync(load);
-    }
-
-    private static void ReplaceKey(Federation federation, int replica, KeyPair keys)
-    {
-        var path = federation.PathOf($"replica-{replica}", ConfigFolder.ReplicaKey);
-        File.Delete(path);
-        KeyFile.Save(path, keys);
-    }
-
-    private static void SaveCertificate(Federation federation, int replica, DateTimeOffset to)
-    {
-        using var keys = KeyFile.Load(federation.PathOf($"replica-{replica}", ConfigFolder.ReplicaKey));
-        using var certificate = ReplicaCertificate.Create(
-            keys,
-            new(replica),
-            federation.File.Membership.Id,
-            DateTimeOffset.UtcNow.AddDays(-1),
-            to
-        );
-        ReplicaCertificate.Save(
-            federation.PathOf($"replica-{replica}", ConfigFolder.Certificate),
-            certificate,
-            replaces: true
-        );
-    }
-
-    private static Task WriteFileAsync(Federation federation, int replica, Action<PublicKey[]> change)
-    {
-        PublicKey[] keys = [.. federation.File.Membership.Replicas];
-        change(keys);
-        var file = new ClusterFile(
-            [.. keys],
-            federation.File.Addresses,
-            federation.File.Service,
-            federation.File.Options,
-            federation.File.Clients
-        );
-        return File.WriteAllTextAsync(
-            federation.PathOf($"replica-{replica}", ConfigFolder.Cluster),
-            file.ToJson(),
-            Cancelled
-        );
     }
 }

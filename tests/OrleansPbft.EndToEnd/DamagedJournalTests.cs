@@ -70,7 +70,7 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
         using (
             var directory = JournalDirectory.Acquire(
                 journal.Path,
-                fixture.Federation.File.Membership.Id,
+                fixture.Federation.File.Id,
                 new(Replica),
                 new() { SegmentBytes = 8 << 10 }
             )
@@ -117,13 +117,10 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
     public async Task The_journal_of_another_replica_is_refused()
     {
         using var journal = fixture.Copy();
-        await using var silo = fixture.Federation.BeginAnother(
-            3,
-            $"--Pbft:JournalDirectory={journal.RenameTo("replica-3")}"
-        );
+        await using var silo = fixture.Federation.BeginAnother(3, $"--Pbft:JournalDirectory={journal.Folder}");
 
         Assert.Equal(1, await silo.ExitAsync());
-        Assert.Contains("is of r2, and this is r3", silo.Errors, StringComparison.Ordinal);
+        Assert.Contains("is of replica-2, and this is replica-3", silo.Errors, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -218,16 +215,16 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
     {
         public JournalCopy(string source)
         {
-            Path = System.IO.Path.Combine(Folder, $"replica-{Replica}");
+            Path = System.IO.Path.Combine(Folder, "epoch-0");
             Directory.CreateDirectory(Path);
-            foreach (var file in Directory.GetFiles(source))
-                File.Copy(file, System.IO.Path.Combine(Path, System.IO.Path.GetFileName(file)));
+            foreach (var file in Directory.GetFiles(source, "*", SearchOption.AllDirectories))
+                File.Copy(file, System.IO.Path.Combine(Folder, System.IO.Path.GetRelativePath(source, file)));
         }
 
         /// <summary>The value for <c>JournalDirectory</c>.</summary>
         public string Folder { get; } = Directory.CreateTempSubdirectory("orleanspbft-journal-").FullName;
 
-        /// <summary>The replica's own folder in <see cref="Folder"/>.</summary>
+        /// <summary>The epoch's journal in <see cref="Folder"/>.</summary>
         public string Path { get; }
 
         /// <summary>All records, as the console prints them.</summary>
@@ -272,15 +269,6 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
         {
             using var stream = new FileStream(System.IO.Path.Combine(Path, file), FileMode.Open, FileAccess.Write);
             stream.SetLength(bytes);
-        }
-
-        /// <summary>
-        /// Makes it look like another replica's journal. Returns the value for <c>JournalDirectory</c>.
-        /// </summary>
-        public string RenameTo(string name)
-        {
-            Directory.Move(Path, System.IO.Path.Combine(Folder, name));
-            return Folder;
         }
 
         public void Dispose() => Directory.Delete(Folder, recursive: true);

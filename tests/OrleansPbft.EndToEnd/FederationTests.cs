@@ -157,17 +157,12 @@ public sealed class FederationTests
         await using var federation = await Federation.StartAsync(without: [0, 1, 2, 3]);
         var folder = federation.PathOf("replica-0");
         File.SetUnixFileMode(Path.Combine(folder, "client.pem"), UnixFileMode.UserRead | UnixFileMode.OtherRead);
-        File.Copy(
-            federation.PathOf("replica-1", "certificate.pem"),
-            federation.PathOf("replica-2", "certificate.pem"),
-            overwrite: true
-        );
+        File.Delete(federation.PathOf("replica-2", "identity.pem"));
         await File.WriteAllTextAsync(federation.PathOf("replica-3", "cluster.json"), "{}", Cancelled);
 
         await ExpectAsync("chmod 600", "--config", folder);
-        await ExpectAsync("has the key", "--config", federation.PathOf("replica-2"));
+        await ExpectAsync("identity.pem", "--config", federation.PathOf("replica-2"));
         await ExpectAsync("The cluster file is not valid", "--config", federation.PathOf("replica-3"));
-        await ExpectAsync("belongs to replica 1", "--replica", "0", "--config", federation.PathOf("replica-1"));
         await ExpectAsync(
             "Pbft:LogWindow ('999') must be the same for all replicas",
             "--config",
@@ -180,7 +175,6 @@ public sealed class FederationTests
             federation.PathOf("replica-1"),
             "--Pbft:Links:Listen=here"
         );
-        await ExpectAsync("--replica is for a federation", "--replica", "0");
         await ExpectAsync("There is no folder", "--config", federation.PathOf("nowhere"));
     }
 

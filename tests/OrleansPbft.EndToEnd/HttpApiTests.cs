@@ -378,7 +378,9 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         Assert.Equal(200, status);
         Assert.Equal(
             [
+                "/v1/backup",
                 "/v1/cluster",
+                "/v1/epochs",
                 "/v1/events",
                 "/v1/faults",
                 "/v1/grains",
@@ -391,6 +393,8 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/kv/{key}",
                 "/v1/kv/{key}/increment",
                 "/v1/live",
+                "/v1/members",
+                "/v1/members/voting-key",
                 "/v1/operations",
                 "/v1/replicas/{id}",
                 "/v1/replicas/{id}/fault",

@@ -1,6 +1,4 @@
-using System.Reflection;
 using System.Security.Cryptography;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -68,7 +66,7 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     }
 
     [Fact]
-    public async Task A_federation_refuses_new_code_and_goes_on_with_the_old()
+    public async Task A_member_with_other_code_does_not_execute_and_says_what_differs()
     {
         await using var federation = await Federation.CreateAsync(
             ["--service", "Grains"],
@@ -77,25 +75,15 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
         );
         await federation.StartAllAsync(without: 0); // so replica 3 takes part in every call
         Assert.Equal(0, (await federation.AskAsync("call", "Purse", "alice", "Put", "100")).ExitCode);
-        await Poll.UntilNoneAsync(async () =>
-            (await federation.StatusAsync()).Replicas[3].LastExecuted >= 2
-                ? null
-                : "replica 3 has not executed the call"
-        );
-        federation[3].Signal(ProgramProcess.Terminate);
-        Assert.Equal(0, await federation[3].ExitAsync());
         await federation.KillAsync(3);
 
         federation.Program = builds.Second;
-        await using var refused = federation.BeginAnother(3);
+        await federation.StartAsync(3);
 
-        Assert.Equal(1, await refused.ExitAsync());
-        Assert.Contains(
-            "A cluster of several processes cannot change its code",
-            refused.Errors,
-            StringComparison.Ordinal
-        );
-        federation.Program = builds.First;
+        await federation[3].SaidAsync("another program than the agreed one", "Purses has changed");
+        Assert.Equal("Inactive", (await federation.StatusAsync()).Replicas[3].State);
+        await federation.KillAsync(3);
+        federation.Program = builds.FirstAgain;
         await federation.StartAsync(3);
         Assert.StartsWith(
             "200",
@@ -218,9 +206,9 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
 
         public async ValueTask InitializeAsync()
         {
-            First = await BuildAsync("first", Source, version: "1.0.0");
-            FirstAgain = await BuildAsync("elsewhere", Source, version: "1.10.0-beta");
-            Second = await BuildAsync(
+            First = await SiloBuild.BuildAsync(_folder, "first", Source, version: "1.0.0");
+            FirstAgain = await SiloBuild.BuildAsync(_folder, "elsewhere", Source, version: "1.10.0-beta");
+            Second = await SiloBuild.BuildAsync(_folder, 
                 "second",
                 Source
                     .Replace(
@@ -231,7 +219,7 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
                     .Replace("+= cents", "+= cents - 1", StringComparison.Ordinal),
                 version: "1.0.0"
             );
-            Renamed = await BuildAsync(
+            Renamed = await SiloBuild.BuildAsync(_folder, 
                 "renamed",
                 Source.Replace("Cents", "Balance", StringComparison.Ordinal),
                 version: "1.0.0"
@@ -243,51 +231,5 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
             _folder.Delete(recursive: true);
             return default;
         }
-
-        private async Task<string> BuildAsync(string name, string source, string version)
-        {
-            var folder = _folder.CreateSubdirectory(name).FullName;
-            var configuration = typeof(Builds)
-                .Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!
-                .Configuration;
-            await File.WriteAllTextAsync(Path.Combine(folder, "Program.cs"), source);
-            await File.WriteAllTextAsync(
-                Path.Combine(folder, "Purses.csproj"),
-                $"""
-                <Project Sdk="Microsoft.NET.Sdk">
-                  <PropertyGroup>
-                    <OutputType>Exe</OutputType>
-                    <TargetFramework>net10.0</TargetFramework>
-                    <ImplicitUsings>enable</ImplicitUsings>
-                    <Nullable>enable</Nullable>
-                    <NuGetAudit>false</NuGetAudit>
-                    <Version>{version}</Version>
-                  </PropertyGroup>
-                  <ItemGroup>
-                    <PackageReference Include="Microsoft.Orleans.Server" Version="{OrleansVersion()}" />
-                    <ProjectReference Include="{Path.Combine(
-                    Repository.Root,
-                    "src/OrleansPbft.Silo/OrleansPbft.Silo.csproj"
-                )}" />
-                  </ItemGroup>
-                  <Import Project="{Path.Combine(Repository.Root, "eng/Grains.targets")}" />
-                </Project>
-                """
-            );
-            await using var build = ProgramProcess.StartCommand(
-                "dotnet",
-                ["build", folder, "-c", configuration, "--no-dependencies", "-nodeReuse:false"]
-            );
-            Assert.True(await build.ExitAsync() == 0, build.Output);
-            return Path.Combine(folder, "bin", configuration, "net10.0", "Purses.dll");
-        }
-
-        private static string OrleansVersion() =>
-            System
-                .Xml.Linq.XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props"))
-                .Descendants("PackageVersion")
-                .Single(static package => (string?)package.Attribute("Include") == "Microsoft.Orleans.Server")
-                .Attribute("Version")!
-                .Value;
     }
 }

@@ -51,27 +51,6 @@ public sealed class OrleansClusterTests
         await silos.EndAsync(load);
     }
 
-    /// <summary>A replica that lost its journal joins as a recovering replica, and takes part again.</summary>
-    [Fact]
-    [Trait("Category", "Nightly")]
-    public async Task A_replica_that_lost_its_disk_takes_part_again()
-    {
-        await using var silos = await Federation.CreateAsync(
-            Federation.SmallWindow,
-            Federation.Quick,
-            isOneOrleansCluster: true
-        );
-        await silos.StartAllAsync();
-        await using var load = silos.BeginLoad();
-        await load.GoesOnAsync(100);
-
-        await silos.LoseDiskAsync(2);
-        await silos.StartAsync(2);
-        await silos.CaughtUpAsync(2);
-
-        await silos.EndAsync(load);
-    }
-
     [Fact]
     public async Task Any_silo_shows_what_all_replicas_did_and_says_when_one_is_gone()
     {
@@ -123,7 +102,7 @@ public sealed class OrleansClusterTests
         await using var silos = await Federation.CreateAsync(isOneOrleansCluster: true);
         await silos.StartAsync(0);
 
-        await SiloPort.AssertOnlyReplicasGetInAsync(silos.File.Addresses[0].Port, silos.PathOf("replica-1"));
+        await SiloPort.AssertOnlyReplicasGetInAsync(silos.File.Current.Members[0].Address.Port, silos.PathOf("replica-1"));
     }
 
     [Fact]
@@ -132,8 +111,8 @@ public sealed class OrleansClusterTests
         await using var silos = await Federation.CreateAsync(isOneOrleansCluster: true);
         await using var others = await Federation.CreateAsync(isOneOrleansCluster: true);
         await silos.StartAsync(0);
-        File.Delete(silos.PathOf("replica-1", ConfigFolder.ReplicaKey));
-        using var taken = new TcpListener(IPAddress.Loopback, silos.File.Addresses[2].Port);
+        File.Delete(silos.PathOf("replica-1", ConfigFolder.IdentityKey));
+        using var taken = new TcpListener(IPAddress.Loopback, silos.File.Current.Members[2].Address.Port);
         taken.Start();
 
         await silos.BeginAnother(0).AssertRefusesAsync(1, "is in use");
@@ -143,8 +122,8 @@ public sealed class OrleansClusterTests
         await others
             .BeginAnother(3, $"--Pbft:Silos:File={silos.PathOf("silos.json")}")
             .AssertRefusesAsync(1, "Start all silos from folders that were made together.");
-        await silos.BeginAnother(1).AssertRefusesAsync(2, silos.PathOf("replica-1", ConfigFolder.ReplicaKey));
-        await silos.BeginAnother(2).AssertRefusesAsync(1, $"Another program uses port {silos.File.Addresses[2].Port}");
+        await silos.BeginAnother(1).AssertRefusesAsync(2, silos.PathOf("replica-1", ConfigFolder.IdentityKey));
+        await silos.BeginAnother(2).AssertRefusesAsync(1, $"Another program uses port {silos.File.Current.Members[2].Address.Port}");
         await silos
             .BeginAnother(3, "--Pbft:Silos:File=cluster.json/silos.json")
             .AssertRefusesAsync(1, "The list of this cluster's silos cannot be read");

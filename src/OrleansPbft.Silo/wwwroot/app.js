@@ -10,6 +10,7 @@ import { list } from './format.js';
 import { GrainsPanel } from './grains.js';
 import { HealthView } from './health.js';
 import { follow } from './live.js';
+import { MembersPanel } from './members.js';
 import { ProtocolPanel } from './protocol.js';
 import { ReplicaNames } from './replicas.js';
 import { StoreForm } from './store.js';
@@ -34,6 +35,7 @@ const traces = new TraceStrip((trace) => {
   protocol.show(trace);
   grains.showTrace(trace);
 });
+const members = new MembersPanel();
 const events = new EventLog();
 const health = new HealthView(() => {
   if (lastStatus !== null) cluster.update(lastStatus, health.links);
@@ -52,7 +54,7 @@ async function begin() {
 
 function showStatus(status) {
   if (status.bootId !== boot) {
-    // The silo was restarted, so the traces and events of its last run are out of date.
+    // The silo was restarted or has entered an epoch, so its earlier traces and events are out of date.
     if (boot !== null) {
       events.clear();
       traces.forget();
@@ -72,6 +74,7 @@ function showStatus(status) {
   health.update(status);
   store.update(status.service);
   grains.update(status.service);
+  members.update(status.service);
 }
 
 function showState(state) {

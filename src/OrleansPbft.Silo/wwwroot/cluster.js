@@ -10,6 +10,7 @@ const signs = {
   Behind: '◔',
   Diverged: '≠',
   OutOfSpace: '▣',
+  Inactive: '◌',
   Halted: '✕',
   Silent: '○',
   Unreachable: '○',
@@ -184,7 +185,7 @@ class ReplicaRow {
       `${plural(replica.pending, 'request')} waiting, ${count(replica.inFlight)} in flight, ${plural(replica.sessions, 'session')} open, `
         + `${count(replica.refusedBusy)} refused as busy.`,
       replica.stateDigest ? `State digest ${replica.stateDigest}.` : 'State digest not known.',
-      ...(replica.haltedBecause ? [`It stopped: ${replica.haltedBecause}`] : []),
+      ...(replica.haltedBecause ? [`It does not vote: ${replica.haltedBecause}`] : []),
       ...counters('Envelopes dropped', replica.rejected),
       ...counters('Inputs ignored', replica.ignored),
     ];

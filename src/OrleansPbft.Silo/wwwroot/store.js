@@ -5,7 +5,7 @@ import { ApiError, change, read } from './api.js';
 import { byId, el, replace, setAttribute, show } from './dom.js';
 import { list } from './format.js';
 
-const builtIn = ['KeyValueStore', 'Counter', 'Clients', 'Grains']; // they do not take JSON, or have a panel of their own
+const builtIn = ['KeyValueStore', 'Counter', 'Clients', 'Grains', 'Configuration']; // they do not take JSON, or have a panel of their own
 const waiting = 'Waiting until f + 1 replicas give the same answer.';
 
 export class StoreForm {

@@ -35,7 +35,7 @@ public sealed class GrainTests(BrowserFixture browser)
         Assert.DoesNotContain(dashboard.Complaints, static complaint =>
             !complaint.Contains("400", StringComparison.Ordinal)
         );
-        await SaveAsync(page, "grains.png");
+        await DashboardPage.SaveAsync(page, "grains.png");
 
         // A request that came through a proxy is not the operator's.
         using var stranger = new HttpClient
@@ -80,7 +80,7 @@ public sealed class GrainTests(BrowserFixture browser)
         await mine.GetByRole(AriaRole.Button, new() { Name = "Sell" }).ClickAsync();
 
         await Expect(theirs.Locator("#lots li", new() { HasText = "A clock" })).ToContainTextAsync("Closed.");
-        await SaveAsync(theirs, "auction.png");
+        await DashboardPage.SaveAsync(theirs, "auction.png");
         await Task.WhenAll(mine.CloseAsync(), theirs.CloseAsync());
 
         async Task BidAsync(string user, string amount)
@@ -89,11 +89,5 @@ public sealed class GrainTests(BrowserFixture browser)
             await mine.GetByLabel("Amount").FillAsync(amount);
             await mine.GetByRole(AriaRole.Button, new() { Name = "Bid" }).ClickAsync();
         }
-    }
-
-    private static async Task SaveAsync(IPage page, string name)
-    {
-        if (Environment.GetEnvironmentVariable("PBFT_SCREENSHOTS") is { Length: > 0 } folder)
-            await page.ScreenshotAsync(new() { Path = Path.Combine(folder, name), FullPage = true });
     }
 }

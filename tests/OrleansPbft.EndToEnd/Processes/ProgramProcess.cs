@@ -49,11 +49,11 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
 
     private ProgramProcess(Process process)
     {
-        _process = process;
+        (_process, Id) = (process, process.Id);
         _reading = Task.WhenAll(ReadAsync(process.StandardOutput, _output), ReadAsync(process.StandardError, _errors));
     }
 
-    public int Id => _process.Id;
+    public int Id { get; }
 
     public string Output
     {
@@ -80,12 +80,7 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         params ReadOnlySpan<(string Name, string Value)> environment
     )
     {
-        var path = Path.IsPathRooted(program)
-            ? program
-            : typeof(ProgramProcess)
-                .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-                .Single(metadata => metadata.Key == program)
-                .Value!;
+        var path = Path.IsPathRooted(program) ? program : PathOf(program);
         var start = new ProcessStartInfo(
             Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet"
         )
@@ -102,6 +97,10 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
             start.Environment[name] = value;
         return new(Process.Start(start)!);
     }
+
+    /// <summary>Gets the assembly of a program, by its name in the project file.</summary>
+    public static string PathOf(string program) =>
+        typeof(ProgramProcess).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(metadata => metadata.Key == program).Value!;
 
     /// <summary>Starts another program that is installed on this machine.</summary>
     public static ProgramProcess StartCommand(string command, IEnumerable<string> arguments) =>

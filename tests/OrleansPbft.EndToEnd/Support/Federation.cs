@@ -1,6 +1,8 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Tests;
@@ -9,7 +11,7 @@ namespace OrleansPbft.EndToEnd;
 
 /// <summary>
 /// Four silos with a replica each, in a folder of their own: a federation, with one process for each organisation, or
-/// one Orleans cluster.
+/// one Orleans cluster. More members can join. Each keeps its number here, whatever its replica's id in an epoch is.
 /// </summary>
 internal sealed class Federation : IAsyncDisposable
 {
@@ -30,10 +32,18 @@ internal sealed class Federation : IAsyncDisposable
     /// </summary>
     public static readonly string[] SmallWindow = ["--option", "CheckpointInterval=8", "--option", "LogWindow=16"];
 
-    private readonly Dictionary<int, ProgramProcess> _silos = [];
+    // A federation has three ranges of ports: for the members' addresses, for HTTP, and for gateways or behind proxies.
+    private const int MaxMembers = 12;
+    private const int FirstPort = 21_000;
+    private const int Blocks = 300; // all below the ports that the system gives to outgoing connections
+
+    private static int s_block = Random.Shared.Next(Blocks);
+
+    private readonly ConcurrentDictionary<int, ProgramProcess> _silos = [];
+    private readonly int _port;
     private CheckedLoad? _load;
 
-    private Federation(string folder) => Folder = folder;
+    private Federation(string folder, int port) => (Folder, _port) = (folder, port);
 
     public string Folder { get; }
 
@@ -49,7 +59,7 @@ internal sealed class Federation : IAsyncDisposable
     /// <summary>The network between all processes; null if they reach each other directly.</summary>
     public Network? Network { get; private set; }
 
-    /// <summary>The replicas, and the addresses on which they really listen.</summary>
+    /// <summary>The founding document.</summary>
     public ClusterFile File { get; private set; } = null!;
 
     /// <summary>
@@ -85,16 +95,16 @@ internal sealed class Federation : IAsyncDisposable
         string program = "Silo"
     )
     {
+        Assert.SkipWhen(isProxied && !OperatingSystem.IsLinux(), "The proxies need Linux to tell the processes apart.");
         var folder = Path.Combine(Directory.CreateTempSubdirectory("orleanspbft-federation-").FullName, "cluster");
         var (port, httpPort) = FreePorts();
         if (isOneOrleansCluster)
         {
-            var gateways = FreeRange(httpPort + 4);
             keys = ["--access", "Open", .. keys ?? []];
             settings =
             [
                 "--Pbft:Silos:File=../silos.json",
-                $"--Pbft:Silos:GatewayPortOffset={Text(gateways - port)}",
+                $"--Pbft:Silos:GatewayPortOffset={Text(2 * MaxMembers)}",
                 .. settings ?? [],
             ];
         }
@@ -111,7 +121,7 @@ internal sealed class Federation : IAsyncDisposable
             .. keys ?? [],
         ]);
         Assert.True(exitCode == 0, output);
-        var federation = new Federation(folder)
+        var federation = new Federation(folder, port)
         {
             Program = program,
             Settings = settings ?? [],
@@ -121,36 +131,36 @@ internal sealed class Federation : IAsyncDisposable
                 ?
                 [
                     .. Enumerable
-                        .Range(httpPort, Replicas)
+                        .Range(httpPort, MaxMembers)
                         .Select(static port => new Uri($"http://127.0.0.1:{Text(port)}")),
                 ]
                 : null,
         };
         if (isProxied)
-        {
-            federation.Network = new(federation.File);
-            for (var i = 0; i < Replicas; i++)
-                federation.GiveFile($"replica-{i}", i);
-            federation.GiveFile("client", Network.Clients);
-        }
-
+            federation.Network = new(port, port + (2 * MaxMembers), replica => federation._silos.GetValueOrDefault(replica)?.Id);
         return federation;
     }
 
     /// <summary>
-    /// The first ports of two ranges of four free ports. If another process takes one of them first, the test fails. It
+    /// The first ports of two ranges of free ports. If another process takes one of them first, the test fails. It
     /// never passes wrongly.
     /// </summary>
     public static (int Port, int HttpPort) FreePorts()
     {
-        var first = FreeRange(21_000 + (Random.Shared.Next(1_400) * 8)); // tests run in parallel
-        return (first, FreeRange(first + 4));
+        for (var tried = 0; tried < Blocks; tried++)
+        {
+            var first = FirstPort + (Interlocked.Increment(ref s_block) % Blocks * 3 * MaxMembers); // tests run in parallel
+            if (Enumerable.Range(first, 3 * MaxMembers).All(IsFree))
+                return (first, first + MaxMembers);
+        }
+
+        throw new InvalidOperationException("There are not enough free ports in a row.");
     }
 
     public string PathOf(params string[] names) => Path.Combine([Folder, .. names]);
 
-    /// <summary>The folder of a replica's journal.</summary>
-    public string JournalOf(int replica) => PathOf($"replica-{replica}", "journal", $"replica-{replica}");
+    /// <summary>A member's JournalDirectory.</summary>
+    public string JournalOf(int replica) => PathOf($"replica-{replica}", "journal");
 
     /// <summary>Starts the silo of a replica, and waits until it serves.</summary>
     public Task StartAsync(int replica, params string[] settings) => ServingAsync([Begin(replica, settings)]);
@@ -168,22 +178,22 @@ internal sealed class Federation : IAsyncDisposable
     public ProgramProcess BeginAnother(int replica, params string[] settings) =>
         ProgramProcess.Start(
             Program,
-            ["--replica", Text(replica), "--config", PathOf($"replica-{replica}"), .. Settings, .. settings],
+            ["--config", PathOf($"replica-{replica}"), .. Settings, .. Network is null ? (string[])[] : [$"--Pbft:Links:Listen=127.0.0.1:{Text(_port + (2 * MaxMembers) + replica)}"], .. settings],
             Environment
         );
 
     /// <summary>Kills a silo, so that it can not say anything more.</summary>
     public async Task KillAsync(int replica)
     {
-        Assert.True(_silos.Remove(replica, out var silo));
+        Assert.True(_silos.TryRemove(replica, out var silo));
         await silo.DisposeAsync();
     }
 
-    /// <summary>Kills a silo and wipes its journal, as if its disk were lost. Its keys survive.</summary>
+    /// <summary>Kills a silo and wipes its journal, as if its disk were lost. Only its voting key is lost.</summary>
     public async Task LoseDiskAsync(int replica)
     {
         await KillAsync(replica);
-        Directory.Delete(PathOf($"replica-{replica}", "journal"), recursive: true);
+        Directory.Delete(JournalOf(replica), recursive: true);
     }
 
     /// <summary>Kills all running silos at once.</summary>
@@ -202,6 +212,41 @@ internal sealed class Federation : IAsyncDisposable
                 "50",
             ]
         );
+
+    /// <summary>Runs the console as the administrator of a member, and asserts that it succeeds. Returns its JSON.</summary>
+    public async Task<JsonElement> AdministerAsync(int member, params string[] arguments)
+    {
+        var folder = PathOf($"replica-{member}");
+        string[] target = Silos is null ? ["--config", folder] : ["--endpoint", Silos[member].ToString()];
+        string[] own = Silos is null || arguments[0] == "backup" ? [] : ["--folder", folder];
+        var end = arguments.Contains("--") ? Array.IndexOf(arguments, "--") : arguments.Length;
+        await using var console = ProgramProcess.Start("Client", [.. arguments[..end], .. target, .. own, "--timeout", "50", "--json", .. arguments[end..]], Environment);
+        Assert.True(await console.ExitAsync() == 0, $"{string.Join(' ', arguments)}: {console.Output}{console.Errors}\n{Logs()}");
+        return JsonElement.Parse(console.Output);
+    }
+
+    /// <summary>Has the first member propose a change and the others approve it, and waits until it has taken effect.</summary>
+    public async Task DecideAsync(int[] quorum, params string[] proposal)
+    {
+        var epoch = (await StatusAsync()).Epoch;
+        var id = (await AdministerAsync(quorum[0], proposal)).GetProperty("id").GetString()!;
+        foreach (var member in quorum[1..])
+            await AdministerAsync(member, "proposals", "approve", id);
+        await this[quorum[^1]].SaidAsync($"epoch {epoch + 1}");
+    }
+
+    /// <summary>Makes the keys of one more member, and starts its silo. Returns its public file.</summary>
+    public async Task<string> PrepareMemberAsync(int member)
+    {
+        var folder = PathOf($"replica-{member}");
+        var (exitCode, output) = await RunAsync(
+            "keys", "member", "--name", $"replica-{member}", "--address", $"127.0.0.1:{Text(_port + member)}",
+            "--http-port", Text(_port + MaxMembers + member), "--out", folder, "--cluster", PathOf($"replica-{_silos.Keys.Max()}", ConfigFolder.Cluster)
+        );
+        Assert.True(exitCode == 0, output);
+        await StartAsync(member);
+        return Path.Combine(folder, ConfigFolder.Member);
+    }
 
     /// <summary>Runs the console.</summary>
     public static Task<(int ExitCode, string Output)> RunAsync(params string[] arguments) => RunInAsync([], arguments);
@@ -233,31 +278,19 @@ internal sealed class Federation : IAsyncDisposable
     public CheckedLoad BeginLoad(int clients = 4)
     {
         var keys = KeyFile.Load(PathOf("client", ConfigFolder.ClientKey));
-        if (Silos is not null)
-        {
-            var options = new WebSocketTransportOptions
-            {
-                OtherSilos = Silos[1..],
-                MaxReconnectAfter = TimeSpan.FromSeconds(1),
-            };
-            return _load = new(new(Silos[0], new(File.Membership, File.Options, File.Service), options), keys, clients);
-        }
-
-        return _load = new(
-            new(
-                ClusterFile.Load(PathOf("client", ConfigFolder.Cluster)),
-                keys,
-                new() { MaxReconnectAfter = TimeSpan.FromSeconds(1) }
-            ),
-            keys,
-            clients
-        );
+        return _load = new(Connect(keys), keys, clients);
     }
 
-    /// <summary>The status of every replica, asked directly and not through <see cref="Network"/>.</summary>
+    /// <summary>Connects as a client that knows only the founding document, and where Orleans silos may be.</summary>
+    public ClusterConnection Connect(KeyPair keys) =>
+        Silos is null
+            ? new(File, keys, new() { MaxReconnectAfter = TimeSpan.FromSeconds(1) })
+            : new(Silos[0], new(File.Current), new() { OtherSilos = Silos[1..], MaxReconnectAfter = TimeSpan.FromSeconds(1) });
+
+    /// <summary>The status of every replica, in the newest epoch that a running silo has entered.</summary>
     public Task<StatusDocument> StatusAsync() =>
         Silos is null
-            ? StatusDocument.FetchAsync(File, TestContext.Current.CancellationToken)
+            ? StatusDocument.FetchAsync(Newest().Current, TestContext.Current.CancellationToken)
             : StatusDocument.FetchAsync(Silos[_silos.Keys.Min()], TestContext.Current.CancellationToken);
 
     /// <summary>Waits until a replica works and has executed what the others have executed by now.</summary>
@@ -268,10 +301,10 @@ internal sealed class Federation : IAsyncDisposable
         {
             var replicas = (await StatusAsync()).Replicas;
             goal ??= replicas.Max(static one => one.LastExecuted);
-            var it = replicas[replica];
-            return it.State == "Normal" && it.LastExecuted >= goal
+            var it = replicas.FirstOrDefault(one => one.Member == $"replica-{replica}");
+            return it?.State == "Normal" && it.LastExecuted >= goal
                 ? null
-                : $"replica {replica} is {it.State} at {it.LastExecuted}, not at {goal}.\n{Logs()}";
+                : $"replica {replica} is {it?.State} at {it?.LastExecuted}, not at {goal}.\n{Logs()}";
         });
     }
 
@@ -326,8 +359,8 @@ internal sealed class Federation : IAsyncDisposable
         Directory.Delete(Path.GetDirectoryName(Folder)!, recursive: true);
     }
 
-    private void GiveFile(string folder, int sender) =>
-        System.IO.File.WriteAllText(PathOf(folder, ConfigFolder.Cluster), Network!.FileOf(sender, File).ToJson());
+    private ClusterFile Newest() =>
+        _silos.Keys.Aggregate(File, (newest, member) => newest.Newest(ClusterFile.Load(PathOf($"replica-{member}", ConfigFolder.Cluster))));
 
     private ProgramProcess Begin(int replica, params string[] settings) =>
         _silos[replica] = BeginAnother(replica, settings);
@@ -342,17 +375,6 @@ internal sealed class Federation : IAsyncDisposable
         foreach (var silo in started)
             await silo.LineAsync("Serving.");
         _load?.IsLight = false;
-    }
-
-    private static int FreeRange(int from)
-    {
-        for (var first = from; first < 60_000; first += 4)
-        {
-            if (Enumerable.Range(first, 4).All(IsFree))
-                return first;
-        }
-
-        throw new InvalidOperationException("There are no four free ports in a row.");
     }
 
     private static bool IsFree(int port)

@@ -8,29 +8,16 @@ namespace OrleansPbft.EndToEnd;
 /// A proxy between two processes. Everything that one sends to an address of the other passes through it, and can be
 /// cut, held up or delayed.
 /// </summary>
-internal sealed class LinkProxy : IAsyncDisposable
+/// <param name="target">The port on which the other process really listens, on loopback.</param>
+internal sealed class LinkProxy(int target) : IAsyncDisposable
 {
-    private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
-    private readonly int _target;
     private readonly CancellationTokenSource _stop = new();
     private readonly Lock _gate = new();
     private readonly HashSet<TcpClient> _open = []; // guarded by _gate
     private readonly List<Task> _connections = []; // guarded by _gate
-    private readonly Task _accepting;
     private volatile bool _isCut;
     private volatile TaskCompletionSource? _held;
     private long _delayTicks;
-
-    /// <summary>Listens on its own port, and forwards each connection to <paramref name="target"/>.</summary>
-    public LinkProxy(int target)
-    {
-        _target = target;
-        _listener.Start();
-        _accepting = AcceptAsync();
-    }
-
-    /// <summary>The port on which it listens, on loopback.</summary>
-    public int Port => ((IPEndPoint)_listener.LocalEndpoint).Port;
 
     /// <summary>How long each byte takes, in both directions.</summary>
     public TimeSpan Delay
@@ -65,10 +52,8 @@ internal sealed class LinkProxy : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
-        _listener.Stop();
         Cut();
         Heal();
-        await _accepting;
         Task[] connections;
         lock (_gate)
             connections = [.. _connections];
@@ -76,21 +61,11 @@ internal sealed class LinkProxy : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private async Task AcceptAsync()
+    /// <summary>Forwards a connection of the first process.</summary>
+    public void Forward(TcpClient from)
     {
-        try
-        {
-            while (true)
-            {
-                var from = await _listener.AcceptTcpClientAsync(_stop.Token);
-                lock (_gate)
-                    _connections.Add(ServeAsync(from));
-            }
-        }
-        catch (Exception e) when (e is OperationCanceledException or SocketException)
-        {
-            // The listener was stopped.
-        }
+        lock (_gate)
+            _connections.Add(ServeAsync(from));
     }
 
     private async Task ServeAsync(TcpClient from)
@@ -102,7 +77,7 @@ internal sealed class LinkProxy : IAsyncDisposable
             Add(to);
             if (_isCut)
                 return;
-            await to.ConnectAsync(IPAddress.Loopback, _target, _stop.Token);
+            await to.ConnectAsync(IPAddress.Loopback, target, _stop.Token);
             from.NoDelay = to.NoDelay = true;
             var forth = PumpAsync(from, to);
             var back = PumpAsync(to, from);

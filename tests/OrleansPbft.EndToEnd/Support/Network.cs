@@ -1,4 +1,6 @@
-using OrleansPbft.Cryptography;
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -6,47 +8,38 @@ namespace OrleansPbft.EndToEnd;
 /// The network between the silos of a federation, and between clients and silos, with one proxy for each direction. A
 /// replica dials each other replica to send to it, so cutting the proxy from one to another cuts one direction only.
 /// </summary>
+/// <remarks>It listens on the members' addresses, and asks Linux which process has connected.</remarks>
 internal sealed class Network : IAsyncDisposable
 {
     /// <summary>Means all clients, not a replica.</summary>
     public const int Clients = -1;
 
+    private const int PortColumn = 1; // of /proc/net/tcp, as proc_net(5) describes it
+    private const int InodeColumn = 9;
+
     private readonly Dictionary<(int From, int To), LinkProxy> _pieces = [];
-    private readonly int _replicas;
+    private readonly CancellationTokenSource _stop = new();
+    private readonly Func<int, int?> _processOf;
+    private readonly Task _accepting;
 
     /// <summary>Makes a network without faults.</summary>
-    /// <param name="file">The addresses on which the replicas really listen.</param>
-    public Network(ClusterFile file)
+    /// <param name="port">The port of the first member's address. The others have the next ones.</param>
+    /// <param name="realPort">The port on which the first silo really listens.</param>
+    /// <param name="processOf">Gets the id of a replica's process; null if it has none.</param>
+    public Network(int port, int realPort, Func<int, int?> processOf)
     {
-        _replicas = file.Addresses.Length;
-        for (var from = Clients; from < _replicas; from++)
+        _processOf = processOf;
+        for (var from = Clients; from < Federation.Replicas; from++)
         {
-            for (var to = 0; to < _replicas; to++)
-            {
-                if (from != to)
-                    _pieces.Add((from, to), new(file.Addresses[to].Port));
-            }
+            foreach (var to in OthersOf(from))
+                _pieces.Add((from, to), new(realPort + to));
         }
+
+        _accepting = Task.WhenAll(OthersOf(Clients).Select(to => AcceptAsync(to, port + to)));
     }
 
     /// <summary>The proxy from one replica, or from the clients, to another replica.</summary>
     public LinkProxy this[int from, int to] => _pieces[(from, to)];
-
-    /// <summary>
-    /// The cluster file for one sender, with the addresses of the proxies. Addresses are not part of a cluster's id.
-    /// </summary>
-    public ClusterFile FileOf(int from, ClusterFile file) =>
-        new(
-            [.. file.Membership.Replicas],
-            [
-                .. file.Addresses.Select(
-                    (address, to) => from == to ? address : new ReplicaAddress(address.Host, this[from, to].Port)
-                ),
-            ],
-            file.Service,
-            file.Options,
-            file.Clients
-        );
 
     /// <summary>What one replica sends to the others is lost. What they send to it arrives.</summary>
     public void CutFrom(int from)
@@ -84,9 +77,51 @@ internal sealed class Network : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        await _stop.CancelAsync();
+        await _accepting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // it ends by being cancelled
         foreach (var piece in _pieces.Values)
             await piece.DisposeAsync();
+        _stop.Dispose();
     }
 
-    private IEnumerable<int> OthersOf(int replica) => Enumerable.Range(0, _replicas).Where(other => other != replica);
+    private static IEnumerable<int> OthersOf(int replica) => Enumerable.Range(0, Federation.Replicas).Where(other => other != replica);
+
+    private static bool HasSocket(int process, string[] sockets)
+    {
+        try
+        {
+            return new DirectoryInfo($"/proc/{process}/fd").EnumerateFileSystemInfos().Any(file => sockets.Contains(file.LinkTarget));
+        }
+        catch (Exception ended) when (ended is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+
+    private async Task AcceptAsync(int to, int port)
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, port);
+        listener.Start();
+        while (true)
+        {
+            var connection = await listener.AcceptTcpClientAsync(_stop.Token);
+            this[SenderOf((IPEndPoint)connection.Client.RemoteEndPoint!, to), to].Forward(connection);
+        }
+    }
+
+    private int SenderOf(IPEndPoint source, int to)
+    {
+        var port = ":" + source.Port.ToString("X4", CultureInfo.InvariantCulture);
+        string[] sockets =
+        [
+            .. ((string[])["/proc/net/tcp", "/proc/net/tcp6"])
+                .Where(File.Exists)
+                .SelectMany(File.ReadLines)
+                .Where(line => line.Contains(port, StringComparison.Ordinal))
+                .Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+                .Where(columns => columns[PortColumn].EndsWith(port, StringComparison.Ordinal))
+                .Select(static columns => $"socket:[{columns[InodeColumn]}]"),
+        ];
+        return OthersOf(to).FirstOrDefault(from => _processOf(from) is { } process && HasSocket(process, sockets), Clients);
+    }
 }

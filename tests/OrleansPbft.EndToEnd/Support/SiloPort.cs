@@ -18,8 +18,7 @@ internal static class SiloPort
     /// </summary>
     public static async Task AssertOnlyReplicasGetInAsync(int port, string replicaFolder)
     {
-        var cluster = ClusterFile.Load(Path.Combine(replicaFolder, ConfigFolder.Cluster)).Membership.Id;
-        using var member = KeyFile.Load(Path.Combine(replicaFolder, ConfigFolder.ReplicaKey));
+        using var member = KeyFile.Load(Path.Combine(replicaFolder, ConfigFolder.IdentityKey));
         using var stranger = KeyPair.Create();
 
         Assert.Equal(
@@ -29,13 +28,7 @@ internal static class SiloPort
 
         async Task<bool> WithAsync(KeyPair key)
         {
-            using var certificate = ReplicaCertificate.Create(
-                key,
-                new(1),
-                cluster,
-                DateTimeOffset.UtcNow.AddDays(-1),
-                DateTimeOffset.UtcNow.AddDays(1)
-            );
+            using var certificate = TlsCertificate.Create(key);
             return await IsGreetedAsync(port, certificate);
         }
     }

@@ -169,5 +169,12 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
             new[] { selector, property }
         );
 
+    /// <summary>Saves a screenshot, if <c>PBFT_SCREENSHOTS</c> names a folder.</summary>
+    public static async Task SaveAsync(IPage page, string name)
+    {
+        if (Environment.GetEnvironmentVariable("PBFT_SCREENSHOTS") is { Length: > 0 } folder)
+            await page.ScreenshotAsync(new() { Path = Path.Combine(folder, name), FullPage = true });
+    }
+
     public async ValueTask DisposeAsync() => await window.DisposeAsync();
 }

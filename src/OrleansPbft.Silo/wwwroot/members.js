@@ -1,0 +1,58 @@
+// The members of a cluster of several processes, the open proposals, and what began each of the last epochs.
+
+import { ApiError, read } from './api.js';
+import { byId, el, replace, setText, show } from './dom.js';
+import { list } from './format.js';
+
+const refreshMs = 2000;
+const keyDigits = 8;
+
+export class MembersPanel {
+  #isStarted = false;
+  #shown = null; // the last document, as text
+
+  /** Shows the panel if the cluster has members. A local one has none. */
+  update(services) {
+    if (this.#isStarted || !services.split(',').includes('Configuration')) return;
+    this.#isStarted = true;
+    show(byId('members'), true);
+    setInterval(() => this.#refresh(), refreshMs);
+    this.#refresh();
+  }
+
+  async #refresh() {
+    try {
+      this.#show(await read('/v1/members'));
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      this.#shown = null;
+      setText(byId('member-note'), error.message);
+    }
+  }
+
+  #show(cluster) {
+    const text = JSON.stringify(cluster);
+    if (text === this.#shown) return; // redrawing would lose what the user has selected
+    this.#shown = text;
+    setText(byId('member-facts'), `Epoch ${cluster.epoch}. ${cluster.quorum} of ${cluster.members.length} administrators must approve a change.`);
+    setText(byId('member-note'), cluster.inactive ?? '');
+    replace(byId('member-rows'), ...cluster.members.map((member) => row(member, cluster.self)));
+    replace(byId('proposal-list'), ...cluster.proposals.map((proposal) =>
+      entry(proposal.id, `approved by ${list(proposal.approvals)}; it needs ${proposal.needs}`, proposal.changes)));
+    replace(byId('epoch-list'), ...cluster.history.map((epoch) =>
+      entry(`Epoch ${epoch.epoch}`, `from n${epoch.sequence}, ${new Date(epoch.time).toLocaleString()}, signed by ${list(epoch.signers)}`, epoch.changes)));
+    show(byId('proposal-none'), cluster.proposals.length === 0);
+    show(byId('epoch-none'), cluster.history.length === 0);
+  }
+}
+
+function row(member, self) {
+  return el('tr', {},
+    el('th', { scope: 'row' }, `${member.replica} ${member.name}`, member.name === self ? el('span', { class: 'faint' }, ' (this silo)') : null),
+    el('td', { class: 'mono' }, member.address),
+    ...[member.adminKey, member.identityKey, member.votingKey].map((key) => el('td', { class: 'mono', title: key }, key.slice(0, keyDigits))));
+}
+
+function entry(title, facts, changes) {
+  return el('li', {}, el('strong', {}, title), ' ', el('span', { class: 'faint' }, facts), el('pre', { class: 'mono' }, changes.join('\n')));
+}

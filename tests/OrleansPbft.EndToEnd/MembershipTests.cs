@@ -1,0 +1,149 @@
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.EndToEnd;
+
+/// <summary>Members, keys, options and code change while clients go on, as administrators do it with the console.</summary>
+public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
+{
+    private const int UpgradeExitCode = 3;
+
+    private readonly DirectoryInfo _builds = Directory.CreateTempSubdirectory("orleanspbft-builds-");
+
+    public void Dispose() => _builds.Delete(recursive: true);
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_member_is_replaced_under_load_and_one_that_was_down_follows_by_itself()
+    {
+        await using var federation = await Federation.CreateAsync(Federation.SmallWindow, Federation.Quick);
+        await federation.StartAllAsync();
+        await using var load = federation.BeginLoad(clients: 2);
+
+        await federation.DecideAsync([1, 2, 3], "members", "replace", "replica-0", await federation.PrepareMemberAsync(4));
+        await federation[0].SaidAsync("This silo is safe to stop");
+        await federation.KillAsync(0);
+        await federation.CaughtUpAsync(4);
+        await federation.KillAsync(3);
+        await federation.AdministerAsync(1, "members", "rotate", "voting");
+        await federation.AdministerAsync(4, "members", "rotate", "voting");
+        await federation.StartAsync(3);
+
+        await federation[3].SaidAsync("This silo runs r2 of epoch 3");
+        Assert.False(File.Exists(Path.Combine(federation.JournalOf(0), ConfigFolder.VotingKey)));
+        await load.GoesOnAsync();
+        await federation.EndAsync(load);
+    }
+
+    /// <summary>It prints how long each change has made a caller wait, beside a frozen primary in the same run.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    [Trait("Category", "Nightly")]
+    public async Task Nothing_of_the_founding_is_left_and_no_call_fails(bool isOneOrleansCluster)
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows cannot freeze a process with a signal.");
+        var first = await SiloBuild.BuildAsync(_builds, "first", TransferLoad.FirstVersion, "1.0.0");
+        var second = await SiloBuild.BuildAsync(_builds, "second", TransferLoad.SecondVersion, "2.0.0");
+        await using var cluster = await Federation.CreateAsync(["--service", "Grains"], isOneOrleansCluster: isOneOrleansCluster, program: first);
+        await cluster.StartAllAsync();
+        await using var load = new TransferLoad(cluster);
+        await load.GoesOnAsync();
+        await cluster[0].SaidAsync("of epoch 1"); // which names the program
+        await load.GoesOnAsync();
+        var frozen = await FreezePrimaryAsync(cluster, load);
+        output.WriteLine($"a frozen primary: {frozen.TotalSeconds:F2} s");
+
+        List<int> members = [0, 1, 2, 3];
+        foreach (var joining in new[] { 4, 5, 6 })
+        {
+            await ChangeAsync(members[0], "members", "add", await cluster.PrepareMemberAsync(joining));
+            members.Add(joining);
+            await cluster.CaughtUpAsync(joining);
+        }
+
+        foreach (var leaving in new[] { 0, 1, 2 })
+        {
+            await ChangeAsync(members[^1], "members", "remove", $"replica-{leaving}");
+            await RetireAsync(leaving);
+        }
+
+        await ChangeAsync(members[^1], "members", "replace", "replica-3", await cluster.PrepareMemberAsync(7));
+        members.Add(7);
+        await RetireAsync(3);
+        await cluster.CaughtUpAsync(7);
+
+        var before = KeysOf(cluster, 7);
+        foreach (var member in members)
+        {
+            await ChangeAsync(member, "members", "rotate", "admin");
+            await ChangeAsync(member, "members", "rotate", "identity");
+            await cluster.AdministerAsync(member, "members", "rotate", "voting");
+            await ReportAsync("members rotate voting");
+        }
+
+        Assert.Empty(KeysOf(cluster, 7).Intersect(before));
+        await ChangeAsync(members[0], "proposals", "create", "--option", "MaxResultBytes=200000");
+        await UpgradeAsync(cluster, members, second);
+        await ReportAsync("upgrade");
+
+        // The folder of this client has the founding document, but no founder is left to tell it of the later epochs.
+        File.Copy(cluster.PathOf("replica-7", ConfigFolder.Cluster), cluster.PathOf("client", ConfigFolder.Cluster), overwrite: true);
+        Assert.StartsWith("2", (await cluster.AskAsync("call", "Account", "0", "Version")).Output, StringComparison.Ordinal);
+        await load.EndAsync();
+        await cluster.SettledAsync();
+        output.WriteLine($"{load.Payments} payments, {(await cluster.StatusAsync()).Epoch} epochs");
+
+        async Task ChangeAsync(int proposer, params string[] proposal)
+        {
+            await load.GoesOnAsync(); // so the start of a silo does not count
+            var quorum = (await cluster.StatusAsync()).Quorum;
+            await cluster.DecideAsync([proposer, .. members.Except([proposer]).TakeLast(quorum - 1)], proposal);
+            await ReportAsync(string.Join(' ', proposal.TakeWhile(static word => !Path.IsPathRooted(word))));
+        }
+
+        async Task ReportAsync(string change)
+        {
+            var slowest = await load.GoesOnAsync();
+            output.WriteLine($"{change}: {slowest.TotalSeconds:F2} s, {slowest / frozen:F2} times as long");
+        }
+
+        async Task RetireAsync(int member)
+        {
+            await cluster[member].SaidAsync("This silo is safe to stop");
+            cluster[member].Signal(ProgramProcess.Terminate);
+            Assert.Equal(0, await cluster[member].ExitAsync());
+            await cluster.KillAsync(member);
+            members.Remove(member);
+        }
+    }
+
+    private static PublicKey[] KeysOf(Federation cluster, int member) =>
+        [.. ClusterFile.Load(cluster.PathOf($"replica-{member}", ConfigFolder.Cluster)).Current.Members.SelectMany(static one => one.Keys)];
+
+    private static async Task<TimeSpan> FreezePrimaryAsync(Federation cluster, TransferLoad load)
+    {
+        var primary = (await cluster.StatusAsync()).Primary;
+        cluster[primary].Signal(ProgramProcess.Stop);
+        var slowest = await load.GoesOnAsync();
+        cluster[primary].Signal(ProgramProcess.Continue);
+        await cluster.CaughtUpAsync(primary);
+        return slowest;
+    }
+
+    private static async Task UpgradeAsync(Federation cluster, List<int> members, string program)
+    {
+        foreach (var member in members)
+            await cluster.AdministerAsync(member, "upgrade", "check", "--", "dotnet", program);
+        cluster.Program = program;
+        var supervisors = Task.WhenAll(members.Select(async member =>
+        {
+            Assert.Equal(UpgradeExitCode, await cluster[member].ExitAsync());
+            await cluster.KillAsync(member);
+            await cluster.StartAsync(member);
+        }));
+        var id = (await cluster.AdministerAsync(members[0], "upgrade", "propose")).GetProperty("id").GetString()!;
+        foreach (var member in members[1..3])
+            await cluster.AdministerAsync(member, "proposals", "approve", id);
+        await supervisors;
+    }
+}

@@ -1,0 +1,55 @@
+using System.Reflection;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.EndToEnd;
+
+/// <summary>Builds an application's silo against the libraries that are built already.</summary>
+internal static class SiloBuild
+{
+    /// <summary>Builds the assembly Purses in a new folder, and returns its path.</summary>
+        public static async Task<string> BuildAsync(DirectoryInfo parent, string name, string source, string version)
+        {
+            var folder = parent.CreateSubdirectory(name).FullName;
+            var configuration = typeof(SiloBuild)
+                .Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!
+                .Configuration;
+            await File.WriteAllTextAsync(Path.Combine(folder, "Program.cs"), source);
+            await File.WriteAllTextAsync(
+                Path.Combine(folder, "Purses.csproj"),
+                $"""
+                <Project Sdk="Microsoft.NET.Sdk">
+                  <PropertyGroup>
+                    <OutputType>Exe</OutputType>
+                    <TargetFramework>net10.0</TargetFramework>
+                    <ImplicitUsings>enable</ImplicitUsings>
+                    <Nullable>enable</Nullable>
+                    <NuGetAudit>false</NuGetAudit>
+                    <Version>{version}</Version>
+                  </PropertyGroup>
+                  <ItemGroup>
+                    <PackageReference Include="Microsoft.Orleans.Server" Version="{OrleansVersion()}" />
+                    <ProjectReference Include="{Path.Combine(
+                    Repository.Root,
+                    "src/OrleansPbft.Silo/OrleansPbft.Silo.csproj"
+                )}" />
+                  </ItemGroup>
+                  <Import Project="{Path.Combine(Repository.Root, "eng/Grains.targets")}" />
+                </Project>
+                """
+            );
+            await using var build = ProgramProcess.StartCommand(
+                "dotnet",
+                ["build", folder, "-c", configuration, "--no-dependencies", "-nodeReuse:false"]
+            );
+            Assert.True(await build.ExitAsync() == 0, build.Output);
+            return Path.Combine(folder, "bin", configuration, "net10.0", "Purses.dll");
+        }
+
+        private static string OrleansVersion() =>
+            System
+                .Xml.Linq.XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props"))
+                .Descendants("PackageVersion")
+                .Single(static package => (string?)package.Attribute("Include") == "Microsoft.Orleans.Server")
+                .Attribute("Version")!
+                .Value;
+}
