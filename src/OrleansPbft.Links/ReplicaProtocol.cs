@@ -13,7 +13,7 @@ internal static class ReplicaProtocol
     /// <summary>The path at which a silo serves its peers.</summary>
     public const string Path = "/pbft/v1/replica";
 
-    /// <summary>The name of this version of the protocol. Version 2 added giving up a view (ADR 0034).</summary>
+    /// <summary>The name of this version of the protocol. Version 3 added epochs (ADR 0049).</summary>
     public const string Subprotocol = "orleans-pbft.replica.v3";
 
     /// <summary>The header with the reason for a refusal.</summary>

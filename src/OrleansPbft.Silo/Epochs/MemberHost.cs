@@ -211,7 +211,7 @@ internal sealed class MemberHost(
             _ => FindProblemWithOptions(configuration),
         };
 
-    /// <summary>Loads the state with which a recovered cluster begins. Without the file it is fetched from the others.</summary>
+    /// <summary>Loads the state with which a recovered cluster begins; null for any other cluster or epoch.</summary>
     private StateSnapshot? LoadRecoveredState()
     {
         var path = folder.PathOf(ConfigFolder.RecoveredState);

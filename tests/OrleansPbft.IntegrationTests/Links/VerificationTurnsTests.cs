@@ -4,7 +4,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Links.Tests;
 
 /// <summary>
-/// ADR 0036: hundreds of connections that verify at once fill the thread pool, and the replica seems faulty.
+/// Hundreds of connections that verify at once fill the thread pool, and the replica seems faulty.
 /// </summary>
 public sealed class VerificationTurnsTests
 {

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// One faulty client or backup cannot have a correct primary replaced by what the backups forward (ADR 0036).
+/// One faulty client or backup cannot have a correct primary replaced by what the backups forward.
 /// </summary>
 public sealed class OneClientTests
 {
