@@ -45,7 +45,7 @@ internal sealed class CallErrors(Func<ClientContext> context)
         new PbftFaultyClusterException(
             $"The replicas give different answers to operation {operation + 1} of this request, which other calls may share, "
                 + $"and more of them differ than the {context().Cluster.MaxFaulty} that may be faulty. "
-                + "Probably the service is not deterministic: it may use only the command, its state and the context()."
+                + "Probably the service is not deterministic: it may use only the command, its state and the context."
         );
 
     /// <summary>For a reply on which f + 1 replicas agree, and that has no results for the request.</summary>
