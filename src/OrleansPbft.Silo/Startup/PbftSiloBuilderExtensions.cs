@@ -315,6 +315,7 @@ public static class PbftSiloBuilderExtensions
         TlsOptions TlsOf(IConnectionBuilder connections) =>
             new()
             {
+                LocalCertificate = folder.Certificate, // Orleans requires one even beside the selectors, which decide
                 LocalServerCertificateSelector = (_, _) => folder.Certificate,
                 LocalClientCertificateSelector = (_, _, _, _, _) => folder.Certificate,
                 SslProtocols = SslProtocols.Tls13,
