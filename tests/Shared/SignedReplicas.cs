@@ -35,7 +35,19 @@ internal sealed class SignedReplicas : IDisposable
             Options,
             Service
         );
-        _signers = [.. Enumerable.Range(0, 4).Select(i => new ReplicaSigner(Cluster.Id, new(i), _keys[i]))];
+        _signers = [.. Enumerable.Range(0, 4).Select(i => new ReplicaSigner(Cluster.Membership.Id, new(i), _keys[i]))];
+    }
+
+    /// <summary>The replicas of an epoch of <see cref="TestMembers"/>.</summary>
+    public SignedReplicas(ClusterConfiguration epoch)
+    {
+        (_keys, Options, Cluster) = ([], epoch.Options, new(epoch));
+        _signers =
+        [
+            .. epoch.Members.Select(
+                (one, i) => new ReplicaSigner(epoch.Membership.Id, new(i), TestMembers.PairOf(one.VotingKey))
+            ),
+        ];
     }
 
     public ProtocolOptions Options { get; }
@@ -71,7 +83,7 @@ internal sealed class SignedReplicas : IDisposable
         {
             RequestDigest = executed ?? DigestOf(request),
         };
-        var signer = key is null ? _signers[i] : new ReplicaSigner(Cluster.Id, new(i), _keys[key.Value]);
+        var signer = key is null ? _signers[i] : new ReplicaSigner(Cluster.Membership.Id, new(i), _keys[key.Value]);
         return signer.SignReplies([reply])[0];
     }
 

@@ -62,9 +62,9 @@ public sealed class SessionKeyTests : IDisposable
     [Fact]
     public async Task Clients_with_the_same_key_and_connection_share_one_mailbox()
     {
-        var mailboxes = new ClientMailboxes(_replicas.Cluster, _replicas, new(new()), time: null);
-        var one = new PbftClient(_replicas.Cluster, _key, _replicas, null, null, mailboxes);
-        await using (var two = new PbftClient(_replicas.Cluster, _key, _replicas, null, null, mailboxes))
+        await using var follower = new EpochFollower(_replicas.Cluster, (_, _) => _replicas, new(new()), time: null);
+        var one = new PbftClient(follower, _key, null, null);
+        await using (var two = new PbftClient(follower, _key, null, null))
         {
             for (var i = 0; i < 4; i++)
             {

@@ -130,16 +130,15 @@ public sealed class SessionTests : IAsyncDisposable
     public async Task A_replaced_session_is_forgotten()
     {
         using var key = SignedReplicas.KeyOf(102);
-        var mailboxes = new ClientMailboxes(_test.Replicas.Cluster, _test.Transport, _test.Verifier, _test.Time);
-        var mailbox = mailboxes.Take(key);
-        await using var client = new PbftClient(
+        await using var follower = new EpochFollower(
             _test.Replicas.Cluster,
-            key,
-            _test.Transport,
-            options: null,
-            _test.Time,
-            mailboxes
+            (_, _) => _test.Transport,
+            _test.Verifier,
+            _test.Time
         );
+        var mailboxes = follower.Current.Mailboxes;
+        var mailbox = mailboxes.Take(key);
+        await using var client = new PbftClient(follower, key, options: null, _test.Time);
 
         for (var session = 1; session <= 3; session++)
         {

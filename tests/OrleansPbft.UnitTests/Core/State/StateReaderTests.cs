@@ -1,10 +1,11 @@
 using System.Collections.Immutable;
+using OrleansPbft.Cryptography;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>A state that was written chunk by chunk is rebuilt from these chunks, and only from them.</summary>
-public sealed class StateSnapshotBuilderTests
+public sealed class StateReaderTests
 {
     [Theory]
     [InlineData(0, 1)]
@@ -54,7 +55,29 @@ public sealed class StateSnapshotBuilderTests
         }
 
         Assert.Null(Build([.. chunks, chunks[0]], snapshot));
-        Assert.NotNull(Build([.. chunks, chunks[^1]], snapshot)); // a repeated last chunk changes nothing
+        Assert.Null(Build([.. chunks, chunks[^1]], snapshot));
+        Assert.Null(Build([.. chunks[..^2], chunks[^1], chunks[^2]], snapshot));
+        Assert.Null(Build([], snapshot));
+    }
+
+    [Fact]
+    public void Leaves_are_returned_before_the_later_chunks_are_read()
+    {
+        var read = 0;
+        using var reader = new StateReader(
+            Snapshot(200)
+                .ReadAll(1000)
+                .Select(chunk =>
+                {
+                    read++;
+                    return chunk;
+                })
+        );
+
+        int[] readAtLeaf = [.. reader.ReadLeaves().Where(static one => one.Tree == 1).Select(_ => read)];
+
+        Assert.Equal(200, readAtLeaf.Length);
+        Assert.All(readAtLeaf.CountBy(static chunks => chunks), static one => Assert.InRange(one.Value, 1, 5));
     }
 
     [Fact]
@@ -115,11 +138,15 @@ public sealed class StateSnapshotBuilderTests
 
     private static StateSnapshot? Build(IEnumerable<Chunk> chunks, StateSnapshot of)
     {
-        var builder = new StateSnapshotBuilder();
-        var isWhole = true;
-        foreach (var chunk in chunks)
-            isWhole &= builder.TryAdd(chunk.Id, chunk.Bytes);
-        return isWhole ? builder.Build(of.Sequence, of.Digest) : null;
+        try
+        {
+            using var reader = new StateReader(chunks);
+            return reader.ToSnapshot(new(of.Sequence, of.Digest));
+        }
+        catch (InvalidDataException)
+        {
+            return null;
+        }
     }
 
     /// <summary>A service with the same states as the key-value store.</summary>
