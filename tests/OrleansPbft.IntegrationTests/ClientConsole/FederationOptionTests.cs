@@ -65,8 +65,8 @@ public sealed class FederationOptionTests : IDisposable
         Assert.Contains("No replica answers", status.Errors, StringComparison.Ordinal);
         for (var i = 0; i < 4; i++)
         {
-            Assert.Contains($"replica {i} at {file.Addresses[i]}", put.Output, StringComparison.Ordinal);
-            Assert.Contains($"replica {i} at {file.Addresses[i]}", status.Errors, StringComparison.Ordinal);
+            Assert.Contains($"replica {i} at {file.Current.Members[i].Address}", put.Output, StringComparison.Ordinal);
+            Assert.Contains($"replica {i} at {file.Current.Members[i].Address}", status.Errors, StringComparison.Ordinal);
         }
     }
 

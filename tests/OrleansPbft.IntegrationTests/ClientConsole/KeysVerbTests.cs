@@ -21,24 +21,21 @@ public sealed class KeysVerbTests : IDisposable
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         var file = ClusterFile.Load(Path.Combine(Out, "cluster.json"));
-        Assert.Equal(AccessMode.Listed, file.Access);
-        Assert.Equal(
-            [.. Enumerable.Range(0, 4).Select(static i => $"127.0.0.1:{7000 + i}")],
-            file.Addresses.Select(static address => address.ToString())
-        );
+        Assert.Equal(AccessMode.Listed, file.Current.Access);
         for (var id = 0; id < 4; id++)
         {
             var folder = Path.Combine(Out, $"replica-{id}");
-            using var key = KeyFile.Load(Path.Combine(folder, "replica.pem"));
-            using var api = KeyFile.Load(Path.Combine(folder, "client.pem"));
-            using var certificate = ReplicaCertificate.Load(Path.Combine(folder, "certificate.pem"));
-            Assert.True(file.Membership.TryFind(key.PublicKey, out var replica));
-            Assert.Equal(id, replica.Index);
             Assert.Equal(
-                CertificateProblem.None,
-                ReplicaCertificate.FindProblem(certificate, key.PublicKey, DateTimeOffset.UtcNow)
+                new(
+                    $"replica-{id}",
+                    new("127.0.0.1", 7000 + id),
+                    KeyIn(folder, "admin.pem"),
+                    KeyIn(folder, "identity.pem"),
+                    KeyIn(folder, "journal/voting.pem")
+                ),
+                file.Current.Members[id]
             );
-            Assert.Contains(new ListedClient(api.PublicKey, $"replica-{id}"), file.Clients);
+            Assert.Contains(new ListedClient(KeyIn(folder, "client.pem"), $"replica-{id}"), file.Current.Clients);
             AssertSameAsPublic(folder, "cluster.json");
             var settings = await ReadAsync(Path.Combine(folder, "appsettings.json"));
             Assert.Contains($"127.0.0.1:{5080 + id}", settings, StringComparison.Ordinal);
@@ -46,7 +43,7 @@ public sealed class KeysVerbTests : IDisposable
         }
 
         using var client = KeyFile.Load(Path.Combine(Out, "client", "client.pem"));
-        Assert.Contains(new ListedClient(client.PublicKey, "client"), file.Clients);
+        Assert.Contains(new ListedClient(client.PublicKey, "client"), file.Current.Clients);
         AssertSameAsPublic(Path.Combine(Out, "client"), "cluster.json");
     }
 
@@ -62,14 +59,10 @@ public sealed class KeysVerbTests : IDisposable
             .GetFiles(Out, "*", SearchOption.AllDirectories)
             .Where(static path => File.ReadAllText(path).Contains("PRIVATE", StringComparison.Ordinal))
             .ToArray();
-        Assert.Equal(9, secrets.Length);
-        Assert.Equal(9, secrets.Select(File.ReadAllText).Distinct().Count());
-        Assert.All(secrets, static path =>
-            Assert.Contains(
-                "\n*\n",
-                File.ReadAllText(Path.Combine(Path.GetDirectoryName(path)!, ".gitignore")),
-                StringComparison.Ordinal
-            )
+        Assert.Equal(17, secrets.Length);
+        Assert.Equal(17, secrets.Select(File.ReadAllText).Distinct().Count());
+        Assert.All(Directory.GetDirectories(Out), static folder =>
+            Assert.Contains("\n*\n", File.ReadAllText(Path.Combine(folder, ".gitignore")), StringComparison.Ordinal)
         );
         if (OperatingSystem.IsWindows())
             return;
@@ -84,7 +77,7 @@ public sealed class KeysVerbTests : IDisposable
     public async Task Keys_are_never_overwritten()
     {
         await InitAsync();
-        var before = await ReadAsync(Path.Combine(Out, "replica-0", "replica.pem"));
+        var before = await ReadAsync(Path.Combine(Out, "replica-0", "identity.pem"));
 
         var again = await InitAsync();
         var client = await ConsoleRun.OfAsync(
@@ -99,7 +92,7 @@ public sealed class KeysVerbTests : IDisposable
         Assert.Equal((ExitCode.Failure, ExitCode.Failure), (again.ExitCode, client.ExitCode));
         Assert.Contains("never overwritten", again.Errors, StringComparison.Ordinal);
         Assert.Contains("client.pem", client.Errors, StringComparison.Ordinal);
-        Assert.Equal(before, await ReadAsync(Path.Combine(Out, "replica-0", "replica.pem")));
+        Assert.Equal(before, await ReadAsync(Path.Combine(Out, "replica-0", "identity.pem")));
     }
 
     [Fact]
@@ -127,20 +120,18 @@ public sealed class KeysVerbTests : IDisposable
             "--address",
             "[2001:db8::3]:3",
             "--address",
-            "192.0.2.4:4",
-            "--days",
-            "3"
+            "192.0.2.4:4"
         );
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
-        var file = ClusterFile.Load(Path.Combine(Out, "cluster.json"));
+        var file = ClusterFile.Load(Path.Combine(Out, "cluster.json")).Current;
         Assert.Equal(
             ("Counter", AccessMode.Open, 512, 7),
             (file.Service, file.Access, file.Options.LogWindow, file.Options.MaxSessions)
         );
         Assert.Equal(
             ["a.example:1", "b.example:2", "[2001:db8::3]:3", "192.0.2.4:4"],
-            file.Addresses.Select(static address => address.ToString())
+            file.Members.Select(static one => one.Address.ToString())
         );
         foreach (var (id, listens) in new[] { (0, "0.0.0.0:1"), (2, "[::]:3"), (3, "0.0.0.0:4") })
         {
@@ -150,9 +141,6 @@ public sealed class KeysVerbTests : IDisposable
                 StringComparison.Ordinal
             );
         }
-
-        using var certificate = ReplicaCertificate.Load(Path.Combine(Out, "replica-1", "certificate.pem"));
-        Assert.InRange(certificate.NotAfter.ToUniversalTime(), DateTime.UtcNow.AddDays(2), DateTime.UtcNow.AddDays(4));
     }
 
     [Fact]
@@ -181,42 +169,23 @@ public sealed class KeysVerbTests : IDisposable
     }
 
     [Fact]
-    public async Task A_renewed_certificate_keeps_its_key()
-    {
-        await InitAsync();
-        var folder = Path.Combine(Out, "replica-2");
-        using var before = ReplicaCertificate.Load(Path.Combine(folder, "certificate.pem"));
-
-        var run = await ConsoleRun.OfAsync("keys", "renew", folder, "--days", "2000");
-
-        Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
-        using var key = KeyFile.Load(Path.Combine(folder, "replica.pem"));
-        using var after = ReplicaCertificate.Load(Path.Combine(folder, "certificate.pem"));
-        Assert.NotEqual(before.Thumbprint, after.Thumbprint);
-        Assert.Equal(
-            CertificateProblem.None,
-            ReplicaCertificate.FindProblem(after, key.PublicKey, DateTimeOffset.UtcNow.AddDays(1990))
-        );
-    }
-
-    [Fact]
     public async Task Showing_keys_reveals_no_secret()
     {
         await InitAsync();
         var folder = Path.Combine(Out, "replica-2");
-        using var key = KeyFile.Load(Path.Combine(folder, "replica.pem"));
+        using var key = KeyFile.Load(Path.Combine(folder, "identity.pem"));
         var secret = string.Concat(
-            (await File.ReadAllLinesAsync(Path.Combine(folder, "replica.pem"), TestContext.Current.CancellationToken))[
+            (await File.ReadAllLinesAsync(Path.Combine(folder, "identity.pem"), TestContext.Current.CancellationToken))[
                 1..^1
             ]
         );
 
         var run = await ConsoleRun.OfAsync("keys", "show", folder);
-        var json = await ConsoleRun.OfAsync("keys", "show", Path.Combine(folder, "replica.pem"), "--json");
+        var json = await ConsoleRun.OfAsync("keys", "show", Path.Combine(folder, "identity.pem"), "--json");
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         Assert.Contains(
-            "a private key of replica 2; only its owner can read it. ",
+            "identity.pem: a private key; only its owner can read it. ",
             run.Output,
             StringComparison.Ordinal
         );
@@ -225,12 +194,7 @@ public sealed class KeysVerbTests : IDisposable
             run.Output,
             StringComparison.Ordinal
         );
-        Assert.Contains(
-            $"a certificate of replica 2, key {key.PublicKey.Fingerprint}; valid",
-            run.Output,
-            StringComparison.Ordinal
-        );
-        Assert.Contains($"replica 3 at 127.0.0.1:7003, key ", run.Output, StringComparison.Ordinal);
+        Assert.Contains("member replica-3 at 127.0.0.1:7003", run.Output, StringComparison.Ordinal);
         Assert.Contains("  client replica-3, key ", run.Output, StringComparison.Ordinal);
         Assert.Equal(
             key.PublicKey.Fingerprint,
@@ -249,7 +213,7 @@ public sealed class KeysVerbTests : IDisposable
         if (OperatingSystem.IsWindows())
             return;
         await InitAsync();
-        var path = Path.Combine(Out, "replica-1", "replica.pem");
+        var path = Path.Combine(Out, "replica-1", "identity.pem");
         File.SetUnixFileMode(path, OwnerOnly | UnixFileMode.GroupRead);
 
         var run = await ConsoleRun.OfAsync("keys", "show", path);
@@ -264,10 +228,11 @@ public sealed class KeysVerbTests : IDisposable
     [InlineData("'a' is not the address", "init", "--out", "x", "--replicas", "1", "--address", "a")]
     [InlineData("'LogWidth=3' is not an option", "init", "--out", "x", "--option", "LogWidth=3")]
     [InlineData("LogWindow (3)", "init", "--out", "x", "--option", "LogWindow=3")]
-    [InlineData("--days must be", "init", "--out", "x", "--days", "0")]
     [InlineData("--http-port", "init", "--out", "x", "--http-port", "65535")]
     [InlineData("the name of a replica", "init", "--out", "x", "--client", "replica-0")]
-    [InlineData("cannot be the name of a client", "client", "--name", "a/b")]
+    [InlineData("cannot be a name", "client", "--name", "a/b")]
+    [InlineData("cannot be a name", "member", "--out", "x", "--name", "a,b", "--address", "a:1")]
+    [InlineData("'a' is not the address", "member", "--out", "x", "--name", "a", "--address", "a")]
     [InlineData("Option '--out' is required", "init")]
     [InlineData("'alice' is not a client id", "init", "--out", "x", "--role-authority", "alice")]
     [InlineData("--role-authority is empty", "init", "--out", "x", "--role-authority", "")]
@@ -297,6 +262,8 @@ public sealed class KeysVerbTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     private Task<ConsoleRun> InitAsync() => ConsoleRun.OfAsync("keys", "init", "--replicas", "4", "--out", Out);
+
+    private static PublicKey KeyIn(string folder, string name) => KeyFile.PublicKeyIn(Path.Combine(folder, name))!.Value;
 
     private void AssertSameAsPublic(string folder, string name) =>
         Assert.Equal(File.ReadAllText(Path.Combine(Out, name)), File.ReadAllText(Path.Combine(folder, name)));

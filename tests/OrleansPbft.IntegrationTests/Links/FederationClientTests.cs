@@ -196,14 +196,5 @@ public sealed class FederationClientTests : IAsyncDisposable
     private async Task StartAsync(int replica, ClientAccess? access = null, KeyPair? keys = null) =>
         _ports.Add(await FederatedPort.StartAsync(_cluster, replica, access, keys));
 
-    private ClusterConnection Connect() =>
-        new(
-            new ClusterFile(
-                _cluster.Membership.Replicas,
-                _cluster.Addresses,
-                SignedReplicas.Service,
-                _cluster.Replicas.Options
-            ),
-            _keys
-        );
+    private ClusterConnection Connect() => new(_cluster.File, _keys);
 }

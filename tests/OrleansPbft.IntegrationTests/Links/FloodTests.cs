@@ -349,7 +349,7 @@ public sealed class FloodTests
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
         using var key = KeyPair.Create();
-        var forged = new ClientSigner(port.Node.Cluster, key, new WireLimits(port.Replicas.Options))
+        var forged = new ClientSigner(port.Node.Membership.Id, key, new WireLimits(port.Replicas.Options))
             .SignSmall(7)
             .Envelope.ToArray();
         const int keyAt = 3 + ClusterId.Bytes;

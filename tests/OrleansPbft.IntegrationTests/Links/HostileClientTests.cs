@@ -415,7 +415,7 @@ public sealed class HostileClientTests
         {
             await PortUnderTest.SendAsync(
                 socket,
-                PortUnderTest.Frame(new ClientSigner(port.Node.Cluster, key, limits).SignSmall(1).Envelope)
+                PortUnderTest.Frame(new ClientSigner(port.Node.Membership.Id, key, limits).SignSmall(1).Envelope)
             );
         }
 

@@ -1,16 +1,18 @@
 using System.Net;
 using System.Net.WebSockets;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
 /// <summary>
-/// A peer is refused if it has a wrong key, another cluster, another version or an expired certificate. Both sides log
-/// why.
+/// A peer is refused if it has a wrong key, another cluster, another epoch or another version. Both sides say why.
 /// </summary>
 public sealed class LinkIdentityTests : IDisposable
 {
@@ -51,7 +53,7 @@ public sealed class LinkIdentityTests : IDisposable
         {
             Assert.Contains("(Cluster)", await silo.Log.LineAsync("Refused a link"), StringComparison.Ordinal);
             await silo.Log.LineAsync(
-                "belongs to another cluster: its keys, service or options differ from this silo's"
+                "belongs to another cluster: it has another founding document"
             );
         }
 
@@ -63,27 +65,95 @@ public sealed class LinkIdentityTests : IDisposable
     }
 
     [Theory]
-    [InlineData(-60, -1, "Expired", "expired at", "says that the certificate of this silo has expired")]
-    [InlineData(1, 60, "NotYetValid", "is valid from", "says that the certificate of this silo is not valid yet")]
-    public async Task A_certificate_out_of_date_is_refused_on_both_sides(
-        int from,
-        int to,
-        string reason,
-        string said,
-        string told
-    )
+    [InlineData(-10)]
+    [InlineData(10)]
+    public async Task Peers_connect_when_a_certificate_is_ten_years_out_of_date(int years)
     {
-        await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
-        await using var late = await LinkedSilo.StartAsync(_cluster.IdentityOf(1, days: (from, to)));
-
-        Assert.Contains(said, await zero.Log.LineAsync("The certificate of replica 1 at"), StringComparison.Ordinal);
-        Assert.Contains(
-            $"({reason})",
-            await zero.Log.LineAsync("Refused a link from replica 1"),
-            StringComparison.Ordinal
+        using var key = _cluster.Keys[1].ToECDsa();
+        var made = DateTimeOffset.UtcNow.AddYears(years);
+        using var certificate = new CertificateRequest("CN=b", key, HashAlgorithmName.SHA256).CreateSelfSigned(
+            made,
+            made.AddDays(1)
         );
-        await late.Log.LineAsync(told);
-        await late.Log.LineAsync("ended before its first request: the other side does not accept");
+        await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
+        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1) with { Certificate = certificate });
+
+        zero.Links.Send(new(1), new byte[] { 1 });
+        one.Links.Send(new(0), new byte[] { 2 });
+        Assert.Equal((1, 2), ((await one.NextAsync()).Envelope[0], (await zero.NextAsync()).Envelope[0]));
+    }
+
+    /// <summary>A voting key signs votes. It opens no link.</summary>
+    [Fact]
+    public async Task A_peer_that_shows_its_voting_key_is_refused()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self);
+
+        await Assert.ThrowsAsync<WebSocketException>(() =>
+            LinkedSilo.DialAsync(self, _cluster.IdentityOf(1, TestMembers.Key("b/voting")).Certificate)
+        );
+
+        Assert.Equal(1, zero.Counted["pbft.link.connections.refused/Key"]);
+    }
+
+    [Fact]
+    public async Task Peers_in_different_epochs_connect_once_both_are_in_the_same()
+    {
+        var next = _cluster.File.After(1).Current.Membership;
+        await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0, membership: next));
+        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
+        await one.Log.LineAsync("is in another epoch than this silo");
+        await zero.Log.LineAsync("is in another epoch than this silo");
+        Assert.Equal((0, 0), (zero.Links.Open, one.Links.Open));
+
+        one.Links.Connect(_cluster.IdentityOf(1, membership: next), one);
+
+        zero.Links.Send(new(1), new byte[] { 1 });
+        one.Links.Send(new(0), new byte[] { 2 });
+        Assert.Equal((1, 2), ((await one.NextAsync()).Envelope[0], (await zero.NextAsync()).Envelope[0]));
+    }
+
+    [Fact]
+    public async Task A_removed_member_gets_no_link_in_the_next_epoch()
+    {
+        var next = _cluster.File.Then(_cluster.File.Current.ToMembers("a", "e", "c", "d")).Current.Membership;
+        var self = _cluster.IdentityOf(0, membership: next);
+        await using var zero = await LinkedSilo.StartAsync(self);
+
+        await Assert.ThrowsAsync<WebSocketException>(() =>
+            LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate)
+        );
+
+        Assert.Equal(1, zero.Counted["pbft.link.connections.refused/Key"]);
+    }
+
+    /// <summary>A restarted peer never comes back as the process that it was. Two that run at once do.</summary>
+    [Theory]
+    [InlineData("x x y y z", 0, false)]
+    [InlineData("x y x y x", 1, true)]
+    [InlineData("x y x z", 1, false)]
+    public async Task Two_processes_of_one_peer_are_reported_once(string processes, int reports, bool isInStatus)
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self);
+
+        foreach (var process in processes.Split(' '))
+        {
+            using var link = await LinkedSilo.DialAsync(
+                self,
+                _cluster.IdentityOf(1).Certificate,
+                query: $"cluster={self.Membership.ClusterId}&epoch=0&from=1&to=0&process={process}"
+            );
+            await link.CloseAsync(WebSocketCloseStatus.NormalClosure, null, TestContext.Current.CancellationToken)
+                .InTime();
+        }
+
+        Assert.Equal(reports, zero.Log.CountOf("Two processes run as replica 1"));
+        Assert.Equal(
+            isInStatus,
+            zero.Links.GetStatus()[0].Refusal?.Contains("Two processes", StringComparison.Ordinal) == true
+        );
     }
 
     /// <summary>However often a peer is refused, the log mentions it once. The counter counts every time.</summary>
@@ -99,7 +169,7 @@ public sealed class LinkIdentityTests : IDisposable
         Assert.Equal(1, zero.Log.CountOf("Refused a link"));
         Assert.Equal(
             1,
-            stranger.Log.CountOf("belongs to another cluster: its keys, service or options differ from this silo's")
+            stranger.Log.CountOf($"{_cluster.Addresses[0]} belongs to another cluster")
         );
     }
 
@@ -134,7 +204,7 @@ public sealed class LinkIdentityTests : IDisposable
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         builder.WebHost.ConfigureKestrel(kestrel =>
-            kestrel.Listen(IPAddress.Loopback, self.Addresses[1].Port, listen => listen.UsePbftTls(self.Certificate))
+            kestrel.Listen(IPAddress.Loopback, self.Addresses[1].Port, listen => listen.UsePbftTls(() => self.Certificate))
         );
         await using var old = builder.Build();
         old.Run(context =>
@@ -152,13 +222,13 @@ public sealed class LinkIdentityTests : IDisposable
     }
 
     [Theory]
-    [InlineData("cluster=CLUSTER&from=2&to=0", true, "Key")] // the certificate of replica 1 with another replica's name
-    [InlineData("cluster=CLUSTER&from=1&to=0", false, "NoCertificate")]
-    [InlineData("cluster=CLUSTER&from=1&to=3", true, "Replica")]
-    [InlineData("cluster=CLUSTER&from=0&to=0", true, "Replica")] // this silo's own replica
-    [InlineData("cluster=CLUSTER&from=4&to=0", true, "Replica")]
-    [InlineData("cluster=CLUSTER&from=+1&to=0", true, "Replica")]
-    [InlineData("cluster=CLUSTER", true, "Replica")]
+    [InlineData("cluster=CLUSTER&epoch=0&from=2&to=0", true, "Key")] // the certificate of replica 1 with another replica's name
+    [InlineData("cluster=CLUSTER&epoch=0&from=1&to=0", false, "NoCertificate")]
+    [InlineData("cluster=CLUSTER&epoch=0&from=1&to=3", true, "Replica")]
+    [InlineData("cluster=CLUSTER&epoch=0&from=0&to=0", true, "Replica")] // this silo's own replica
+    [InlineData("cluster=CLUSTER&epoch=0&from=4&to=0", true, "Replica")]
+    [InlineData("cluster=CLUSTER&epoch=0&from=+1&to=0", true, "Replica")]
+    [InlineData("cluster=CLUSTER&epoch=0", true, "Replica")]
     [InlineData("from=1&to=0", true, "Cluster")]
     [InlineData("cluster=00000000000000000000000000000000&from=1&to=0", true, "Cluster")]
     public async Task An_invalid_greeting_is_refused_with_the_reason(string query, bool showsCertificate, string reason)

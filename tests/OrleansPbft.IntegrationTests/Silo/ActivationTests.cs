@@ -10,6 +10,7 @@ using OrleansPbft.Journal;
 using OrleansPbft.Silo.Hosts;
 using OrleansPbft.Silo.Network;
 using OrleansPbft.Silo.Tests.Support;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Silo.Tests;
 
@@ -146,14 +147,15 @@ public sealed class ActivationTests
     /// </summary>
     private sealed class GatedMachine : MachineHost, IDisposable
     {
+        private static readonly Membership Members = new([TestMembers.Key("a/voting").PublicKey]);
+        private static readonly ReplicaSigner Signer = new(Members.Id, new(0), TestMembers.Key("a/voting"));
+
         public GatedMachine(ReplicaMetrics metrics)
-            : base(new(0), new(TimeProvider.System), faults: null, new Nobody(), NullLogger.Instance)
+            : base(Signer, new(TimeProvider.System), faults: null, new Nobody(), NullLogger.Instance)
         {
             var options = new ProtocolOptions { Cluster = new(1) };
-            using var keys = KeyPair.Create();
-            var membership = new Membership([keys.PublicKey]);
             // This replica is never faulty.
-            var replicaKeys = new ReplicaKeys(new(membership.Id, new(0), keys), Sessions: null, FaultSigner: null!);
+            var replicaKeys = new ReplicaKeys(Signer, Sessions: null, FaultSigner: null!);
             Rejects = new(metrics, 0);
             Loop = new GatedLoop(
                 this,
@@ -161,7 +163,7 @@ public sealed class ActivationTests
                     options,
                     new NullJournal(),
                     replicaKeys,
-                    new EnvelopeVerifier(membership, options, new(new())),
+                    new EnvelopeVerifier(Members, options, new(new())),
                     new Nowhere()
                 )
             );

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Http.Json;
-using System.Net.Sockets;
 using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Configuration;
@@ -9,8 +8,9 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Journal;
+using OrleansPbft.Links.Tests;
 using OrleansPbft.Tests;
 using static OrleansPbft.Silo.Tests.OwnServiceTests;
 
@@ -188,49 +188,29 @@ public sealed class OwnHostTests : IAsyncDisposable
     /// </summary>
     private async Task<WebApplication[]> StartFourAsync(Func<ISiloBuilder, string, int, ISiloBuilder> configure)
     {
-        var keys = Enumerable.Range(0, 4).Select(static _ => KeyPair.Create()).ToArray();
-        var file = new ClusterFile(
-            [.. keys.Select(static key => key.PublicKey)],
-            [.. keys.Select(static _ => FreeAddress())],
-            nameof(Dice),
-            new() { Cluster = new(4) }
-        );
+        var addresses = LinkedCluster.FreeAddresses(8);
+        var root = Path.Combine(_folder.FullName, "cluster");
+        var made = await ConsoleRun.OfAsync([
+            .. $"keys init --service {nameof(Dice)} --access open --authentication signatures".Split(' '),
+            .. addresses[..4].SelectMany(static one => new[] { "--address", $"{one}" }),
+            "--out",
+            root,
+        ]);
+        Assert.Equal("", made.Errors);
         return await Task.WhenAll(
-            keys.Select(
-                (key, i) =>
-                {
-                    var folder = _folder.CreateSubdirectory($"replica-{i}").FullName;
-                    using var client = KeyPair.Create();
-                    using var certificate = ReplicaCertificate.Create(
-                        key,
-                        new(i),
-                        file.Membership.Id,
-                        DateTimeOffset.UtcNow.AddDays(-1),
-                        DateTimeOffset.UtcNow.AddDays(1)
-                    );
-                    ReplicaCertificate.Save(Path.Combine(folder, ConfigFolder.Certificate), certificate);
-                    KeyFile.Save(Path.Combine(folder, ConfigFolder.ReplicaKey), key);
-                    KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), client);
-                    File.WriteAllText(Path.Combine(folder, ConfigFolder.Cluster), file.ToJson());
-                    // For our endpoints, not for the application's.
-                    File.WriteAllText(
-                        Path.Combine(folder, ConfigFolder.Settings),
-                        $$"""{ "Urls": "http://{{FreeAddress()}}" }"""
-                    );
-                    new BootstrapMarker(
-                        ConfigFolder.JournalOf(Path.Combine(folder, ConfigFolder.Journals), i)
-                    ).Create();
-                    key.Dispose();
-                    return StartAsync(silo => configure(silo, folder, file.Addresses[i].Port).AddService<Dice>());
-                }
-            )
+            addresses[..4]
+                .Select(
+                    (address, i) =>
+                    {
+                        var folder = Path.Combine(root, $"replica-{i}");
+                        // For our endpoints, not for the application's.
+                        File.WriteAllText(
+                            Path.Combine(folder, ConfigFolder.Settings),
+                            $$"""{ "Urls": "http://{{addresses[4 + i]}}" }"""
+                        );
+                        return StartAsync(silo => configure(silo, folder, address.Port).AddService<Dice>());
+                    }
+                )
         );
-    }
-
-    private static ReplicaAddress FreeAddress()
-    {
-        using var listener = new TcpListener(IPAddress.Loopback, 0);
-        listener.Start();
-        return new("127.0.0.1", ((IPEndPoint)listener.LocalEndpoint).Port);
     }
 }

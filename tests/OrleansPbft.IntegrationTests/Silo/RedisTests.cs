@@ -6,7 +6,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Silo.Tests.Support;
 
 namespace OrleansPbft.Silo.Tests;
 
@@ -17,7 +17,7 @@ public sealed class RedisTests : IDisposable
     private const string Missing =
         "There is no redis-server here. Install it (Debian: apt-get install redis-server). CI sets PBFT_REQUIRE_REDIS=1 and needs one.";
 
-    private readonly KeyPair[] _keys = [.. Enumerable.Range(0, 4).Select(static _ => KeyPair.Create())];
+    private readonly MemberFolders _folders = new();
     private readonly int _port = FreePort();
 
     [Fact]
@@ -51,11 +51,7 @@ public sealed class RedisTests : IDisposable
         await ((IAsyncDisposable)host).DisposeAsync();
     }
 
-    public void Dispose()
-    {
-        foreach (var key in _keys)
-            key.Dispose();
-    }
+    public void Dispose() => _folders.Dispose();
 
     private static async Task PutAsync(IHost host, string key) =>
         await new KeyValueClient(host.Services.GetRequiredService<IGrainFactory>().GetPbftClient("caller")).PutAsync(
@@ -73,8 +69,7 @@ public sealed class RedisTests : IDisposable
             silo.UseRedisClustering($"127.0.0.1:{_port}")
                 .Configure<ClusterOptions>(static cluster => cluster.ClusterId = cluster.ServiceId = "pbft")
                 .ConfigureEndpoints(IPAddress.Loopback, FreePort(), FreePort());
-            silo.Services.AddSingleton(_ => SilosTests.MemberOf(_keys, replica));
-            silo.AddPbft();
+            silo.AddPbft(_folders[replica]);
         });
         return builder.Build();
     }

@@ -20,7 +20,7 @@ public sealed class SilosTests : IAsyncLifetime
 {
     private const int Replicas = 4;
 
-    private readonly KeyPair[] _keys = [.. Enumerable.Range(0, Replicas).Select(static _ => KeyPair.Create())];
+    private readonly MemberFolders _folders = new();
     private InProcessTestCluster _orleans = null!; // set by InitializeAsync
     private int? _misplaced; // a replica that is made wherever it is called
 
@@ -32,8 +32,7 @@ public sealed class SilosTests : IAsyncLifetime
         builder.ConfigureSilo(
             (_, silo) =>
             {
-                var replica = next++ % Replicas;
-                silo.Services.AddSingleton(_ => MemberOf(_keys, replica));
+                silo.AddPbft(_folders[next++ % Replicas]);
                 silo.AddPbft(static options =>
                 {
                     options.FaultInjection.Enabled = true;
@@ -47,24 +46,6 @@ public sealed class SilosTests : IAsyncLifetime
         );
         _orleans = builder.Build();
         await _orleans.DeployAsync();
-    }
-
-    /// <summary>Takes part in a cluster of these replicas, each on a silo of its own.</summary>
-    internal static PbftCluster MemberOf(KeyPair[] keys, int replica)
-    {
-        var options = new PbftOptions { Service = "KeyValueStore,Counter" };
-        var membership = new Membership(
-            [.. keys.Select(static key => key.PublicKey)],
-            ClusterParameters.DigestOf(options.Service, options.ToProtocolOptions())
-        );
-        return PbftCluster.CreateMember(
-            membership,
-            keys[replica],
-            options.ToProtocolOptions(),
-            options.Service,
-            [],
-            isOneOrleansCluster: true
-        );
     }
 
     [Fact]
@@ -97,7 +78,7 @@ public sealed class SilosTests : IAsyncLifetime
             var id = $"n{written.Sequence.Value}";
             var there = _orleans
                 .Silos.Single(one =>
-                    one.ServiceProvider.GetRequiredService<PbftCluster>().Hosts(new((hosted.Index + 1) % Replicas))
+                    one.ServiceProvider.GetRequiredService<PbftCluster>().Hosted.Contains(new((hosted.Index + 1) % Replicas))
                 )
                 .ServiceProvider;
 
@@ -122,7 +103,7 @@ public sealed class SilosTests : IAsyncLifetime
     public async Task A_replica_whose_silo_is_gone_is_not_made_elsewhere()
     {
         var gone = _orleans.Silos.Single(static silo =>
-            silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosts(new(3))
+            silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosted.Contains(new(3))
         );
         await _orleans.StopSiloAsync(gone, TestContext.Current.CancellationToken);
         var grains = _orleans.Silos[0].ServiceProvider.GetRequiredService<IGrainFactory>();
@@ -145,7 +126,7 @@ public sealed class SilosTests : IAsyncLifetime
     public async Task A_second_activation_of_a_replica_cannot_vote()
     {
         var others = _orleans
-            .Silos.Where(static silo => !silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosts(new(0)))
+            .Silos.Where(static silo => !silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosted.Contains(new(0)))
             .ToArray();
         // So that no silo remembers where the replica was.
         await _orleans.StopSiloAsync(_orleans.Silos.Except(others).Single(), TestContext.Current.CancellationToken);
@@ -210,8 +191,7 @@ public sealed class SilosTests : IAsyncLifetime
     public async ValueTask DisposeAsync()
     {
         await _orleans.DisposeAsync();
-        foreach (var key in _keys)
-            key.Dispose();
+        _folders.Dispose();
     }
 
     /// <summary>Errs about one replica, as a director with a defect would.</summary>

@@ -16,7 +16,7 @@ internal sealed class MutableGateway(IClientGateway gateway) : IClientGateway
         set => _isMute = value;
     }
 
-    public ClusterId Cluster => gateway.Cluster;
+    public Membership Membership => gateway.Membership;
 
     public EnvelopeVerifier Verifier => gateway.Verifier;
 

@@ -64,9 +64,9 @@ public sealed class TestCluster : IAsyncLifetime
                     : next(context)
         );
         app.MapPbftClientPort();
-        app.MapGet(ClusterInfo.Path, static (PbftCluster cluster) =>
+        app.MapGet(ClusterInfo.Path, static (CurrentEpoch epochs) =>
             Results.Text(
-                new ClusterInfo(cluster.Membership, cluster.Options, cluster.Service).ToJson(),
+                epochs.Cluster.Info.ToJson(),
                 "application/json"
             )
         );

@@ -19,7 +19,7 @@ internal sealed class FakeNode(SignedReplicas replicas, ClientAccess? access = n
     private long _sequence;
     private int _reads;
 
-    public ClusterId Cluster => replicas.Cluster.Id;
+    public Membership Membership => replicas.Cluster.Membership;
 
     public EnvelopeVerifier Verifier { get; } =
         new(replicas.Cluster.Membership, replicas.Options, new SignatureVerifier(new()), access);

@@ -40,7 +40,7 @@ internal sealed class FederatedPort : IAsyncDisposable
         builder.Logging.ClearProviders();
         builder.WebHost.ConfigureKestrel(kestrel =>
             kestrel.Listen(IPAddress.Loopback, self.Addresses[replica].Port, listen =>
-                listen.UsePbftTls(self.Certificate, maxConnections)
+                listen.UsePbftTls(() => self.Certificate, maxConnections)
             )
         );
         builder.Services.AddSingleton(time ?? TimeProvider.System);

@@ -7,21 +7,22 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>
-/// Keys, certificates and free loopback ports of a federation of four. Its secrets are those of
-/// <see cref="SignedReplicas"/>.
-/// </summary>
+/// <summary>Identity keys, certificates and free loopback ports of a federation of four <see cref="TestMembers"/>.</summary>
 internal sealed class LinkedCluster : IDisposable
 {
     private readonly List<IDisposable> _owned = [];
 
     public LinkedCluster()
     {
-        Replicas = new();
-        _owned.Add(Replicas);
-        Keys = [.. Enumerable.Range(1, 4).Select(static secret => SignedReplicas.KeyOf(secret))];
         Addresses = FreeAddresses(4);
+        using var small = new SignedReplicas();
+        File = TestMembers.Found(options: small.Options, addresses: Addresses);
+        Replicas = new(File.Current);
+        _owned.Add(Replicas);
+        Keys = [.. File.Current.Members.Select(static one => TestMembers.PairOf(one.IdentityKey))];
     }
+
+    public ClusterFile File { get; }
 
     public SignedReplicas Replicas { get; }
 
@@ -53,32 +54,16 @@ internal sealed class LinkedCluster : IDisposable
     /// <summary>The identity of a silo.</summary>
     /// <param name="replica">Its replica.</param>
     /// <param name="keys">Its key; the replica's own key if not given.</param>
-    /// <param name="days">The days on which its certificate begins and ends, counted from today.</param>
-    /// <param name="membership">Its cluster; this one if not given.</param>
-    public LinkIdentity IdentityOf(
-        int replica,
-        KeyPair? keys = null,
-        (int From, int To)? days = null,
-        Membership? membership = null
-    )
+    /// <param name="membership">Its cluster and epoch; the first of this one if not given.</param>
+    public LinkIdentity IdentityOf(int replica, KeyPair? keys = null, Membership? membership = null)
     {
-        var (from, to) = days ?? (-1, 30);
-        var now = DateTimeOffset.UtcNow;
-        var certificate = ReplicaCertificate.Create(
-            keys ?? Keys[replica],
-            new(replica),
-            Membership.Id,
-            now.AddDays(from),
-            now.AddDays(to)
-        );
+        var certificate = TlsCertificate.Create(keys ?? Keys[replica]);
         _owned.Add(certificate);
         return new(new(replica), membership ?? Membership, Addresses, certificate, new WireLimits(Replicas.Options));
     }
 
     public void Dispose()
     {
-        foreach (var key in Keys)
-            key.Dispose();
         foreach (var one in _owned)
             one.Dispose();
     }

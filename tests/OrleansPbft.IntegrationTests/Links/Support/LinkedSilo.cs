@@ -33,11 +33,9 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
         builder.Logging.AddProvider(Log);
         builder.WebHost.ConfigureKestrel(kestrel =>
             kestrel.Listen(IPAddress.Loopback, self.Addresses[self.Replica.Index].Port, listen =>
-                listen.UsePbftTls(self.Certificate, maxStrangers)
+                listen.UsePbftTls(() => self.Certificate, maxStrangers)
             )
         );
-        builder.Services.AddSingleton(self);
-        builder.Services.AddSingleton<IPeerInbox>(this);
         builder.Services.AddPbftReplicaLinks(configure);
         _app = builder.Build();
         _app.MapPbftReplicaLinks();
@@ -80,6 +78,7 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
             },
             maxStrangers
         );
+        silo.Links.Connect(self, silo);
         await silo._app.StartAsync(TestContext.Current.CancellationToken).InTime();
         return silo;
     }
@@ -97,14 +96,13 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
         var socket = new ClientWebSocket();
         socket.Options.CollectHttpResponseDetails = true;
         socket.Options.AddSubProtocol(subprotocol);
-        silo.Membership.TryGetKey(silo.Replica, out var pin);
+        var pin = silo.Membership.Identities[silo.Replica.Index];
         using var handler = new SocketsHttpHandler
         {
             SslOptions = new SslClientAuthenticationOptions
             {
                 RemoteCertificateValidationCallback = (_, shown, _, _) =>
-                    ReplicaCertificate.FindProblem(shown as X509Certificate2, pin, DateTimeOffset.UtcNow)
-                    == CertificateProblem.None,
+                    TlsCertificate.FindProblem(shown as X509Certificate2, pin, "the silo") is null,
                 ClientCertificateContext = certificate is null
                     ? null
                     : SslStreamCertificateContext.Create(certificate, null, offline: true),
@@ -112,7 +110,7 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
         };
         using var invoker = new HttpMessageInvoker(handler);
         var address =
-            $"wss://{silo.Addresses[silo.Replica.Index]}{path}?{query ?? $"cluster={silo.Membership.Id}&from={from}&to={silo.Replica.Index}"}";
+            $"wss://{silo.Addresses[silo.Replica.Index]}{path}?{query ?? $"cluster={silo.Membership.ClusterId}&epoch={silo.Membership.Epoch}&from={from}&to={silo.Replica.Index}"}";
         await socket.ConnectAsync(new(address), invoker, TestContext.Current.CancellationToken).InTime();
         return socket;
     }

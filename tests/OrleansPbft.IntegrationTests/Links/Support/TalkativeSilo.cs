@@ -15,7 +15,7 @@ internal sealed class TalkativeSilo(WebApplication app) : IAsyncDisposable
         builder.Logging.ClearProviders();
         builder.WebHost.ConfigureKestrel(kestrel =>
             kestrel.Listen(IPAddress.Loopback, self.Addresses[self.Replica.Index].Port, listen =>
-                listen.UsePbftTls(self.Certificate)
+                listen.UsePbftTls(() => self.Certificate)
             )
         );
         var app = builder.Build();

@@ -4,9 +4,9 @@ using OrleansPbft.Silo.Network;
 namespace OrleansPbft.Silo.Tests.Support;
 
 /// <summary>Drops everything that the silent replicas send. The test still sees it.</summary>
-internal sealed class SilencedPeers(ReplicaGrains replicas) : IPeers
+internal sealed class SilencedPeers(CurrentEpoch epochs) : IPeers
 {
-    private readonly GrainPeers _peers = new(replicas);
+    private readonly GrainPeers _peers = new(epochs);
 
     /// <summary>The silent replicas. This may change while the cluster runs.</summary>
     public ReplicaSet Silent { get; set; }

@@ -1,0 +1,31 @@
+using OrleansPbft.ClientConsole.Keys;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.Silo.Tests.Support;
+
+/// <summary>The folders of four members that serve all clients with the built-in services.</summary>
+internal sealed class MemberFolders : IDisposable
+{
+    private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("orleanspbft-members-");
+
+    public MemberFolders() =>
+        FederationGenerator.MakeAll(
+            _root,
+            [.. Enumerable.Range(7000, 4).Select(static port => new ReplicaAddress("127.0.0.1", port))],
+            httpPort: 5080,
+            "client",
+            static (members, _) =>
+                FoundingOptions.Found(
+                    members,
+                    "KeyValueStore,Counter",
+                    new() { Cluster = new(4), Authentication = AuthenticationMode.Macs },
+                    clients: null,
+                    ClusterConfiguration.BuiltInProgram
+                )
+        );
+
+    public string this[int replica] => Path.Combine(_root.FullName, $"replica-{replica}");
+
+    public void Dispose() => _root.Delete(recursive: true);
+}
