@@ -159,6 +159,13 @@ internal sealed class ClusterConfiguration
             )
         );
 
+    /// <summary>Finds a setting in <paramref name="changes"/> that has no effect on <see cref="Next"/>; null if there is none.</summary>
+    public string? FindRedundant(ConfigurationChanges changes) =>
+        changes.Values.Keys.FirstOrDefault(name =>
+            name is Setting.Epoch or Setting.Previous or Setting.Cluster
+            || Settings.GetValueOrDefault(name) == changes.Values[name]
+        );
+
     /// <summary>Says how a program differs from the agreed one, such as "Bank.Grains has changed"; null if it does not.</summary>
     /// <param name="program">Its settings.</param>
     public string? DescribeDifference(IReadOnlyDictionary<string, string> program) =>

@@ -50,6 +50,9 @@ internal static class ConfigurationRules
             throw new InvalidDataException("The proposal changes nothing.");
         if (Array.Find(Fixed, changes.Values.ContainsKey) is { } name)
             throw new InvalidDataException($"{name} cannot change.");
+        // A repeated voting key would come back after its member has replaced it.
+        if (current.FindRedundant(changes) is { } redundant)
+            throw new InvalidDataException($"{redundant} does not change. Leave it out.");
         var next = current.Next(changes);
         return FindProblem(current, next) is { } problem ? throw new InvalidDataException(problem) : next;
     }
