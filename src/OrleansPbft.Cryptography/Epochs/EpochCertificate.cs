@@ -108,8 +108,10 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
     {
         State.Verify(current);
         var next = current.Next(Changes);
+        // Only the result of the changes is signed. Without the first check anybody could pad them to any size.
         return
-            State.Read().Header.Trees[^1]
+            current.FindRedundant(Changes) is null
+            && State.Read().Header.Trees[^1]
                 is { Name: IConfigurationService.TreeName, Header: { Length: Digest.Bytes } named }
             && new Digest(named.AsSpan()) == next.Digest
             ? next
