@@ -145,7 +145,7 @@ internal sealed class MemberDirectory : IDisposable
                 createKey ?? KeyPair.Create,
                 held
             );
-            if (own is null || !directory.HasJournal)
+            if (own is null || !directory.HasJournal || directory.KeyIn(ConfigFolder.VotingKey) is null)
                 directory.RenewIfLost(hasPointer: own is not null);
             if (own is null)
                 directory.Enter(known, directory.Holds(known) ? loadStart?.Invoke() : null);
