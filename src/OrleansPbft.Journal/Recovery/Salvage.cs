@@ -123,6 +123,7 @@ internal sealed class Salvage
         var states = _logs
             .SelectMany(static log => log.Value.States.Select(state => (Epoch: log.Key, State: state)))
             .Where(one => !(one.State.Sequence.Value > _sources.Until))
+            .Where(one => _sources.Skipped.All(skipped => skipped > one.State.Sequence.Value))
             .ToArray();
         foreach (
             var same in states
@@ -215,7 +216,7 @@ internal sealed class Salvage
             _report.Add(
                 $"May be lost: calls that were acknowledged after {last}. Only {needed} journals together are sure to have all, and there are {journals}."
             );
-        else if (known <= last && _sources.Skipped.Length == 0)
+        else if (known <= last && _sources is { Skipped: [], Until: null })
             _report.Add(
                 $"No acknowledged call is lost, if these {journals} journals are up to date and no member has lied."
             );
