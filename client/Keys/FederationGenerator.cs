@@ -132,9 +132,10 @@ internal static class FederationGenerator
             file = file.WithSignature(own.Name, Statement.Founding(file.Founding).Sign(admin));
         }
 
-        file.Save(copies[0].FullName);
+        // First, so that a refusal leaves no signature.
         if (file.Unsigned is [])
             Install(file, copies[0].DirectoryName!, folder);
+        file.Save(copies[0].FullName);
         return VerbResult.Done(
             [
                 .. KeyDescription.LinesOf(file),
