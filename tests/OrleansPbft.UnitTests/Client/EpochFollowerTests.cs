@@ -1,0 +1,145 @@
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Tests;
+using static OrleansPbft.Tests.TestMembers;
+
+namespace OrleansPbft.Client.Tests;
+
+/// <summary>A client moves to the epochs that are proven to it, and takes its calls along.</summary>
+public sealed class EpochFollowerTests : IAsyncDisposable
+{
+    private static readonly ClusterFile Founded = Found();
+    private static readonly ClusterFile Replaced = Founded.Then(Founded.Current.ToMembers("a", "b", "c", "e"));
+
+    private readonly ManualTime _time = new();
+    private readonly List<EpochCertificate> _followed = [];
+    private readonly List<long> _entered = [];
+    private readonly EpochFollower _follower;
+
+    public EpochFollowerTests()
+    {
+        _follower = new(
+            new(Founded.Current),
+            static (_, epoch) => new ScriptedTransport(new(epoch.Configuration!.Options)),
+            new(new()),
+            _time
+        )
+        {
+            OnFollowed = _followed.AddRange,
+        };
+        _follower.Add(route => _entered.Add(route.Cluster.Epoch));
+    }
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    private ScriptedTransport Transport => (ScriptedTransport)_follower.Current.Transport;
+
+    public ValueTask DisposeAsync() => _follower.DisposeAsync();
+
+    [Fact]
+    public async Task It_follows_page_by_page_and_keeps_the_clusters_id()
+    {
+        var file = Founded.After(ClusterFile.PageSize + 1);
+
+        await FollowAsync(file);
+
+        Assert.Equal([0, 16, 17], _entered);
+        Assert.Equal(file.Certificates, _followed);
+        Assert.Equal(Founded.Id, _follower.Current.Cluster.Id);
+        Assert.Equal(17, (await SourceOf(file).FollowAsync(Founded, Cancelled)).Current.Epoch);
+    }
+
+    [Fact]
+    public async Task It_stops_at_a_false_certificate_and_continues_with_another_source()
+    {
+        var hostile = Replaced.End(Replaced.Current.ToMembers("e", "x", "y", "z"), signers: ["e"]);
+
+        await _follower.FollowAsync((_, _) => Task.FromResult<EpochCertificate[]>([.. Replaced.Certificates, hostile]), Cancelled);
+        await FollowAsync(Found(service: "Counter").After(3));
+        Assert.Equal([0, 1], _entered);
+        await FollowAsync(Replaced.After(1));
+
+        Assert.Equal([0, 1, 2], _entered);
+    }
+
+    [Theory]
+    [InlineData(1, new long[] { 0, 2 })]
+    [InlineData(3, new long[] { 0, 2, 3 })]
+    public async Task A_slow_source_neither_takes_it_back_nor_repeats_an_epoch(int slowEpoch, long[] entered)
+    {
+        var (file, answer) = (Founded.After(3), new TaskCompletionSource<EpochCertificate[]>());
+        var slow = _follower.FollowAsync((_, _) => answer.Task, Cancelled);
+
+        await FollowAsync(file.UpTo(2));
+        answer.SetResult(file.UpTo(slowEpoch).PageFrom(0));
+        await slow;
+
+        Assert.Equal(entered, _entered);
+        Assert.Equal(file.UpTo(entered[^1]).Certificates, _followed);
+    }
+
+    [Fact]
+    public async Task A_closed_connection_enters_no_epoch()
+    {
+        await _follower.DisposeAsync();
+
+        await FollowAsync(Replaced);
+
+        Assert.Equal([0], _entered);
+    }
+
+    /// <summary>Otherwise the removed member d and one faulty member could give an answer together.</summary>
+    [Fact]
+    public async Task A_request_keeps_its_number_and_only_replies_of_the_new_epoch_count()
+    {
+        await using var client = new PbftClient(_follower, Key("a/client"), options: null, _time);
+        var (call, old) = (client.SubmitAsync("op"u8.ToArray(), Cancelled), Transport);
+        var first = await old.NextAsync();
+        Reply(old, Founded, first, "lie", 0);
+
+        await FollowAsync(Replaced);
+
+        var again = await Transport.NextAsync();
+        Assert.Equal(first.Request, again.Request);
+        Assert.True(EnvelopeEncoding.IsOf(again.Envelope.Span, Replaced.Current.Membership.Id));
+        Reply(old, Founded, first, "lie", 3);
+        Reply(Transport, Founded, again, "lie", 3);
+        Reply(Transport, Replaced, again, "lie", 1);
+        Reply(Transport, Replaced, again, "true", 2, 3);
+        Assert.Equal("true", ClientUnderTest.Text(await call.InTime()));
+    }
+
+    [Fact]
+    public async Task A_read_is_asked_again_in_the_new_epoch()
+    {
+        await using var client = new PbftClient(_follower, Key("a/client"), options: null, _time);
+        var call = client.QueryAsync("get"u8.ToArray(), Cancelled);
+        await Transport.NextAsync();
+
+        await FollowAsync(Replaced);
+
+        var again = await Transport.NextAsync();
+        using var replicas = new SignedReplicas(Replaced.Current);
+        for (var i = 1; i < 4; i++)
+        {
+            Transport.Deliver(
+                again.IsRead
+                    ? replicas.SignRead(i, client.Id, again.Request.Number, SignedReplicas.Results("r"))
+                    : throw new InvalidOperationException("It was ordered.")
+            );
+        }
+
+        Assert.Equal("r", ClientUnderTest.Text(await call.InTime()));
+    }
+
+    private static EpochSource SourceOf(ClusterFile file) => (from, _) => Task.FromResult(file.PageFrom(from));
+
+    private static void Reply(ScriptedTransport over, ClusterFile epoch, Sent to, string result, params int[] senders)
+    {
+        using var replicas = new SignedReplicas(epoch.Current) { DigestOf = over.DigestOf };
+        foreach (var i in senders)
+            over.Deliver(replicas.Sign(i, to.Request, ReplyStatus.Executed, SignedReplicas.Results(result)));
+    }
+
+    private Task FollowAsync(ClusterFile file) => _follower.FollowAsync(SourceOf(file), Cancelled);
+}

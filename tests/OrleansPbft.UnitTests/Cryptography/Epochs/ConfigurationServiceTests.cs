@@ -1,0 +1,332 @@
+using System.Buffers;
+using System.Text;
+using OrleansPbft.Core;
+using static OrleansPbft.Cryptography.ProposalResponse;
+using static OrleansPbft.Tests.TestMembers;
+
+namespace OrleansPbft.Cryptography.Tests;
+
+/// <summary>A configuration changes only with the keys that the current epoch names for it, and each signature counts once.</summary>
+public sealed class ConfigurationServiceTests
+{
+    private static readonly ClusterFile Founded = Found(isListed: true);
+    private static readonly ConfigurationChanges Wider = Changes(("option:LogWindow", "512"));
+    private static readonly ConfigurationChanges Widest = Changes(("option:LogWindow", "1024"));
+
+    private readonly ConfigurationUnderTest _test = new(Founded);
+
+    [Fact]
+    public void A_proposal_takes_effect_with_the_approval_of_a_quorum()
+    {
+        var proposal = _test.Open("a", Wider);
+        _test.Answer(proposal, approving: "b", ready: "abcd");
+        _test.AssertRefused("a has approved a-1 already", _test.Response("a", proposal, Approve));
+        _test.AssertRefused("b has approved a-1 already", _test.Response("b", proposal, Approve));
+        Assert.Equal("1 more approval", _test.Service.Proposals.Single().FindObstacle(_test.Current));
+
+        var record = _test.Send(_test.Response("d", proposal, Approve));
+
+        Assert.Equal(("a", null, "took effect in epoch 1"), (record.Name, record.Open, record.Outcome));
+        Assert.Equal((1, 512), (_test.Current.Epoch, _test.Current.Options.LogWindow));
+        Assert.Equal(Founded.Id, _test.Current.Membership.ClusterId);
+        Assert.NotEqual(Founded.Id, _test.Current.Membership.Id);
+    }
+
+    [Theory]
+    [InlineData("b/identity")]
+    [InlineData("b/voting")]
+    [InlineData("b/client")]
+    [InlineData("a/admin")]
+    [InlineData("e/admin")]
+    public void Only_the_members_admin_key_proposes_and_approves(string key)
+    {
+        const string Reason = "not signed with the administrator's key that b has";
+
+        _test.AssertRefused(Reason, _test.Proposal("b", Wider, key));
+        _test.AssertRefused(Reason, _test.Response("b", _test.Open("a", Wider), Approve, key));
+    }
+
+    [Fact]
+    public void A_signature_counts_only_for_what_it_was_made_for()
+    {
+        var foreign = new ConfigurationUnderTest(Found());
+        var propose = _test.Proposal("a", Wider);
+        _test.AssertRefused("not signed", propose with { Changes = Widest });
+        _test.AssertRefused("not signed", foreign.Proposal("a", Wider));
+        var proposal = _test.Send(propose).Open!;
+
+        _test.AssertRefused("not signed", _test.Response("b", proposal with { Changes = Widest }, Approve));
+        _test.AssertRefused("not signed", _test.Response("b", proposal with { Id = "a-2" }, Approve) with { Id = "a-1" });
+        _test.AssertRefused("not signed", _test.Response("b", proposal, Withdraw) with { Response = Approve });
+        _test.AssertRefused("not signed", foreign.Response("b", proposal, Approve));
+        _test.AssertRefused("not signed", foreign.Renewal("b", "b/2"));
+        _test.AssertRefused("not signed", _test.Response("b", proposal, Ready, "b/voting"));
+        _test.AssertRefused("e is no member in epoch 0", _test.Response("e", proposal, Approve));
+    }
+
+    [Fact]
+    public void A_withdrawn_proposal_and_its_approvals_cannot_be_replayed()
+    {
+        var propose = _test.Proposal("a", Wider);
+        var first = _test.Send(propose).Open!;
+        var approval = _test.Response("b", first, Approve);
+        _test.AssertRefused("Withdraw a-1 first", _test.Proposal("a", Widest));
+        _test.AssertRefused("Only a can withdraw", _test.Response("b", first, Withdraw));
+
+        _test.Send(_test.Response("a", first, Withdraw));
+
+        _test.AssertRefused("replay", propose);
+        _test.AssertRefused("The proposal a-1 was withdrawn", approval);
+        _test.AssertRefused("not signed", propose with { Id = "a-2" });
+        _test.Open("a", Wider);
+        _test.AssertRefused("no open proposal", approval);
+        _test.AssertRefused("not signed", approval with { Id = "a-2" });
+    }
+
+    [Fact]
+    public void A_change_makes_all_other_proposals_stale()
+    {
+        var (open, unsent) = (_test.Open("b", Widest), _test.Proposal("c", Widest));
+        _test.Answer(open, approving: "c", ready: "abc");
+
+        _test.Pass(Wider);
+
+        Assert.Empty(_test.Service.Proposals);
+        _test.AssertRefused("b-1 became stale with epoch 1", _test.Response("d", open, Approve));
+        _test.AssertRefused("made for epoch 0, and this is epoch 1", unsent);
+        _test.AssertRefused("not signed", unsent with { Epoch = 1 });
+    }
+
+    [Fact]
+    public void Nothing_changes_in_the_batch_that_has_ended_the_epoch()
+    {
+        _test.EntersEpochs = false;
+
+        _test.Send(_test.Renewal("a", "a/2"));
+
+        _test.AssertRefused("Epoch 0 has just ended", _test.Renewal("b", "b/2"));
+        _test.AssertRefused("Epoch 0 has just ended", _test.Proposal("b", Wider));
+    }
+
+    [Fact]
+    public void A_change_waits_for_a_quorum_of_ready_silos_that_stay()
+    {
+        var proposal = _test.Open("a", _test.Current.ToMembers("a", "b", "c", "e"));
+
+        _test.Answer(proposal, approving: "bc", ready: "abbd");
+        Assert.Equal("1 more ready silo, of c", _test.Service.Proposals.Single().FindObstacle(_test.Current));
+        _test.Answer(proposal, ready: "c");
+
+        Assert.Equal(["a", "b", "c", "e"], _test.Current.Members.Select(static one => one.Name));
+    }
+
+    [Fact]
+    public void A_new_program_waits_for_every_silo()
+    {
+        var proposal = _test.Open("a", Changes(("program:app", "2")));
+
+        _test.Answer(proposal, approving: "bc", ready: "abc");
+        Assert.Equal(0, _test.Current.Epoch);
+        _test.Answer(proposal, ready: "d");
+
+        Assert.Equal("app is gone", _test.Current.DescribeDifference(ClusterConfiguration.BuiltInProgram));
+    }
+
+    [Fact]
+    public void A_larger_cluster_needs_its_larger_quorum()
+    {
+        _test.Pass(_test.Current.ToMembers("a", "b", "c", "d", "e"), ready: "abcd");
+        var proposal = _test.Open("e", Wider);
+
+        _test.Answer(proposal, approving: "ab", ready: "abcde");
+        Assert.Equal(1, _test.Current.Epoch);
+        _test.Answer(proposal, approving: "c");
+
+        Assert.Equal(2, _test.Current.Epoch);
+    }
+
+    [Fact]
+    public void A_removed_member_has_no_say_and_its_keys_never_come_back()
+    {
+        var renewal = _test.Renewal("d", "d/2");
+        _test.Pass(_test.Current.ToMembers("a", "b", "c", "e"));
+        _test.Pass(Wider);
+        var proposal = _test.Open("b", Widest);
+
+        _test.AssertRefused("d is no member in epoch 2", _test.Response("d", proposal, Approve));
+        _test.AssertRefused("d is no member in epoch 2", _test.Proposal("d", Widest));
+        _test.AssertRefused("d is no member in epoch 2", renewal);
+        _test.AssertRefused("was used before", _test.Proposal("a", _test.Current.ToMembers("a", "b", "c", "d")));
+        foreach (var key in new[] { "d/admin", "d/identity", "d/voting" })
+            _test.AssertRefused("was used before", _test.Renewal("e", key));
+    }
+
+    [Fact]
+    public void Replaced_admin_and_identity_keys_count_no_longer()
+    {
+        _test.Pass(Changes((Setting.AdminKeyOf("d"), $"{Key("d/2")}"), (Setting.IdentityKeyOf("d"), $"{Key("d/3")}")));
+        var proposal = _test.Open("a", Wider);
+
+        _test.AssertRefused("not signed", _test.Response("d", proposal, Approve));
+        _test.AssertRefused("not signed", _test.Response("d", proposal, Ready));
+        _test.AssertRefused("not signed", _test.Renewal("d", "d/4"));
+        _test.Send(_test.Response("d", proposal, Approve, "d/2"));
+        var record = _test.Send(_test.Response("d", proposal, Ready, "d/3"));
+
+        Assert.Equal(["a", "d", "d"], [.. record.Open!.Approvals, .. record.Open.Ready]);
+    }
+
+    [Fact]
+    public void A_key_is_installed_only_for_its_holder_and_for_one_use()
+    {
+        var added = _test.Proposal("a", _test.Current.ToMembers("a", "b", "c", "e"));
+        var stolen = MemberFile.Prove("x", Key("e/admin"), Key("e/identity"), Key("e/voting"));
+        var swapped = Changes(
+            (Setting.AdminKeyOf("d"), $"{Key("d/identity")}"),
+            (Setting.IdentityKeyOf("d"), $"{Key("d/admin")}")
+        );
+
+        _test.AssertRefused("Nothing proves that e holds", added with { Proofs = [] });
+        _test.AssertRefused("Nothing proves that e holds", added with { Proofs = stolen });
+        _test.AssertRefused(
+            "Nothing proves that d holds",
+            _test.Renewal("d", "e/voting") with { Proof = added.Proofs[Key("e/voting").PublicKey.Fingerprint] }
+        );
+        _test.AssertRefused("was used before", _test.Proposal("a", swapped));
+        _test.AssertRefused("is used twice", _test.Renewal("d", "a/voting"));
+    }
+
+    [Fact]
+    public void The_identity_key_replaces_the_voting_key_once_for_each_signature()
+    {
+        _test.AssertRefused("not signed with the identity key", _test.Renewal("d", "d/2", "d/voting"));
+        var (renewal, unsent) = (_test.Renewal("d", "d/2"), _test.Renewal("d", "d/4"));
+
+        _test.Send(renewal);
+
+        Assert.Equal((1, Key("d/2").PublicKey), (_test.Current.Epoch, _test.Current.Find("d")!.VotingKey));
+        _test.AssertRefused("has this voting key already", renewal);
+        _test.AssertRefused("not signed", unsent);
+        _test.Send(_test.Renewal("d", "d/3"));
+        _test.AssertRefused("not signed", renewal);
+        _test.AssertRefused("was used before", _test.Renewal("d", "d/voting"));
+        _test.AssertRefused("was used before", _test.Renewal("d", "d/2"));
+    }
+
+    [Fact]
+    public void A_member_replaces_its_voting_key_at_most_three_times_within_a_day()
+    {
+        var first = _test.Now;
+        for (var i = 0; i < 3; i++)
+        {
+            _test.Now = first.Plus(TimeSpan.FromHours(i));
+            _test.Send(_test.Renewal("d", $"d/{i}"));
+        }
+
+        _test.Now = first.Plus(TimeSpan.FromDays(1) - TimeSpan.FromMicroseconds(1));
+        _test.AssertRefused("again at 2023-11-15 22:13:20Z", _test.Renewal("d", "d/3"));
+        _test.Send(_test.Renewal("c", "c/2"));
+        _test.Now = first.Plus(TimeSpan.FromDays(1));
+        _test.Send(_test.Renewal("d", "d/3"));
+
+        _test.AssertRefused("again at 2023-11-15 23:13:20Z", _test.Renewal("d", "d/4"));
+    }
+
+    [Fact]
+    public void A_member_cannot_prevent_its_removal_with_new_voting_keys()
+    {
+        var proposal = _test.Open("a", _test.Current.ToMembers("a", "b", "c", "e"));
+        _test.Answer(proposal, approving: "b", ready: "abc");
+
+        _test.AssertRefused("An open proposal has this key", _test.Renewal("d", "e/voting"));
+        _test.Send(_test.Renewal("d", "d/2"));
+        _test.Answer(proposal, approving: "c");
+
+        Assert.Equal((2, null), (_test.Current.Epoch, _test.Current.Find("d")));
+        _test.AssertRefused("was used before", _test.Renewal("e", "d/2"));
+    }
+
+    /// <summary>It would stay open while d replaces that key, and then bring the retired key back.</summary>
+    [Fact]
+    public void A_proposal_cannot_repeat_a_current_voting_key() =>
+        _test.AssertRefused(
+            "member:d:votingKey",
+            _test.Proposal("a", Changes(("option:LogWindow", "512"), (Setting.VotingKeyOf("d"), $"{Key("d/voting")}")))
+        );
+
+    [Fact]
+    public void The_list_of_clients_follows_the_configuration()
+    {
+        _test.Pass(Changes(("client:d", null), ("client:x", $"{Key("x/client")}")));
+
+        Assert.Equal(
+            [true, false, true],
+            "adx".Select(name => _test.Clients.Allows(Key($"{name}/client").PublicKey.ClientId))
+        );
+    }
+
+    [Fact]
+    public void A_new_cluster_runs_the_first_program_that_a_quorum_declares()
+    {
+        var test = new ConfigurationUnderTest(Found(hasProgram: false));
+        var (good, bad) = (ProgramOf("1"), ProgramOf("2"));
+        test.AssertRefused("yet to agree on their program", test.Proposal("a", good));
+        test.AssertRefused("not signed with the identity key", Declare("a", good, "b"));
+        test.AssertRefused("This is no program", Declare("a", Changes(("program:protocol", "1"), ("client:x", "y"))));
+        test.AssertRefused("names its version", Declare("a", Changes(("program:app", "1"))));
+
+        foreach (var (member, program) in new[] { ("a", good), ("a", good), ("b", bad), ("d", bad), ("c", good) })
+            test.Send(Declare(member, program));
+        Assert.False(test.Service.IsProgramAgreed);
+        test.Send(Declare("b", good));
+
+        Assert.Equal((1, "1"), (test.Current.Epoch, test.Current.Program["program:app"]));
+        test.AssertRefused("agreed already", Declare("d", bad));
+
+        static ConfigurationChanges ProgramOf(string app) => Changes(("program:protocol", "1"), ("program:app", app));
+
+        DeclareProgram Declare(string member, ConfigurationChanges program, string? signer = null) =>
+            DeclareProgram.Of(test.Current, member, program, Key($"{signer ?? member}/identity"));
+    }
+
+    [Fact]
+    public void A_query_reads_a_record_and_cannot_change_one()
+    {
+        _test.Open("a", Wider);
+        var result = new ArrayBufferWriter<byte>();
+
+        _test.Service.Query(new ReadMember("a").Encode(), result);
+
+        Assert.Equal("a-1", MemberRecord.Decode(result.WrittenSpan).Open!.Id);
+        Assert.Throws<OperationRejectedException>(() => _test.Service.Query(_test.Renewal("a", "a/2").Encode(), result));
+    }
+
+    [Fact]
+    public void A_command_whose_result_does_not_fit_changes_nothing()
+    {
+        var before = _test.Service.State.Root;
+        var full = new OperationResultsBuilder();
+        full.Start(1, 64);
+        full.StartResult();
+
+        Assert.Throws<ResultTooLargeException>(() =>
+            _test.Service.Apply(_test.Renewal("a", "a/2").Encode(), new(default, _test.Now, default, 0, 0), full)
+        );
+
+        Assert.Equal((before, false), (_test.Service.State.Root, _test.Service.HasEnded));
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("null")]
+    [InlineData("""{"member":"a"}""")]
+    [InlineData("""{"$type":"take","member":"a"}""")]
+    [InlineData("""{"$type":"read","member":null}""")]
+    [InlineData("""{"$type":"read","member":"a/b"}""")]
+    [InlineData("""{"$type":"read","member":"a","member":"b"}""")]
+    [InlineData("""{"$type":"declare","member":"a","program":null,"signature":""}""")]
+    [InlineData("""{"$type":"declare","member":"a","program":{"a":"\n"},"signature":""}""")]
+    [InlineData("""{"$type":"declare","member":"a","program":{"a":"1","a":"2"},"signature":""}""")]
+    public void A_malformed_command_is_refused(string json) =>
+        _test.AssertRefused("This is no command", Encoding.UTF8.GetBytes(json));
+}

@@ -1,0 +1,256 @@
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal.Storage;
+using OrleansPbft.Simulation.Storage;
+using static OrleansPbft.Journal.MemberStanding;
+using static OrleansPbft.Tests.TestMembers;
+
+namespace OrleansPbft.Journal.Tests;
+
+/// <summary>A voting key signs in an epoch only beside the one journal of that epoch. These are the files of member d.</summary>
+public sealed class MemberDirectoryTests : IDisposable
+{
+    private static readonly ClusterFile Founded = Found();
+    private static readonly ConfigurationChanges Renew = NewVotingKey("d", "d/new");
+    private static readonly ClusterFile Renewed = Founded.Then(Renew);
+
+    private SimulatedStorage _disk = new();
+    private MemberDirectory? _directory;
+
+    public MemberDirectoryTests() => MemberDirectory.Create(_disk, Key("d/voting"));
+
+    public void Dispose() => _directory?.Dispose();
+
+    [Fact]
+    public void A_restart_keeps_key_journal_and_epoch()
+    {
+        Vote(Open(Founded));
+
+        var again = Open(Renewed);
+
+        Assert.Equal((Voting, false, 0), (again.Standing, again.WasLost, again.Cluster.Current.Epoch));
+        Assert.Equal(Key("d/voting").PublicKey, KeyOf(again));
+        Assert.Equal([JournalRecordKind.Prepared], RecordsOf(again));
+    }
+
+    [Fact]
+    public void A_directory_has_one_process_and_one_cluster()
+    {
+        Open(Founded);
+
+        Assert.Throws<JournalInUseException>(() => MemberDirectory.Open(_disk, "d", Founded, Disk.Options()));
+        Assert.Throws<JournalMismatchException>(() => Open(Found(service: "Counter")));
+        Assert.Equal(Voting, Open(Founded).Standing);
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("epoch-0/")]
+    [InlineData("cluster.json")]
+    [InlineData("voting.pem")]
+    public void A_member_that_has_lost_files_votes_again_only_with_a_new_key_in_a_new_epoch(string lost)
+    {
+        Vote(Open(Founded));
+        foreach (var storage in new[] { _disk, MemberDirectory.JournalOf(_disk, 0) })
+        {
+            var prefix = storage == _disk ? "" : "epoch-0/";
+            foreach (var name in storage.List().Where(name => (prefix + name).StartsWith(lost, StringComparison.Ordinal)))
+                storage.Delete(name);
+        }
+
+        var directory = Open(Founded);
+        Assert.Equal((Renewing, true, Key("d/new").PublicKey), (directory.Standing, directory.WasLost, KeyOf(directory)));
+        directory = Open(Founded, newKey: "d/unused");
+        Assert.Equal((Renewing, false, Key("d/new").PublicKey), (directory.Standing, directory.WasLost, KeyOf(directory)));
+        directory.Advance(Founded.After(1), state: null);
+        Assert.Equal(Renewing, directory.Standing);
+        directory.Advance(Founded.After(1).Then(Renew), state: null);
+
+        Assert.Equal(Voting, directory.Standing);
+        Assert.Empty(RecordsOf(directory));
+        AssertErased("d/voting");
+    }
+
+    [Fact]
+    public void A_renewed_key_is_replaced_too_when_its_journal_is_lost()
+    {
+        _disk = new();
+        var directory = Open(Founded);
+        directory.Advance(Renewed, state: null);
+        directory.Journal.DeleteAll();
+
+        directory = Open(Founded, newKey: "d/third");
+
+        Assert.Equal((Renewing, Key("d/third").PublicKey), (directory.Standing, KeyOf(directory)));
+    }
+
+    [Fact]
+    public void A_prepared_key_waits_for_its_epoch_and_then_erases_the_old_one()
+    {
+        Open(Founded).PrepareNextKey().Dispose();
+        var directory = Open(Founded, newKey: "d/unused");
+        using var next = directory.PrepareNextKey();
+        Assert.Equal((Key("d/voting").PublicKey, Key("d/new").PublicKey), (KeyOf(directory), next.PublicKey));
+
+        directory.Advance(Renewed, Founded.FinalState(Renew));
+
+        Assert.Equal((Voting, next.PublicKey), (directory.Standing, KeyOf(directory)));
+        AssertErased("d/voting");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_removed_or_superseded_member_erases_its_keys_and_makes_no_new_one(bool isRemoved)
+    {
+        var directory = Open(Founded, newKey: "d/prepared");
+        directory.PrepareNextKey().Dispose();
+        var standing = isRemoved ? Removed : Superseded;
+
+        directory.Advance(isRemoved ? Founded.Then(Founded.Current.ToMembers("a", "b", "c", "e")) : Renewed, null);
+
+        Assert.Equal(standing, directory.Standing);
+        Assert.Equal(standing, Open(Founded).Standing);
+        Assert.All(["d/voting", "d/prepared", "d/new"], AssertErased);
+    }
+
+    [Fact]
+    public void A_new_member_votes_from_the_epoch_that_adds_it()
+    {
+        var others = Found(["a", "b", "c", "e"]);
+        Assert.Equal(Joining, Open(others).Standing);
+        var directory = Open(others);
+        Assert.Equal((Joining, false), (directory.Standing, directory.WasLost));
+
+        directory.Advance(others.Then(others.Current.ToMembers("a", "b", "c", "d")), state: null);
+
+        Assert.Equal((Voting, Key("d/voting").PublicKey), (directory.Standing, KeyOf(directory)));
+    }
+
+    [Fact]
+    public void No_epoch_is_entered_twice()
+    {
+        var directory = Open(Founded);
+        directory.Advance(Founded.After(1), state: null);
+        Vote(directory);
+
+        Assert.ThrowsAny<Exception>(() => directory.Advance(Founded.After(1), state: null));
+
+        Assert.Equal([JournalRecordKind.Prepared], RecordsOf(directory));
+    }
+
+    /// <summary>A member that has missed an epoch has a state at which the newest one does not start.</summary>
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(1, false)]
+    public void The_old_journal_is_deleted_only_when_the_new_one_has_a_state(int missed, bool hasState)
+    {
+        var changes = NewVotingKey("a", "a/2");
+        var directory = Open(Founded);
+
+        directory.Advance(Founded.Then(changes).After(missed), Founded.FinalState(changes));
+
+        Assert.Equal(hasState, RecordsOf(directory).Contains(JournalRecordKind.StableState));
+        Assert.Equal(hasState, directory.DeleteOldJournals());
+        Assert.Equal(hasState, MemberDirectory.JournalOf(_disk, 0).List().Count == 0);
+    }
+
+    [Theory]
+    [InlineData("cluster.json")]
+    [InlineData("voting.pem")]
+    public void A_damaged_file_is_named(string name)
+    {
+        Open(Founded);
+        _disk.Damage(name, static bytes => bytes[..^40]);
+
+        var failure = Assert.Throws<JournalDamagedException>(() => Open(Founded));
+
+        Assert.Contains(name, failure.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void After_a_crash_at_any_point_a_member_has_the_key_and_the_journal_of_one_epoch()
+    {
+        var directory = Open(Founded);
+        Vote(directory);
+        directory.PrepareNextKey().Dispose();
+
+        CrashEverywhere(
+            () =>
+            {
+                var moving = Open(Founded);
+                moving.Advance(Renewed, Founded.FinalState(Renew));
+                moving.DeleteOldJournals();
+            },
+            static after =>
+            {
+                var isNew = after.Cluster.Current.Epoch == 1;
+                Assert.Equal((Voting, Key(isNew ? "d/new" : "d/voting").PublicKey), (after.Standing, KeyOf(after)));
+                Assert.Equal([isNew ? JournalRecordKind.StableState : JournalRecordKind.Prepared], RecordsOf(after));
+                if (!isNew)
+                    after.Advance(Renewed, Founded.FinalState(Renew));
+                Assert.Equal((Voting, Key("d/new").PublicKey), (after.Standing, KeyOf(after)));
+            }
+        );
+    }
+
+    [Fact]
+    public void A_crash_during_the_first_start_costs_no_key() =>
+        CrashEverywhere(() => Open(Founded), static after => Assert.Equal(Voting, after.Standing));
+
+    [Fact]
+    public void A_crash_while_a_lost_journal_is_noticed_never_revives_the_old_key()
+    {
+        Open(Founded).Journal.DeleteAll();
+
+        CrashEverywhere(() => Open(Founded), static after => Assert.Equal(Renewing, after.Standing));
+    }
+
+    private static PublicKey KeyOf(MemberDirectory directory)
+    {
+        using var key = directory.LoadVotingKey();
+        return key.PublicKey;
+    }
+
+    private static JournalRecordKind[] RecordsOf(MemberDirectory directory) =>
+        [.. JournalDirectory.ReadOnly(directory.Journal)!.Value.Records.Select(static one => one.Kind)];
+
+    private static void Vote(MemberDirectory directory)
+    {
+        var epoch = directory.Cluster.Current.Membership.Id;
+        using var journal = JournalDirectory.Acquire(directory.Journal, epoch, new(3), Disk.Options());
+        journal.Open().Journal.Save(Make.Prepared(directory.Cluster.Start.Sequence.Value + 1));
+    }
+
+    private MemberDirectory Open(ClusterFile known, string newKey = "d/new")
+    {
+        Dispose();
+        return _directory = MemberDirectory.Open(_disk, "d", known, Disk.Options(), createKey: () => NewKey(newKey));
+    }
+
+    /// <summary>Cuts the power before each operation of <paramref name="act"/>, and checks the next start.</summary>
+    private void CrashEverywhere(Action act, Action<MemberDirectory> check)
+    {
+        var start = _disk;
+        for (var operations = 1; ; operations++)
+        {
+            var disk = _disk = start.AfterKill();
+            disk.CrashAt = disk.Operations + operations;
+            if (Record.Exception(act) is not { } crash)
+            {
+                Assert.True(operations > 5);
+                return;
+            }
+
+            Assert.True(crash is SimulatedCrashException || crash.InnerException is SimulatedCrashException, $"{crash}");
+            foreach (var outcome in Enum.GetValues<CrashOutcome>())
+            {
+                _disk = disk.AfterCrash(new((ulong)operations), outcome);
+                check(Open(Founded, newKey: "d/after"));
+            }
+        }
+    }
+
+    private void AssertErased(string key) =>
+        Assert.DoesNotContain(_disk.List(), name => _disk.ReadText(name) == Key(key).ToPem());
+}
