@@ -92,7 +92,16 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
             "keys client",
             (await RunAsync("keys", "client", "--name", "bob", "--out", Path.Combine(_directory.FullName, "bob"))).Json
         );
-        AssertDocumented("keys renew", (await RunAsync("keys", "renew", Path.Combine(folder, "replica-1"))).Json);
+        var (member, document) = (Path.Combine(_directory.FullName, "a"), Path.Combine(_directory.FullName, "a.json"));
+        AssertDocumented(
+            "keys member",
+            (await RunAsync("keys", "member", "--name", "a", "--address", "a:1", "--out", member)).Json
+        );
+        AssertDocumented(
+            "keys assemble",
+            (await RunAsync("keys", "assemble", Path.Combine(member, "member.json"), "--out", document)).Json
+        );
+        AssertDocumented("keys sign", (await RunAsync("keys", "sign", document, "--folder", member)).Json);
         AssertDocumented("keys show", (await RunAsync("keys", "show", folder)).Json);
         AssertDocumented("keys show", (await RunAsync("keys", "show", Path.Combine(folder, "replica-1"))).Json);
     }

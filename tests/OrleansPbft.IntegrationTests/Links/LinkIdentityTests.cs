@@ -5,7 +5,6 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Tests;
 
@@ -45,7 +44,7 @@ public sealed class LinkIdentityTests : IDisposable
     [Fact]
     public async Task A_peer_of_another_cluster_is_refused_on_both_sides()
     {
-        var other = new Membership(_cluster.Membership.Replicas, Digest.Of("other options"u8));
+        var other = TestMembers.Found(service: "Counter").Current.Membership;
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await using var stranger = await LinkedSilo.StartAsync(_cluster.IdentityOf(1, membership: other));
 
@@ -145,8 +144,8 @@ public sealed class LinkIdentityTests : IDisposable
                 _cluster.IdentityOf(1).Certificate,
                 query: $"cluster={self.Membership.ClusterId}&epoch=0&from=1&to=0&process={process}"
             );
-            await link.CloseAsync(WebSocketCloseStatus.NormalClosure, null, TestContext.Current.CancellationToken)
-                .InTime();
+            await PortUnderTest.SendAsync(link, PortUnderTest.Frame(new byte[] { 1 }));
+            await zero.NextAsync();
         }
 
         Assert.Equal(reports, zero.Log.CountOf("Two processes run as replica 1"));
@@ -160,7 +159,7 @@ public sealed class LinkIdentityTests : IDisposable
     [Fact]
     public async Task Refusals_do_not_flood_the_log()
     {
-        var other = new Membership(_cluster.Membership.Replicas, Digest.Of("other options"u8));
+        var other = TestMembers.Found(service: "Counter").Current.Membership;
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await using var stranger = await LinkedSilo.StartAsync(_cluster.IdentityOf(1, membership: other));
 

@@ -110,7 +110,7 @@ public sealed class EpochFollowerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_read_is_asked_again_in_the_new_epoch()
+    public async Task A_read_under_way_is_ordered_in_the_new_epoch()
     {
         await using var client = new PbftClient(_follower, Key("a/client"), options: null, _time);
         var call = client.QueryAsync("get"u8.ToArray(), Cancelled);
@@ -119,16 +119,8 @@ public sealed class EpochFollowerTests : IAsyncDisposable
         await FollowAsync(Replaced);
 
         var again = await Transport.NextAsync();
-        using var replicas = new SignedReplicas(Replaced.Current);
-        for (var i = 1; i < 4; i++)
-        {
-            Transport.Deliver(
-                again.IsRead
-                    ? replicas.SignRead(i, client.Id, again.Request.Number, SignedReplicas.Results("r"))
-                    : throw new InvalidOperationException("It was ordered.")
-            );
-        }
-
+        Assert.Equal(["get"], again.Operations);
+        Reply(Transport, Replaced, again, "r", 2, 3);
         Assert.Equal("r", ClientUnderTest.Text(await call.InTime()));
     }
 

@@ -234,7 +234,7 @@ public sealed class MemberDirectoryTests : IDisposable
         var start = _disk;
         for (var operations = 1; ; operations++)
         {
-            var disk = _disk = start.AfterKill();
+            var disk = _disk = start.Copy();
             disk.CrashAt = disk.Operations + operations;
             if (Record.Exception(act) is not { } crash)
             {

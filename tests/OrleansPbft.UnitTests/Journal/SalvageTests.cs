@@ -53,8 +53,8 @@ public sealed class SalvageTests : IDisposable
     {
         Assert.Equal(_states[6].Digest, Run([Journal("a", Committed(5, 6))], Backup(4)).Digest);
 
-        AssertReported("It starts from the certified state at 4");
-        AssertReported("May be lost: calls that were acknowledged after 6");
+        AssertReported("It starts from the certified state at n4");
+        AssertReported("May be lost: calls that were acknowledged after n6");
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class SalvageTests : IDisposable
 
         Assert.Equal(_states[2].Digest, Run(journals).Digest);
 
-        AssertReported("Lost: everything after 2. The cluster got at least as far as 6.");
+        AssertReported("Lost: everything after n2. The cluster got at least as far as n6.");
         AssertRefused("neither a state nor a batch", () => Run(journals[1..]));
     }
 
@@ -94,7 +94,7 @@ public sealed class SalvageTests : IDisposable
     {
         Assert.Equal(_states[3].Digest, Run([Journal("a", Committed(1, 6))], Backup(4), until: 3).Digest);
 
-        AssertReported("Lost: everything after 3");
+        AssertReported("Lost: everything after n3");
     }
 
     [Theory]
@@ -108,7 +108,7 @@ public sealed class SalvageTests : IDisposable
 
         Assert.Equal((6, 5), (state.Sequence.Value, state.Trees[1].Count));
         Assert.Null(state.Trees[1].Find(System.Text.Encoding.UTF8.GetBytes($"{skipped}")));
-        AssertReported($"requests of {skipped}, which is skipped");
+        AssertReported($"requests of n{skipped}, which is skipped");
         Assert.DoesNotContain("No acknowledged call is lost", _report, StringComparison.Ordinal);
     }
 
@@ -117,7 +117,7 @@ public sealed class SalvageTests : IDisposable
     {
         string[] journals = [Journal("a", Committed(1, 6)), Journal("b", RecordsOf(Propose(3, Put(30))))];
 
-        AssertRefused("different batches at 3", () => Run(journals));
+        AssertRefused("different batches at n3", () => Run(journals));
         Assert.Equal(_states[2].Digest, Run(journals, until: 2).Digest);
     }
 
@@ -126,8 +126,8 @@ public sealed class SalvageTests : IDisposable
     {
         string[] journals = [Journal("a", [.. Committed(1, 6), Stable(4)])];
 
-        AssertRefused("another state at 4 than the cluster certified", () => Run(journals, services: Other));
-        AssertRefused("cannot read the state at 4", () => Run(journals, Backup(4), services: Other));
+        AssertRefused("another state at n4 than the cluster certified", () => Run(journals, services: Other));
+        AssertRefused("cannot read the state at n4", () => Run(journals, Backup(4), services: Other));
 
         static IStateMachine[] Other(ClusterConfiguration epoch) => [new Counter(), new ConfigurationService(epoch, null)];
     }

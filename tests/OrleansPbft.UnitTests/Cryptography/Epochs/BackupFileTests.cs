@@ -70,7 +70,7 @@ public sealed class BackupFileTests : IDisposable
     {
         var bytes = Encode(Found(["a"]), State);
 
-        foreach (var length in PropertyCheck.Cases(Enumerable.Range(0, bytes.Length)))
+        foreach (var length in PlacesIn(bytes))
             Assert.Throws<InvalidDataException>(() => Read(bytes[..length]));
         AssertRefused("ends too early", bytes[..^4]);
         AssertRefused("Bytes follow its end", [.. bytes, 0]);
@@ -81,7 +81,7 @@ public sealed class BackupFileTests : IDisposable
     {
         var bytes = Encode(Found(["a"]), State);
 
-        foreach (var at in PropertyCheck.Cases(Enumerable.Range(0, bytes.Length)))
+        foreach (var at in PlacesIn(bytes))
         {
             byte[] flipped = [.. bytes];
             flipped[at] ^= (byte)(1 << (at % 8));
@@ -90,17 +90,24 @@ public sealed class BackupFileTests : IDisposable
         }
     }
 
+    /// <summary>All bytes of the chunks, and some of the head, whose cluster file has tests of its own.</summary>
+    private static IEnumerable<int> PlacesIn(byte[] bytes)
+    {
+        var chunks = bytes.AsSpan().IndexOf("}}}"u8);
+        return PropertyCheck.Cases(Enumerable.Range(0, bytes.Length).Where(at => at > chunks || at % 11 == 0));
+    }
+
     private static StateSnapshot StateOf(byte value)
     {
         StateTree[] trees = [new(), new()];
-        for (byte key = 0; key < 20; key++)
+        for (byte key = 0; key < 10; key++)
             trees[1].Set([key], [value]);
         var header = new StateHeader(new(7), [StateHeader.Tree.Of("", trees[0]), StateHeader.Tree.Of("S/1", trees[1])]);
         return new(new(4096), header.ComputeDigest(Digest.Zero, new(4096)), header, trees);
     }
 
     private static byte[] Encode(ClusterFile file, StateSnapshot state, string[]? signers = null) =>
-        Join(BackupFile.Encode(file, file.Current.Certify(state.Sequence, state.Header, signers), state.ReadAll(100)));
+        Join(BackupFile.Encode(file, file.Current.Certify(state.Sequence, state.Header, signers), state.ReadAll(50)));
 
     private static byte[] Join(IEnumerable<ReadOnlyMemory<byte>> pieces) =>
         [.. pieces.SelectMany(static piece => piece.ToArray())];
