@@ -36,6 +36,9 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs) :
 
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
+        // Otherwise callers would remember this activation, and it would drop all that they send.
+        if (epochs.Cluster is var cluster && cluster.ReplicaOf(Key) is { } replica && !cluster.Hosted.Contains(replica))
+            throw new InvalidOperationException($"There is no replica {replica.Index} in this process.");
         Driver.Claim();
         return Task.CompletedTask;
     }
