@@ -90,7 +90,7 @@ public sealed class KeysVerbTests : IDisposable
         );
 
         Assert.Equal((ExitCode.Failure, ExitCode.Failure), (again.ExitCode, client.ExitCode));
-        Assert.Contains("never overwritten", again.Errors, StringComparison.Ordinal);
+        Assert.Contains("Nothing is overwritten", again.Errors, StringComparison.Ordinal);
         Assert.Contains("client.pem", client.Errors, StringComparison.Ordinal);
         Assert.Equal(before, await ReadAsync(Path.Combine(Out, "replica-0", "identity.pem")));
     }

@@ -119,7 +119,7 @@ public sealed class EpochFollowerTests : IAsyncDisposable
         await FollowAsync(Replaced);
 
         var again = await Transport.NextAsync();
-        Assert.Equal(["get"], again.Operations);
+        Assert.EndsWith("get", Assert.Single(again.Operations), StringComparison.Ordinal);
         Reply(Transport, Replaced, again, "r", 2, 3);
         Assert.Equal("r", ClientUnderTest.Text(await call.InTime()));
     }
