@@ -139,7 +139,7 @@ internal sealed class MemberDirectory : IDisposable
             var directory = new MemberDirectory(storage, name, own ?? known, options, createKey ?? KeyPair.Create, held);
             directory.RequireOwnKey();
             storage.WriteText(FileNames.Owner, options.Owner + "\n");
-            if (own is null || !directory.HasJournal)
+            if (own is null || !directory.IsIntact)
                 directory.RenewIfLost(hasPointer: own is not null);
             if (own is null)
                 directory.Enter(known, directory.Holds(known) ? loadStart?.Invoke() : null);
