@@ -1,0 +1,145 @@
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Simulation.Epochs;
+
+/// <summary>Has up to f voting keys of each epoch, and lies with them. It stands for former members, and for their old disks.</summary>
+internal sealed class KeyThief(EpochRun run)
+{
+    private readonly List<PublicKey> _stolen = [];
+    private readonly Dictionary<long, long> _lastValues = []; // by epoch
+
+    private ClusterFile History => run.Checker.History;
+
+    /// <summary>Steals what the limit allows, retired keys first.</summary>
+    public void OnEpoch()
+    {
+        var current = KeysOf(History.Current);
+        _lastValues[History.Current.Epoch - 1] = run.Checker.Value;
+        var all = History.Configurations.SelectMany(KeysOf).Distinct().Except(_stolen);
+        foreach (var key in all.OrderBy(current.Contains).ThenBy(_ => run.Random.Next()).ToArray())
+        {
+            // A later epoch may tolerate only one of the current keys.
+            var fits = !current.Contains(key) || !current.Any(_stolen.Contains);
+            if (fits && History.Configurations.All(one => !KeysOf(one).Contains(key) || HasRoom(one)))
+                _stolen.Add(key);
+        }
+
+        if (History.Current.Epoch > 0)
+            run.Time.After(TimeSpan.FromMilliseconds(run.Random.Between(10, 100)), SendFalseCheckpoints);
+    }
+
+    /// <summary>Answers a read with the last value of the reader's epoch, however old that is.</summary>
+    public void Answer(ClusterConfiguration epoch, Read read)
+    {
+        var results = ResultsOf(_lastValues.GetValueOrDefault(epoch.Epoch));
+        foreach (var signer in SignersOf(epoch))
+        {
+            var far = new SequenceNumber(1 << 30);
+            ReadReply reply = new(
+                View.Initial,
+                read.Client,
+                read.Number,
+                executed: far,
+                prepared: default,
+                ReadStatus.Answered,
+                results,
+                signer.Replica
+            );
+            Reply(read.Client, signer.SignReplies([], [reply])[0]);
+        }
+    }
+
+    /// <summary>Answers a request with the same false result in every epoch, so that the replies would add up.</summary>
+    public void Answer(ClusterConfiguration epoch, Request request)
+    {
+        foreach (var signer in SignersOf(epoch))
+        {
+            Reply reply = new(View.Initial, request.Id, new(1), ReplyStatus.Executed, ResultsOf(-1), signer.Replica)
+            {
+                RequestDigest = request.ComputeDigest(),
+            };
+            Reply(request.Id.Client, signer.SignReplies([reply])[0]);
+        }
+    }
+
+    /// <summary>Makes a page that begins with a false end of an epoch, or has one after a true one.</summary>
+    public EpochCertificate[] ForgePage(long from)
+    {
+        var honest = History.PageFrom(from);
+        if (honest.Length == 0)
+            return [];
+        var skipped = run.Random.Between(0, Math.Min(1, honest.Length - 1));
+        var (real, epoch) = (honest[skipped], History.Configurations[(int)from + skipped]);
+        var changes = ConfigurationChanges.Of([new(Setting.AddressOf(epoch.Members[0].Name), "thief:1")]);
+        var (id, header) = real.State.Read();
+        var named = new byte[Digest.Bytes];
+        epoch.Next(changes).Digest.CopyTo(named);
+        var trees = header.Trees.SetItem(header.Trees.Length - 1, header.Trees[^1] with { Header = [.. named] });
+        var fork = new CertifiedState(id.Sequence.Value, (header with { Trees = trees }).Encode(), []);
+        var kind = run.Random.Between(0, 3);
+        foreach (var (index, member) in epoch.Members.Index())
+        {
+            var statement = Statement.Checkpoint(epoch.Membership.Id, new(index), fork.Read().Id);
+            if (_stolen.Contains(member.VotingKey))
+                fork.Signatures[member.Name] = statement.Sign(run.Keys[member.VotingKey]);
+            else if (kind == 1) // with keys of other members and epochs
+                fork.Signatures[member.Name] = statement.Sign(run.Keys[_stolen[index % _stolen.Count]]);
+            else if (kind == 2 && real.State.Signatures.TryGetValue(member.Name, out var ofRealState))
+                fork.Signatures[member.Name] = ofRealState;
+        }
+
+        run.Report.Count(EpochWitness.FalseCertificates);
+        return [.. honest[..skipped], new(changes, kind == 3 ? real.State : fork)];
+    }
+
+    private static PublicKey[] KeysOf(ClusterConfiguration epoch) =>
+        [.. epoch.Members.Select(static one => one.VotingKey)];
+
+    private static byte[] ResultsOf(long value)
+    {
+        var results = new OperationResultsBuilder();
+        results.Start(1, 1024);
+        results.StartResult();
+        results.EndResult(OperationStatus.Done, Counter.Add(value));
+        return results.ToArray();
+    }
+
+    private bool HasRoom(ClusterConfiguration epoch) =>
+        KeysOf(epoch).Count(_stolen.Contains) < epoch.Membership.Cluster.MaxFaulty;
+
+    private IEnumerable<ReplicaSigner> SignersOf(ClusterConfiguration epoch) =>
+        KeysOf(epoch)
+            .Index()
+            .Where(one => _stolen.Contains(one.Item))
+            .Select(one => new ReplicaSigner(epoch.Membership.Id, new(one.Index), run.Keys[one.Item]));
+
+    private void Reply(ClientId client, byte[] envelope)
+    {
+        run.Report.Count(EpochWitness.FalseReplies);
+        run.Send(run.ThiefAddress, run.AddressOf(client), envelope);
+    }
+
+    /// <summary>Claims a state far ahead: as the unsigned start of the epoch, and in everybody's name with a stolen key.</summary>
+    private void SendFalseCheckpoints()
+    {
+        var epoch = History.Current;
+        var far = History.Start.Sequence.Plus(100L * epoch.Options.CheckpointInterval);
+        var id = new CheckpointId(far, epoch.Digest);
+        foreach (var signer in SignersOf(epoch))
+            Broadcast(signer.Replica, signer.Sign(new StableCheckpoint(CheckpointCertificate.OfStart(id), signer.Replica)));
+        foreach (var victim in epoch.Membership.Cluster.All)
+        {
+            var signer = new ReplicaSigner(epoch.Membership.Id, victim, run.Keys[_stolen[0]]);
+            Broadcast(victim, signer.Sign(new Checkpoint(far, id.Digest, victim)));
+        }
+
+        void Broadcast(ReplicaId from, byte[] envelope)
+        {
+            run.Report.Count(EpochWitness.FalseCheckpoints);
+            foreach (var to in epoch.Membership.Cluster.All.Without(from))
+                run.Send(run.MemberOf(epoch, from).Address, run.MemberOf(epoch, to).Address, envelope);
+        }
+    }
+}
