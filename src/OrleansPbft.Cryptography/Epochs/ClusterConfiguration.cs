@@ -20,11 +20,17 @@ internal sealed class ClusterConfiguration
     private const int MaxLength = 100_000; // it is one entry of the state
 
     private readonly HashSet<string> _read = [];
+    private readonly HashSet<PublicKey> _validKeys;
 
     /// <summary>Reads the settings.</summary>
     /// <exception cref="InvalidDataException">They describe no cluster. The message says why.</exception>
     public ClusterConfiguration(ConfigurationChanges settings)
+        : this(settings, validKeys: []) { }
+
+    // Checking a key is slow, and most keys stay the same from one epoch to the next.
+    private ClusterConfiguration(ConfigurationChanges settings, HashSet<PublicKey> validKeys)
     {
+        _validKeys = validKeys;
         Require(settings.Length <= MaxLength, $"A configuration has at most {MaxLength} characters.");
         Require(!settings.Values.ContainsValue(null), "A setting has no value.");
         Settings = settings.Values!;
@@ -156,7 +162,8 @@ internal sealed class ClusterConfiguration
                     .SetItem(Setting.Epoch, Format(Epoch + 1))
                     .SetItem(Setting.Previous, Digest.ToHex())
                     .SetItem(Setting.Cluster, Membership.ClusterId.ToString())!
-            )
+            ),
+            [.. Members.SelectMany(static one => one.Keys), .. Clients.Select(static one => one.Key)]
         );
 
     /// <summary>Says how a program differs from the agreed one, such as "Bank.Grains has changed"; null if it does not.</summary>
@@ -298,7 +305,7 @@ internal sealed class ClusterConfiguration
             : throw new InvalidDataException($"{name} must have 64 hexadecimal digits.");
 
     private PublicKey KeyIn(string name) =>
-        PublicKey.TryParse(Text(name), out var key) && key.ToString() == Text(name) && key.IsValid()
+        PublicKey.TryParse(Text(name), out var key) && key.ToString() == Text(name) && (_validKeys.Contains(key) || key.IsValid())
             ? key
             : throw new InvalidDataException($"{name} is not a P-256 public key in 128 hexadecimal digits.");
 
