@@ -91,6 +91,8 @@ internal sealed class EpochReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
             _replicaLoop.Deliver(new(envelope, origin.Index));
     }
 
+    public bool IsFor(ReadOnlySpan<byte> envelope) => EnvelopeEncoding.IsOf(envelope, File.Current.Membership.Id);
+
     /// <summary>Gives a read to the stopped machine, as if its process had never left the epoch.</summary>
     public void AnswerRetired(ReadOnlyMemory<byte> envelope)
     {

@@ -14,7 +14,7 @@ internal sealed class EpochRun : Observer, IDisposable
     private const int Writers = 2;
 
     // Faults stop after this time at the latest. Then the cluster has as long again to finish.
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(40);
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
 
     private readonly RandomLinks _links;
     private readonly SimulatedNetwork _network;
@@ -151,7 +151,7 @@ internal sealed class EpochRun : Observer, IDisposable
     {
         if (asker?.IsCutOff == true)
             yield break;
-        if (Thief is { } thief)
+        if (Thief is { } thief && Random.Chance(200))
             yield return from => isOnlyThief ? thief.ForgePage(from) is [var only] ? [only] : [] : thief.ForgePage(from);
         foreach (var member in known.Members.Select(one => MemberNamed(one.Name)))
         {

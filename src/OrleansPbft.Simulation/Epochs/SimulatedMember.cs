@@ -141,6 +141,7 @@ internal sealed class SimulatedMember
     private void Boot()
     {
         _directory = MemberDirectory.Open(_disk, Name, _folder, _run.JournalOptions, createKey: _run.Keys.CreateOwned);
+        _run.Checker.Require(IsRecovering || !_directory.WasLost, $"Handover: a crash has cost {Name} its journal.");
         _newest = _directory.Cluster.Newest(_folder);
         Start();
     }
@@ -262,12 +263,9 @@ internal sealed class SimulatedMember
 
     private void Receive(int from, ReadOnlyMemory<byte> envelope)
     {
-        if (_retired.Find(one => EnvelopeEncoding.IsOf(envelope.Span, one.File.Current.Membership.Id)) is { } retired)
-        {
-            if (_run.MemberAt(from) is null)
-                retired.AnswerRetired(envelope);
-        }
-
-        Replica?.Receive(_run.MemberAt(from)?.Name, envelope);
+        var peer = _run.MemberAt(from)?.Name;
+        if (peer is null)
+            _retired.FindLast(one => one.IsFor(envelope.Span))?.AnswerRetired(envelope);
+        Replica?.Receive(peer, envelope);
     }
 }

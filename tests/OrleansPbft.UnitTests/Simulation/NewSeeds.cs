@@ -15,7 +15,7 @@ internal static class NewSeeds
     // A sweep that covered too little continues, up to this many times its length.
     private const int MaxLonger = 5;
 
-    private static readonly ulong First = ReadFirst();
+    public static ulong First { get; } = ReadFirst();
 
     /// <summary>The number of runs of a sweep: the value of the variable, or <paramref name="byDefault"/>.</summary>
     public static int Count(string variable, int byDefault) =>
