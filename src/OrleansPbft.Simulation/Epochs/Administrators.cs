@@ -76,7 +76,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     {
         // Only one journal is lost at a time, and only one that was in use.
         var candidates = Array.FindAll(Members, one =>
-            one.Renewals < ConfigurationService.MaxRenewals && one.Replica?.Epoch == Current.Epoch
+            one.Renewals < ConfigurationService.MaxRenewals && one.Replica?.Epoch == Current.Epoch && !one.IsCutOff
         );
         if (candidates.Length == 0 || (change != EpochChange.RenewKey && Members.Any(static one => one.IsRecovering)))
             return false;

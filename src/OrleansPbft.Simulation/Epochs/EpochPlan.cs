@@ -59,6 +59,9 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     /// <summary>Decides whether the member with this number crashes in its first attempt to leave an epoch.</summary>
     public Func<int, Prng, HandoverCrash?> Crash { get; init; } = static (_, _) => null;
 
+    /// <summary>How many of a thousand starts of a process end in a crash.</summary>
+    public int StartCrashPerMille { get; init; }
+
     /// <summary>True if f voting keys of each epoch are stolen, and used for lies.</summary>
     public bool HasThief { get; init; }
 
@@ -93,6 +96,7 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
                 dice.Chance(crashes)
                     ? new(dice.Between(0, HandoverWrites), dice.Pick(Enum.GetValues<CrashOutcome>()))
                     : null,
+            StartCrashPerMille = crashes / 2,
             HasThief = random.Chance(750),
         };
     }

@@ -11,6 +11,7 @@ internal enum EpochWitness
     JournalsLost,
     RetiredKeysErased,
     CrashesInHandover,
+    CrashesInStart,
 
     /// <summary>A replica entered a view after the last batch of its epoch was proposed.</summary>
     ViewChangesAtEnd,

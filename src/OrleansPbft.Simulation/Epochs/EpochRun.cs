@@ -151,8 +151,8 @@ internal sealed class EpochRun : Observer, IDisposable
     {
         if (asker?.IsCutOff == true)
             yield break;
-        if (Thief is { } thief && Random.Chance(200))
-            yield return from => isOnlyThief ? thief.ForgePage(from) is [var only] ? [only] : [] : thief.ForgePage(from);
+        if (Thief is { } thief && (isOnlyThief || Random.Chance(200)))
+            yield return from => thief.ForgePage(from, mayBeginTrue: !isOnlyThief);
         foreach (var member in known.Members.Select(one => MemberNamed(one.Name)))
         {
             if (!isOnlyThief && member is { IsCutOff: false, File: { } file } && member != asker)
@@ -198,19 +198,33 @@ internal sealed class EpochRun : Observer, IDisposable
         _ending = epoch;
         var fault = Plan.Faults[Random.Between(0, Plan.Faults.Count - 1)];
         var delay = Random.Chance(300) ? TimeSpan.Zero : Random.Between(TimeSpan.Zero, 3 * Plan.Network.MaxDelay);
-        var backup = Random.Pick(_members.Where(one => one != primary && one.Replica is not null).Append(primary).ToArray());
+        var isCut = fault is BoundaryFault.CutOffPrimary or BoundaryFault.CutOffBackup;
+        if (isCut && _members.Exists(static one => one.IsCutOff))
+            return; // the others need a quorum to leave that member behind
         if (fault == BoundaryFault.CutOffPrimary && delay == TimeSpan.Zero)
-            CutOff(primary, epoch + 1); // the proposal reaches nobody
-        Time.After(delay, () =>
+            Strike(); // the proposal reaches nobody
+        else
+            Time.After(delay, Strike);
+
+        void Strike()
         {
-            if (fault is BoundaryFault.CutOffPrimary or BoundaryFault.CutOffBackup)
-                CutOff(fault == BoundaryFault.CutOffPrimary ? primary : backup, epoch + Random.Pick(1, 2, 2));
-            foreach (var member in _members)
+            var backups = Checker.History.Current.Members.Where(one => one.Name != primary.Name).ToArray();
+            switch (fault)
             {
-                if (fault == BoundaryFault.CrashAll || (fault == BoundaryFault.CrashPrimary && member == primary))
-                    member.Crash();
+                case BoundaryFault.CrashPrimary:
+                    primary.Crash();
+                    break;
+                case BoundaryFault.CrashAll:
+                    _members.ForEach(static one => one.Crash());
+                    break;
+                case BoundaryFault.CutOffPrimary:
+                    CutOff(primary, until: epoch + Random.Pick(1, 2));
+                    break;
+                case BoundaryFault.CutOffBackup:
+                    CutOff(MemberNamed(Random.Pick(backups).Name), until: epoch + 2);
+                    break;
             }
-        });
+        }
     }
 
     public void Dispose() => Keys.Dispose();

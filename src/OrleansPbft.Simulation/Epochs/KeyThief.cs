@@ -65,12 +65,12 @@ internal sealed class KeyThief(EpochRun run)
     }
 
     /// <summary>Makes a page that begins with a false end of an epoch, or has one after a true one.</summary>
-    public EpochCertificate[] ForgePage(long from)
+    public EpochCertificate[] ForgePage(long from, bool mayBeginTrue)
     {
         var honest = History.PageFrom(from);
         if (honest.Length == 0)
             return [];
-        var skipped = run.Random.Between(0, Math.Min(1, honest.Length - 1));
+        var skipped = mayBeginTrue ? run.Random.Between(0, Math.Min(1, honest.Length - 1)) : 0;
         var (real, epoch) = (honest[skipped], History.Configurations[(int)from + skipped]);
         var changes = ConfigurationChanges.Of([new(Setting.AddressOf(epoch.Members[0].Name), "thief:1")]);
         var (id, header) = real.State.Read();
@@ -78,7 +78,7 @@ internal sealed class KeyThief(EpochRun run)
         epoch.Next(changes).Digest.CopyTo(named);
         var trees = header.Trees.SetItem(header.Trees.Length - 1, header.Trees[^1] with { Header = [.. named] });
         var fork = new CertifiedState(id.Sequence.Value, (header with { Trees = trees }).Encode(), []);
-        var kind = run.Random.Between(0, 3);
+        var kind = run.Report[EpochWitness.FalseCertificates] % 4; // 0: only f signatures; 3: other changes
         foreach (var (index, member) in epoch.Members.Index())
         {
             var statement = Statement.Checkpoint(epoch.Membership.Id, new(index), fork.Read().Id);

@@ -11,6 +11,9 @@ namespace OrleansPbft.Simulation.Epochs;
 /// <remarks>It mirrors the silo's <c>MemberHost</c>, <c>MemberAgent</c> and <c>EpochWatcher</c>. Change it with them.</remarks>
 internal sealed class SimulatedMember
 {
+    /// <summary>About how many operations of the disk a start has, if it makes a new key.</summary>
+    private const int StartWrites = 30;
+
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
     private readonly EpochRun _run;
@@ -140,6 +143,22 @@ internal sealed class SimulatedMember
 
     private void Boot()
     {
+        if (!_run.IsHealed && _run.Random.Chance(_run.Plan.StartCrashPerMille))
+            _disk.CrashAt = _disk.Operations + _run.Random.Between(0, StartWrites);
+        try
+        {
+            Open();
+            _disk.CrashAt = long.MaxValue;
+        }
+        catch (SimulatedCrashException)
+        {
+            _run.Report.Count(EpochWitness.CrashesInStart);
+            LosePower();
+        }
+    }
+
+    private void Open()
+    {
         _directory = MemberDirectory.Open(_disk, Name, _folder, _run.JournalOptions, createKey: _run.Keys.CreateOwned);
         _run.Checker.Require(IsRecovering || !_directory.WasLost, $"Handover: a crash has cost {Name} its journal.");
         _newest = _directory.Cluster.Newest(_folder);
@@ -152,7 +171,9 @@ internal sealed class SimulatedMember
         _run.Checker.Believes(Name, file);
         _run.Checker.Require(file.Current.Epoch >= _entered, $"Handover: {Name} went back to an earlier epoch.");
         _run.Checker.Require(Standing != MemberStanding.Superseded, $"Handover: {Name} has lost its voting key.");
-        (_entered, _folder, _hasOldJournals) = (file.Current.Epoch, _folder.Newest(file), true);
+        (_entered, _hasOldJournals) = (file.Current.Epoch, true);
+        if (Number % 2 == 0) // the folders of the others are read-only
+            _folder = _folder.Newest(file);
         RequireErased(file);
         _client.Enter(file.Current);
         if (Standing != MemberStanding.Voting)
