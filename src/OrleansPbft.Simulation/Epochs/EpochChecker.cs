@@ -26,6 +26,8 @@ internal sealed class EpochChecker(ClusterFile founding, VirtualTime time, Epoch
     /// <summary>The newest value that any client has seen.</summary>
     public long Seen { get; private set; }
 
+    private int Interval => History.Founding.Options.CheckpointInterval;
+
     /// <summary>Ends the run, also if the caller is a replica that catches exceptions.</summary>
     public void Require([DoesNotReturnIf(false)] bool holds, string problem)
     {
@@ -48,7 +50,7 @@ internal sealed class EpochChecker(ClusterFile founding, VirtualTime time, Epoch
 
         Believes(member, file);
         Require(
-            _lastExecuted[ended].RoundUp(file.Current.Options.CheckpointInterval) == file.Start.Sequence,
+            _lastExecuted[ended].RoundUp(Interval) == file.Start.Sequence,
             $"Agreement: epoch {ended} ends at {file.Start.Sequence}, but its last batch is {_lastExecuted[ended]}."
         );
     }
@@ -81,6 +83,13 @@ internal sealed class EpochChecker(ClusterFile founding, VirtualTime time, Epoch
         );
         _lastExecuted[epoch] = sequence;
     }
+
+    /// <summary>A replica fetches a state.</summary>
+    public void Fetches(string member, SequenceNumber sequence) =>
+        Require(
+            _batches.Keys.Any(one => one.RoundUp(Interval) >= sequence),
+            $"Agreement: {member} wants the state at {sequence}, which nobody has executed."
+        );
 
     public void Applied(long epoch, in OperationContext context, ReadOnlySpan<byte> operation)
     {

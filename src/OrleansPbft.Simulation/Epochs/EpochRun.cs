@@ -186,6 +186,8 @@ internal sealed class EpochRun : Observer, IDisposable
             Report.Count(EpochWitness.ViewChangesAtEnd);
         if (what.Kind == ProtocolEventKind.ViewEntered && isAtStart)
             Report.Count(EpochWitness.ViewChangesAtStart);
+        if (what.Kind == ProtocolEventKind.TransferStarted)
+            Checker.Fetches(member.Name, what.Sequence);
         if (what.Kind == ProtocolEventKind.TransferCompleted && replica.Epoch > 0)
             Report.Count(EpochWitness.StatesFetched);
     }

@@ -243,6 +243,10 @@ internal sealed class SimulatedMember
         if (old is not null && _newest.Current.Epoch >= left + 2)
             _run.Report.Count(EpochWitness.ReplicasTwoEpochsBehind);
         Start();
+        _run.Checker.Require(
+            old?.Machine.FinalState?.Sequence != _newest.Start.Sequence || Replica is null or { Machine.StableState: not null },
+            $"Handover: {Name} has lost the last state of epoch {left}."
+        );
         Wake();
     }
 
