@@ -87,7 +87,7 @@ internal sealed class MemberOptions(VerbContext context)
             new ConfigurationBuilder().AddJsonFile(settings, optional: true).Build()["Urls"]?.Split(';')[0] is { } url
             ? GlobalOptions.AddressOf(url.Replace("0.0.0.0", "127.0.0.1", StringComparison.Ordinal))
             : throw new UsageException(
-                $"{settings} does not say where the silo listens. Give --endpoint and --folder."
+                $"{settings} does not say where the silo listens. Give its address with --endpoint."
             );
     }
 

@@ -36,6 +36,7 @@ internal enum MemberStanding
 internal sealed class MemberDirectory : IDisposable
 {
     private const string RetiredFile = "retired";
+    private const string UnrecordedFile = "unrecorded";
 
     private static readonly string NextKeyFile = ConfigFolder.NextOf(ConfigFolder.VotingKey);
 
@@ -94,11 +95,12 @@ internal sealed class MemberDirectory : IDisposable
         }
     }
 
-    /// <summary>Keeps silos from using a member's directory, until the result is disposed of.</summary>
+    /// <summary>Keeps silos from using a member's directory, which may be read-only, until the result is disposed of.</summary>
     /// <exception cref="JournalInUseException">One does.</exception>
-    public static IDisposable Lock(IJournalStorage storage) =>
-        storage.TryLock(FileNames.Lock)
-        ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
+    public static IDisposable? LockForReading(DirectoryStorage storage) =>
+        !storage.List().Contains(FileNames.Lock)
+            ? null
+            : storage.TryLock(FileNames.Lock, FileAccess.Read) ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
 
     /// <summary>Makes the directory of a new member.</summary>
     public static void Create(IJournalStorage storage, KeyPair votingKey)
@@ -125,7 +127,7 @@ internal sealed class MemberDirectory : IDisposable
         Func<KeyPair>? createKey = null
     )
     {
-        var held = Lock(storage);
+        var held = storage.TryLock(FileNames.Lock) ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
         try
         {
             var own = ReadCluster(storage);
@@ -157,6 +159,9 @@ internal sealed class MemberDirectory : IDisposable
     /// <summary>Loads the voting key: the epoch's, or the one that waits to be installed. The caller disposes of it.</summary>
     public KeyPair LoadVotingKey() =>
         Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
+
+    /// <summary>Must be called before a replica votes without its journal. The next opening then takes that for lost.</summary>
+    public void MarkUnrecorded() => _storage.WriteText(UnrecordedFile, "The replica has voted with Durability None, so it needs a new voting key.\n");
 
     /// <summary>Makes the key that is to replace the voting key, unless it is there. The caller disposes of it.</summary>
     public KeyPair PrepareNextKey()
@@ -195,7 +200,11 @@ internal sealed class MemberDirectory : IDisposable
 
     public void Dispose() => _lock.Dispose();
 
-    private bool HasJournal => Journal.List().Any(static name => FileNames.IsSegment(name, out _));
+    /// <summary>True if the voting key is there, and a journal that has all of its votes.</summary>
+    private bool IsIntact =>
+        Journal.List().Any(static name => FileNames.IsSegment(name, out _))
+        && KeyIn(ConfigFolder.VotingKey) is not null
+        && _storage.ReadText(UnrecordedFile) is null;
 
     private void Enter(ClusterFile cluster, StateSnapshot? state)
     {
@@ -237,6 +246,7 @@ internal sealed class MemberDirectory : IDisposable
         _storage.Delete(ConfigFolder.VotingKey);
         _storage.Delete(NextKeyFile);
         _storage.FlushDirectory(); // first, so that the marker never stands beside the old key
+        _storage.Delete(UnrecordedFile);
         using var key = _createKey();
         Create(_storage, key);
         WasLost = true;

@@ -55,31 +55,6 @@ internal sealed class ClientPort : IHostedLifecycleService
         _rejects = new(Math.Max(1, _options.MaxRejectsPerSecond), time);
         _offenders = new(Math.Max(1, _options.MaxOffencesPerSecond), time);
         _pace = new(_options.MaxRefusalsPerSecond, MaxClients, time);
-        var limits = gateway.Current.Verifier.Limits;
-        Require(
-            nameof(_options.MaxMessageBytes),
-            _options.MaxMessageBytes,
-            limits.MaxRequestBytes,
-            nameof(ProtocolOptions.MaxRequestBytes)
-        );
-        Require(
-            nameof(_options.MaxReplyBytes),
-            _options.MaxReplyBytes,
-            limits.MaxReplyBytes,
-            nameof(ProtocolOptions.MaxResultBytes)
-        );
-    }
-
-    private static void Require(string name, int value, int maxEnvelopeBytes, string because)
-    {
-        var min = LinkFrame.BytesOf(maxEnvelopeBytes);
-        if (value >= min)
-            return;
-        throw new OptionsValidationException(
-            nameof(ClientPortOptions),
-            typeof(ClientPortOptions),
-            [$"ClientPort:{name} ({value}) must be at least {min}, for the cluster's {because}."]
-        );
     }
 
     /// <summary>How many connections are open.</summary>

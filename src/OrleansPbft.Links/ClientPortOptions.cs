@@ -12,11 +12,11 @@ internal sealed class ClientPortOptions
     public int MaxClientsPerConnection { get; set; } = 256;
 
     /// <summary>The longest message in bytes. A longer one closes the connection.</summary>
-    /// <value>1 MiB by default; at least the cluster's MaxRequestBytes plus the header of a frame.</value>
+    /// <value>1 MiB by default. The cluster's longest request always fits.</value>
     public int MaxMessageBytes { get; set; } = 1 << 20;
 
     /// <summary>How many bytes of replies may wait for one connection. Beyond that, the oldest are dropped.</summary>
-    /// <value>2 MiB by default; 64 KiB or more.</value>
+    /// <value>2 MiB by default; 64 KiB or more. The cluster's longest reply always fits.</value>
     public int MaxReplyBytes { get; set; } = 2 << 20;
 
     /// <summary>When many replies wait, they are packed into messages of about this size.</summary>

@@ -49,7 +49,7 @@ internal sealed class Salvage
         _report.Add(
             state is null
                 ? "It starts from the empty state."
-                : $"It starts from the certified state at {state.Sequence}, in epoch {epoch}."
+                : $"It starts from the saved state at {state.Sequence}, in epoch {epoch}."
         );
         var hasEnded = true;
         for (; hasEnded && epoch <= Cluster.Current.Epoch; epoch++)
@@ -98,7 +98,7 @@ internal sealed class Salvage
             ?? throw new InvalidDataException(
                 $"It is no member's journal directory: it has no {ConfigFolder.Cluster}."
             );
-        using var held = MemberDirectory.Lock(storage);
+        using var held = MemberDirectory.LockForReading(storage);
         foreach (var configuration in cluster.Configurations)
         {
             if (

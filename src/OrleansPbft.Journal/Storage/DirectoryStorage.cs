@@ -70,12 +70,18 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
     public IDisposable? TryLock(string name)
     {
         MakeDirectory();
+        return TryLock(name, FileAccess.ReadWrite);
+    }
+
+    /// <summary>Takes a lock. With <see cref="FileAccess.Read"/> its file must exist, and nothing is written.</summary>
+    public IDisposable? TryLock(string name, FileAccess access)
+    {
         try
         {
             return new FileStream(
                 PathOf(name),
-                FileMode.OpenOrCreate,
-                FileAccess.ReadWrite,
+                access == FileAccess.Read ? FileMode.Open : FileMode.OpenOrCreate,
+                access,
                 FileShare.None,
                 bufferSize: 0
             );

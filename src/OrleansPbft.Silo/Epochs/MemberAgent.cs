@@ -3,8 +3,6 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Journal;
-using OrleansPbft.Links;
-using OrleansPbft.Silo.Api;
 using OrleansPbft.Silo.Clients;
 using OrleansPbft.Silo.Hosts;
 using OrleansPbft.Silo.Silos;
@@ -21,6 +19,7 @@ internal sealed class MemberAgent(
     MachineHosts machines,
     ReplicaFolder folder,
     IServiceProvider services,
+    IHostApplicationLifetime lifetime,
     TimeProvider time,
     ILogger<MemberAgent> log
 ) : BackgroundService
@@ -29,7 +28,8 @@ internal sealed class MemberAgent(
     private static readonly TimeSpan AfterRefusal = TimeSpan.FromSeconds(2);
 
     private readonly Lazy<ConfigurationClient> _client = new(() => new(services.GetRequiredService<SiloClient>()));
-    private readonly HashSet<string> _said = []; // so that the log has each sentence once
+    private readonly Dictionary<string, string> _said = []; // the last sentence about each subject, so that the log does not repeat it
+    private bool _isSafeToStop;
 
     /// <summary>The name of this silo's member.</summary>
     public string Member => folder.Member;
@@ -111,7 +111,7 @@ internal sealed class MemberAgent(
             {
                 // Other refusals are usual, such as when the others have just decided without this silo.
                 var matters = host.Standing == MemberStanding.Renewing || failure is not PbftException;
-                if (_said.Add(failure.Message))
+                if (IsNews("", failure.Message))
                     log.NotSaid(matters ? LogLevel.Warning : LogLevel.Debug, failure.Message);
                 await Task.Delay(AfterRefusal, time, stoppingToken);
             }
@@ -139,20 +139,33 @@ internal sealed class MemberAgent(
             )
                 await _client.Value.SubmitAsync(DeclareProgram.Of(current, Member, program, folder.Identity), stop);
         }
-        else
+        else if (cluster.Inactive is null)
         {
-            foreach (var proposal in Proposals.Where(one => !one.Ready.Contains(Member) && IsReady(current, one)))
-                await _client.Value.SubmitAsync(
-                    Respond.Of(current, Member, proposal, ProposalResponse.Ready, folder.Identity),
-                    stop
-                );
+            if (machines.Own?.Gauges.State == nameof(ReplicaCondition.Normal))
+                await SayReadyAsync(current, Proposals, stop);
+        }
+        else if (host.Standing == MemberStanding.Voting && current.DescribeDifference(host.OwnProgram) is not null)
+        {
+            // It was restarted with the next program too early. The upgrade to that needs its word all the same.
+            var records = await Task.WhenAll(current.Members.Select(one => _client.Value.ReadAsync(one.Name, stop)));
+            var open = records.Select(static one => one.Open).OfType<Proposal>();
+            await SayReadyAsync(current, open.Where(one => current.Next(one.Changes).DescribeDifference(host.OwnProgram) is null), stop);
+            await Task.Delay(AfterRefusal, time, stop);
         }
     }
+
+    /// <summary>Answers all at once, so that a faulty member's proposal which refuses the answer holds up no other.</summary>
+    private Task<MemberRecord[]> SayReadyAsync(ClusterConfiguration current, IEnumerable<Proposal> proposals, CancellationToken stop) =>
+        Task.WhenAll(
+            proposals
+                .Where(one => !one.Ready.Contains(Member) && IsReady(current, one))
+                .Select(one => _client.Value.SubmitAsync(Respond.Of(current, Member, one, ProposalResponse.Ready, folder.Identity), stop))
+        );
 
     private bool IsReady(ClusterConfiguration current, Proposal proposal)
     {
         var next = current.Next(proposal.Changes);
-        if (next.Find(Member) is not { } member || machines.Own?.Gauges.State != nameof(ReplicaCondition.Normal))
+        if (next.Find(Member) is not { } member)
             return false;
         var obstacle =
             member.IdentityKey != folder.Identity.PublicKey && member.IdentityKey != folder.NextIdentity
@@ -161,7 +174,7 @@ internal sealed class MemberAgent(
             && next.DescribeDifference(NextProgram.Load(folder.Path) ?? host.OwnProgram) is { } difference
                 ? $"The proposed program is not installed here: {difference}. Install it, and run 'pbft upgrade check'."
             : host.FindProblemWithOptions(next);
-        if (obstacle is not null && _said.Add(proposal.Id + obstacle))
+        if (obstacle is not null && IsNews(Proposal.ProposerOf(proposal.Id), proposal.Id + obstacle))
             log.NotReady(proposal.Id, obstacle);
         return obstacle is null;
     }
@@ -169,19 +182,20 @@ internal sealed class MemberAgent(
     /// <summary>A removed member may be the only one with the certificate, until a quorum of the new members has it.</summary>
     private async Task ReportSafeToStopAsync(PbftCluster cluster, CancellationToken stop)
     {
-        if (_said.Contains(nameof(MemberStanding.Removed)))
+        if (_isSafeToStop || await host.CountWorkingAsync(cluster.File!, stop) < cluster.Options.Cluster.Quorum)
             return;
-        var status = services.GetService<ReplicaLinks>() is null
-            ? await ActivatorUtilities.CreateInstance<ClusterStatus>(services).ReadAsync(stop)
-            : await StatusDocument.FetchAsync(cluster.Configuration!, stop);
-        if (
-            status.Replicas.Count(one =>
-                one.Epoch >= cluster.Info.Epoch && one.State == nameof(ReplicaCondition.Normal)
-            ) < status.Quorum
-        )
-            return;
-        _said.Add(nameof(MemberStanding.Removed));
+        _isSafeToStop = true;
         log.SafeToStop(cluster.Info.Epoch);
+        // The others refuse its key now, and no silo can join an Orleans cluster without reaching all that are in it.
+        if (services.GetService<SharedClusterFile>() is not null)
+            lifetime.StopApplication();
+    }
+
+    private bool IsNews(string subject, string sentence)
+    {
+        var isNews = _said.GetValueOrDefault(subject) != sentence;
+        _said[subject] = sentence;
+        return isNews;
     }
 
     private T? ReadState<T>(Func<ConfigurationService, T?> read)

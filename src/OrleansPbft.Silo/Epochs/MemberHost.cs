@@ -1,9 +1,11 @@
 using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Journal;
 using OrleansPbft.Journal.Storage;
 using OrleansPbft.Links;
+using OrleansPbft.Silo.Api;
 using OrleansPbft.Silo.Federation;
 using OrleansPbft.Silo.Hosts;
 using OrleansPbft.Silo.Programs;
@@ -39,14 +41,16 @@ internal sealed class MemberHost(
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
     private readonly ReplicaLinks? _links = provider.GetService<ReplicaLinks>();
+    private readonly SharedClusterFile? _shared = provider.GetService<SharedClusterFile>();
     private readonly CancellationTokenSource _stopping = new();
     private readonly SemaphoreSlim _wake = new(0);
-    private readonly Lock _gate = new(); // guards the directory's files, and _newest
+    private readonly Lock _gate = new(); // guards the directory's files, and the writing of _newest
     private MemberDirectory? _directory;
-    private ClusterFile _newest = folder.File;
+    private volatile ClusterFile _newest = folder.File;
     private KeyPair? _votingKey; // while the replica runs
     private Task _running = Task.CompletedTask;
     private bool _hasOldJournals;
+    private bool _isUpgradeUnchecked;
 
     /// <summary>The application code of this process.</summary>
     public ApplicationProgram Program => field ??= new(provider, services.CreateApplication(epochs.Cluster, provider));
@@ -55,6 +59,9 @@ internal sealed class MemberHost(
     public IReadOnlyDictionary<string, string> OwnProgram => field ??= Program.Identify().ToSettings();
 
     public MemberStanding Standing { get; private set; }
+
+    /// <summary>The cluster as far as this silo has heard of it. It may not have entered that epoch yet.</summary>
+    public ClusterFile Newest => _newest;
 
     public Task StartingAsync(CancellationToken cancellationToken)
     {
@@ -114,6 +121,26 @@ internal sealed class MemberHost(
             : $"Its own settings do not fit the agreed options. {string.Join(' ', problems)} Change them, and restart it.";
     }
 
+    /// <summary>Counts the replicas that say that they work in an epoch, or a later one, and have its first state.</summary>
+    public async Task<int> CountWorkingAsync(ClusterFile file, CancellationToken cancellationToken)
+    {
+        StatusDocument status;
+        try
+        {
+            status = _links is null
+                ? await ActivatorUtilities.CreateInstance<ClusterStatus>(provider).ReadAsync(cancellationToken)
+                : await StatusDocument.FetchAsync(file.Current, cancellationToken);
+        }
+        catch (PbftConnectionException)
+        {
+            return 0; // none answers
+        }
+
+        return status.Replicas.Count(one =>
+            one.Epoch >= file.Current.Epoch && one.LastExecuted >= file.Start.Sequence.Value && one.State == nameof(ReplicaCondition.Normal)
+        );
+    }
+
     public void Dispose()
     {
         _directory?.Dispose();
@@ -135,6 +162,7 @@ internal sealed class MemberHost(
                 LoadRecoveredState
             );
             _newest = _directory.Cluster.Newest(_newest);
+            _newest = _shared?.Exchange(_newest) ?? _newest;
         }
 
         if (_directory.WasLost)
@@ -149,7 +177,7 @@ internal sealed class MemberHost(
         Standing = directory.Standing;
         if (file.TryUpdate(folder.PathOf(ConfigFolder.Cluster)) is { } unsaved)
             log.ClusterFileNotUpdated(unsaved);
-        folder.UseIdentityOf(file.Current);
+        folder.UseIdentityOf(_newest.Current);
         var inactive = FindObstacle(file.Current);
         _votingKey = inactive is null ? directory.LoadVotingKey() : null;
         var cluster = PbftCluster.CreateMember(
@@ -164,6 +192,8 @@ internal sealed class MemberHost(
         if (inactive is null)
         {
             journals.Open(cluster, directory.Journal);
+            if (options.Value.Durability == Durability.None)
+                directory.MarkUnrecorded();
             machines.Start(epoch, services.Create(cluster, provider), onEnded: () => _wake.Release());
             _links?.Connect(
                 new(
@@ -188,6 +218,7 @@ internal sealed class MemberHost(
         }
 
         _hasOldJournals = true;
+        _isUpgradeUnchecked = file.Configurations is [.., { Program.IsEmpty: false } last, var current] && last.DescribeDifference(current.Program) is not null;
         epochs.Set(epoch);
     }
 
@@ -278,15 +309,28 @@ internal sealed class MemberHost(
             && stable.Sequence == final.Sequence
         )
             Learn(current.With(ConfigurationService.Certify(current.Current, stable, final, _votingKey!)));
-        ClusterFile newest;
+        if (_shared is not null)
+            Learn(_shared.Exchange(_newest));
+        if (_isUpgradeUnchecked && replica?.StableState is { } state)
+            CheckUpgrade(current.Current.Epoch, state);
         lock (_gate)
-        {
-            newest = _newest;
             _hasOldJournals = _hasOldJournals && !_directory.DeleteOldJournals();
-        }
 
+        var newest = _newest;
         if (newest.Current.Epoch == current.Current.Epoch)
             return;
+        // A journal that this process cannot execute, such as after an early upgrade, may be among the last that lead to
+        // the next epoch's state. There is no way back to it, so this waits until a correct replica has that state.
+        if (
+            replica is null
+            && Standing == MemberStanding.Voting
+            && await CountWorkingAsync(newest, _stopping.Token) <= newest.Current.Membership.Cluster.MaxFaulty
+        )
+        {
+            await Task.Delay(Pause, time, _stopping.Token);
+            return;
+        }
+
         await RestartAsync(newest);
         if (
             replica is not null
@@ -299,6 +343,14 @@ internal sealed class MemberHost(
             Environment.ExitCode = UpgradeExitCode;
             lifetime.StopApplication();
         }
+    }
+
+    /// <summary>Reports values that were stored after the members had checked the program. Refusing it now would halt the cluster.</summary>
+    private void CheckUpgrade(long epoch, StateSnapshot state)
+    {
+        _isUpgradeUnchecked = false;
+        foreach (var loss in Program.FindLosses(state))
+            log.UpgradeCannotRead(epoch, loss);
     }
 
     /// <summary>Stops the replica, and starts that of a later epoch, or the same one from its journal.</summary>

@@ -302,16 +302,17 @@ public static class PbftSiloBuilderExtensions
     }
 
     /// <summary>Lets in only silos that prove to have a replica of the cluster, over TLS 1.3.</summary>
-    internal static ISiloBuilder UseReplicaTls(this ISiloBuilder builder, ReplicaFolder folder)
+    internal static ISiloBuilder UseReplicaTls(this ISiloBuilder builder, ReplicaFolder folder, string membershipFile)
     {
         ArgumentNullException.ThrowIfNull(folder);
+        builder.Services.AddSingleton(provider => ActivatorUtilities.CreateInstance<SharedClusterFile>(provider, membershipFile));
         return builder.Configure<SiloConnectionOptions>(connections =>
         {
             connections.ConfigureSiloInboundConnection(inbound => inbound.UseServerTls(TlsOf(inbound)));
             connections.ConfigureSiloOutboundConnection(outbound => outbound.UseClientTls(TlsOf(outbound)));
         });
 
-        // Keys and members are those of the current epoch.
+        // Keys and members are those of the newest epoch that this silo has heard of.
         TlsOptions TlsOf(IConnectionBuilder connections) =>
             new()
             {
@@ -324,8 +325,8 @@ public static class PbftSiloBuilderExtensions
                 RemoteCertificateValidation = (certificate, _, _) =>
                     TlsCertificate.TryReadKey(certificate, out var key)
                     && connections
-                        .ApplicationServices.GetRequiredService<CurrentEpoch>()
-                        .Cluster.Membership.TryFind(key, out _),
+                        .ApplicationServices.GetRequiredService<MemberHost>()
+                        .Newest.Current.Membership.TryFind(key, out _),
                 // The key decides, not the name.
                 OnAuthenticateAsClient = static (_, authentication) => authentication.TargetHost = "silo",
             };

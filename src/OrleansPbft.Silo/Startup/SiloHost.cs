@@ -181,7 +181,7 @@ internal static class SiloHost
                         folder.Address.Port,
                         folder.Address.Port + settings.Silos.GatewayPortOffset
                     )
-                    .UseReplicaTls(folder)
+                    .UseReplicaTls(folder, folder.PathOf(settings.Silos.File))
                     .AddPbft(folder),
             };
             configure?.Invoke(silo);

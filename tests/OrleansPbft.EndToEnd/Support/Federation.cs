@@ -235,7 +235,7 @@ internal sealed class Federation : IAsyncDisposable
         await this[quorum[^1]].SaidAsync($"epoch {epoch + 1}");
     }
 
-    /// <summary>Makes the keys of one more member, and starts its silo. Returns its public file.</summary>
+    /// <summary>Makes the keys of one more member. Returns its public file.</summary>
     public async Task<string> PrepareMemberAsync(int member)
     {
         var folder = PathOf($"replica-{member}");
@@ -244,7 +244,6 @@ internal sealed class Federation : IAsyncDisposable
             "--http-port", Text(_port + MaxMembers + member), "--out", folder, "--cluster", PathOf($"replica-{_silos.Keys.Max()}", ConfigFolder.Cluster)
         );
         Assert.True(exitCode == 0, output);
-        await StartAsync(member);
         return Path.Combine(folder, ConfigFolder.Member);
     }
 

@@ -81,16 +81,7 @@ internal sealed class TransferLoad : IAsyncDisposable
             .Replace("Cents { get; set; }", "Cents { get; set; }\n[Id(2)] public decimal? Euros { get; set; }", StringComparison.Ordinal)
             .Replace(
                 "Task.FromResult(State.Cents += cents);",
-                """
-                Task.FromResult((long)((State.Euros += cents / 100m) * 100));
-
-                public override Task OnActivateAsync(CancellationToken cancellationToken)
-                {
-                    State.Euros ??= State.Cents / 100m;
-                    State.Cents = 0;
-                    return Task.CompletedTask;
-                }
-                """,
+                "Task.FromResult((long)((State.Euros = (State.Euros ?? State.Cents / 100m) + cents / 100m) * 100));",
                 StringComparison.Ordinal
             );
 

@@ -53,7 +53,7 @@ public sealed class SalvageTests : IDisposable
     {
         Assert.Equal(_states[6].Digest, Run([Journal("a", Committed(5, 6))], Backup(4)).Digest);
 
-        AssertReported("It starts from the certified state at n4");
+        AssertReported("It starts from the saved state at n4");
         AssertReported("May be lost: calls that were acknowledged after n6");
     }
 

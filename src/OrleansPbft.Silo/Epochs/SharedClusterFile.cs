@@ -1,0 +1,38 @@
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.Silo.Epochs;
+
+/// <summary>
+/// A cluster file beside the list of an Orleans cluster's silos. Only members can connect to those silos, so one that has
+/// missed a change of members or identity keys cannot ask them for it. The file proves itself, like any other copy.
+/// </summary>
+internal sealed class SharedClusterFile(string membershipFile, ILogger<SharedClusterFile> log)
+{
+    private readonly string _path = Path.ChangeExtension(membershipFile, ".epochs.json");
+    private (DateTime Written, long Epoch) _seen;
+    private string? _problem;
+
+    /// <summary>Returns whichever knows more, the shared file or this one. It brings the shared one up to date.</summary>
+    public ClusterFile Exchange(ClusterFile own)
+    {
+        try
+        {
+            var (exists, written) = (File.Exists(_path), File.GetLastWriteTimeUtc(_path));
+            if ((written, own.Current.Epoch) == _seen)
+                return own;
+            var shared = exists ? ClusterFile.Load(_path) : own.UpTo(0);
+            var newest = shared.Newest(own);
+            // If two silos write at once, the older file may win. The silo that knows more sees that, and writes again.
+            if (newest != shared)
+                newest.Save(_path);
+            _seen = (written, newest.Current.Epoch);
+            return newest;
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            if (failure.Message != _problem)
+                log.SharedFileNotUsed(_path, _problem = failure.Message);
+            return own;
+        }
+    }
+}
