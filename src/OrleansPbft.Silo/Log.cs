@@ -204,7 +204,7 @@ internal static partial class Log
     [LoggerMessage(1309, LogLevel.Warning, "The cluster file in this silo's folder stays out of date. {Reason}")]
     public static partial void ClusterFileNotUpdated(this ILogger log, string reason);
 
-    [LoggerMessage(1312, LogLevel.Warning, "Silos that have missed an epoch may not be able to join, because {Path} cannot be used. {Reason} It is safe to delete")]
+    [LoggerMessage(1312, LogLevel.Warning, "Silos that have missed an epoch may not be able to join, because {Path} cannot be used. {Reason}")]
     public static partial void SharedFileNotUsed(this ILogger log, string path, string reason);
 
     [LoggerMessage(1313, LogLevel.Error, "The program of epoch {Epoch} cannot read all that was stored after 'upgrade check'. Upgrade to one that can. {Loss}")]

@@ -3,12 +3,11 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.Silo.Epochs;
 
 /// <summary>
-/// A cluster file beside the list of an Orleans cluster's silos. Only members can connect to those silos, so one that has
+/// A cluster file that the silos of an Orleans cluster with TLS share. Only members can connect to those silos, so one that has
 /// missed a change of members or identity keys cannot ask them for it. The file proves itself, like any other copy.
 /// </summary>
-internal sealed class SharedClusterFile(string membershipFile, ILogger<SharedClusterFile> log)
+internal sealed class SharedClusterFile(string path, ILogger<SharedClusterFile> log)
 {
-    private readonly string _path = Path.ChangeExtension(membershipFile, ".epochs.json");
     private (DateTime Written, long Epoch) _seen;
     private string? _problem;
 
@@ -17,21 +16,21 @@ internal sealed class SharedClusterFile(string membershipFile, ILogger<SharedClu
     {
         try
         {
-            var (exists, written) = (File.Exists(_path), File.GetLastWriteTimeUtc(_path));
+            var (exists, written) = (File.Exists(path), File.GetLastWriteTimeUtc(path));
             if ((written, own.Current.Epoch) == _seen)
                 return own;
-            var shared = exists ? ClusterFile.Load(_path) : own.UpTo(0);
+            var shared = exists ? ClusterFile.Load(path) : own.UpTo(0);
             var newest = shared.Newest(own);
             // If two silos write at once, the older file may win. The silo that knows more sees that, and writes again.
             if (newest != shared)
-                newest.Save(_path);
+                newest.Save(path);
             _seen = (written, newest.Current.Epoch);
             return newest;
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or InvalidDataException)
         {
             if (failure.Message != _problem)
-                log.SharedFileNotUsed(_path, _problem = failure.Message);
+                log.SharedFileNotUsed(path, _problem = failure.Message);
             return own;
         }
     }

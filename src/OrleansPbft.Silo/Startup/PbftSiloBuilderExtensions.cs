@@ -201,7 +201,7 @@ public static class PbftSiloBuilderExtensions
     public static ISiloBuilder AddPbft(this ISiloBuilder builder, string folder, bool usesTls = false)
     {
         var loaded = builder.LoadFolder(folder);
-        return (usesTls ? builder.UseReplicaTls(loaded) : builder).AddPbft(loaded);
+        return (usesTls ? builder.UseReplicaTls(loaded, loaded.PathOf(ConfigFolder.Cluster)) : builder).AddPbft(loaded);
     }
 
     /// <summary>Reads a replica's folder for an application's own silo, and applies its settings.</summary>
@@ -302,10 +302,13 @@ public static class PbftSiloBuilderExtensions
     }
 
     /// <summary>Lets in only silos that prove to have a replica of the cluster, over TLS 1.3.</summary>
-    internal static ISiloBuilder UseReplicaTls(this ISiloBuilder builder, ReplicaFolder folder, string membershipFile)
+    /// <param name="builder">The silo.</param>
+    /// <param name="folder">The member's folder.</param>
+    /// <param name="sharedFile">The path of the <see cref="SharedClusterFile"/>.</param>
+    internal static ISiloBuilder UseReplicaTls(this ISiloBuilder builder, ReplicaFolder folder, string sharedFile)
     {
         ArgumentNullException.ThrowIfNull(folder);
-        builder.Services.AddSingleton(provider => ActivatorUtilities.CreateInstance<SharedClusterFile>(provider, membershipFile));
+        builder.Services.AddSingleton(provider => ActivatorUtilities.CreateInstance<SharedClusterFile>(provider, sharedFile));
         return builder.Configure<SiloConnectionOptions>(connections =>
         {
             connections.ConfigureSiloInboundConnection(inbound => inbound.UseServerTls(TlsOf(inbound)));

@@ -181,7 +181,7 @@ internal static class SiloHost
                         folder.Address.Port,
                         folder.Address.Port + settings.Silos.GatewayPortOffset
                     )
-                    .UseReplicaTls(folder, folder.PathOf(settings.Silos.File))
+                    .UseReplicaTls(folder, Path.ChangeExtension(folder.PathOf(settings.Silos.File), ".epochs.json"))
                     .AddPbft(folder),
             };
             configure?.Invoke(silo);
