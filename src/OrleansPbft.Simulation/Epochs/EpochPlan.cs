@@ -31,6 +31,9 @@ internal enum BoundaryFault
 
     /// <summary>A backup is cut off for the next two epochs.</summary>
     CutOffBackup,
+
+    /// <summary>The proposal reaches nobody, and the primary is cut off for the next two epochs.</summary>
+    LoseProposal,
 }
 
 /// <summary>A crash in a handover, which lasts from closing the old journal to deleting it.</summary>

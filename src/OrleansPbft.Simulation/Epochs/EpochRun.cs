@@ -200,11 +200,11 @@ internal sealed class EpochRun : Observer, IDisposable
         _ending = epoch;
         var fault = Plan.Faults[Random.Between(0, Plan.Faults.Count - 1)];
         var delay = Random.Chance(300) ? TimeSpan.Zero : Random.Between(TimeSpan.Zero, 3 * Plan.Network.MaxDelay);
-        var isCut = fault is BoundaryFault.CutOffPrimary or BoundaryFault.CutOffBackup;
+        var isCut = fault is BoundaryFault.CutOffPrimary or BoundaryFault.CutOffBackup or BoundaryFault.LoseProposal;
         if (isCut && _members.Exists(static one => one.IsCutOff))
             return; // the others need a quorum to leave that member behind
-        if (fault == BoundaryFault.CutOffPrimary && delay == TimeSpan.Zero)
-            Strike(); // the proposal reaches nobody
+        if (fault == BoundaryFault.LoseProposal)
+            CutOff(primary, until: epoch + 2);
         else
             Time.After(delay, Strike);
 

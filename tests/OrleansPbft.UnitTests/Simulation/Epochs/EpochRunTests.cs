@@ -6,6 +6,7 @@ namespace OrleansPbft.Simulation.Tests;
 /// <summary>
 /// Short runs with epochs. Each run checks every property by itself, so a test only says what must have happened in it.
 /// </summary>
+/// <remarks>If a change of the product makes a run miss one of its cases, choose another seed.</remarks>
 public sealed class EpochRunTests(ITestOutputHelper output)
 {
     [Fact]
@@ -37,14 +38,22 @@ public sealed class EpochRunTests(ITestOutputHelper output)
         );
 
     [Fact]
-    public void Primaries_may_fail_around_the_last_batch() =>
+    public void Views_change_at_the_end_of_an_epoch_and_at_the_start_of_the_next() =>
         Run(
-            new(Seed: 1, [.. Enumerable.Repeat(EpochChange.RenewKey, 5)])
+            new(Seed: 1, [EpochChange.RenewKey, EpochChange.RenewKey]) { Faults = [BoundaryFault.LoseProposal] },
+            EpochWitness.ViewChangesAtEnd,
+            EpochWitness.ViewChangesAtStart
+        );
+
+    [Fact]
+    public void Members_may_fail_while_the_last_batch_commits() =>
+        Run(
+            new(Seed: 1, [.. Enumerable.Repeat(EpochChange.RenewKey, 4)])
             {
                 Faults = [BoundaryFault.CrashPrimary, BoundaryFault.CutOffPrimary, BoundaryFault.CrashAll],
             },
-            EpochWitness.ViewChangesAtEnd,
-            EpochWitness.ViewChangesAtStart
+            EpochWitness.CallsAcknowledged,
+            EpochWitness.RetiredKeysErased
         );
 
     [Fact]
