@@ -194,7 +194,7 @@ internal sealed class MemberHost(
             journals.Open(cluster, directory.Journal);
             if (options.Value.Durability == Durability.None)
                 directory.MarkUnrecorded();
-            machines.Start(epoch, services.Create(cluster, provider), onEnded: () => _wake.Release());
+            var created = machines.Create(epoch, services.Create(cluster, provider), onEnded: () => _wake.Release());
             _links?.Connect(
                 new(
                     cluster.Hosted[0],
@@ -203,13 +203,16 @@ internal sealed class MemberHost(
                     folder.Certificate,
                     cluster.Verifier.Limits
                 ),
-                new PeerInbox(machines.Own!, epoch)
+                new PeerInbox(created.Replica, epoch)
             );
+            epochs.Set(epoch);
+            machines.Run(cluster, created);
             log.EpochEntered(file.Current.Epoch, cluster.Hosted[0], cluster.Options.Cluster, file.Start.Sequence);
         }
         else
         {
             _links?.Disconnect();
+            epochs.Set(epoch);
             log.NoReplica(
                 Standing is MemberStanding.Voting or MemberStanding.Superseded ? LogLevel.Error : LogLevel.Warning,
                 file.Current.Epoch,
@@ -219,7 +222,6 @@ internal sealed class MemberHost(
 
         _hasOldJournals = true;
         _isUpgradeUnchecked = file.Configurations is [.., { Program.IsEmpty: false } last, var current] && last.DescribeDifference(current.Program) is not null;
-        epochs.Set(epoch);
     }
 
     private string? FindObstacle(ClusterConfiguration configuration) =>

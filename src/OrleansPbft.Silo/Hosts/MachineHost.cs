@@ -125,6 +125,13 @@ internal abstract class MachineHost : ILoopObserver
         }
     }
 
+    /// <summary>Completes when a stopped machine has handed all its messages to the network.</summary>
+    public async Task WhenSentAsync()
+    {
+        while (Halted is null && !Loop.Outbound.IsIdle)
+            await Task.Delay(1);
+    }
+
     /// <summary>Gives up a claim. Completes when its loop has stopped.</summary>
     public Task ReleaseAsync(Claim claim)
     {

@@ -24,7 +24,7 @@ internal sealed class MachineHosts : IDisposable
     private readonly ILoggerFactory _logs;
     private volatile Running _running;
 
-    /// <summary>Makes the machines of a local cluster at once. Those of a member come with <see cref="Start"/>.</summary>
+    /// <summary>Makes the machines of a local cluster at once. Those of a member come with <see cref="Run"/>.</summary>
     public MachineHosts(
         CurrentEpoch epochs,
         IOptions<PbftOptions> options,
@@ -65,15 +65,18 @@ internal sealed class MachineHosts : IDisposable
     /// <summary>The replica of a member's silo; null while it runs none.</summary>
     public ReplicaHost? Own => _running.Machines is [var only] ? only.Replica : null;
 
-    /// <summary>Makes a member's machines from its open journal. They run once their grains are activated.</summary>
+    /// <summary>Makes a member's machines from its open journal.</summary>
     /// <param name="epoch">Their epoch.</param>
     /// <param name="services">The replica's services.</param>
     /// <param name="onEnded">Is called, perhaps often, once the replica has certified the end of its epoch.</param>
-    public void Start(SiloEpoch epoch, IStateMachine[] services, Action onEnded)
+    public Machines Create(SiloEpoch epoch, IStateMachine[] services, Action onEnded)
     {
         var clock = new HostClock(_time);
-        _running = new(epoch.Cluster, [Create(epoch, epoch.Cluster.Hosted[0], services, clock, clock.Now, onEnded)]);
+        return Create(epoch, epoch.Cluster.Hosted[0], services, clock, clock.Now, onEnded);
     }
+
+    /// <summary>Lets a member's machines run from the next call to their grains. They send at once, so their epoch must be the current one.</summary>
+    public void Run(PbftCluster cluster, Machines machines) => _running = new(cluster, [machines]);
 
     /// <summary>Has the grains of this process's replicas drive their machines.</summary>
     public Task ActivateAsync()
@@ -101,8 +104,8 @@ internal sealed class MachineHosts : IDisposable
         );
         if (cluster.IsLocal)
             return; // its status can still be read
-        // Its last CHECKPOINT may be what the others wait for.
-        await Task.WhenAll(machines.Select(static one => one.Replica.WhenSentAsync()));
+        // Its last CHECKPOINT may be what the others wait for, and nothing may go to the next epoch's peers.
+        await Task.WhenAll(machines.SelectMany(static one => new[] { one.Leader.WhenSentAsync(), one.Replica.WhenSentAsync() }));
         Dispose();
         _running = new(cluster, []);
     }

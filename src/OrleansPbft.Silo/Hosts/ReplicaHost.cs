@@ -145,13 +145,6 @@ internal sealed class ReplicaHost : MachineHost
             return read(_machine);
     }
 
-    /// <summary>Completes when a stopped machine has handed all its messages to the network.</summary>
-    public async Task WhenSentAsync()
-    {
-        while (Halted is null && !_loop.Outbound.IsIdle)
-            await Task.Delay(1);
-    }
-
     /// <summary>True if the queue has room for more messages of a peer.</summary>
     public bool HasRoom(ReplicaId from) => _loop.HasRoom(from);
 

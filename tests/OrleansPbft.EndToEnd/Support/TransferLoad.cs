@@ -59,6 +59,7 @@ internal sealed class TransferLoad : IAsyncDisposable
     private const int Callers = 4;
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(40); // up to eight silos share the machine
 
+    private readonly Federation _cluster;
     private readonly KeyPair _keys;
     private readonly ClusterConnection _connection;
     private readonly CancellationTokenSource _end = new();
@@ -69,6 +70,7 @@ internal sealed class TransferLoad : IAsyncDisposable
 
     public TransferLoad(Federation cluster)
     {
+        _cluster = cluster;
         _keys = KeyFile.Load(cluster.PathOf("client", ConfigFolder.ClientKey));
         _connection = cluster.Connect(_keys);
         _callers = [.. Enumerable.Range(0, Callers).Select(i => Task.Run(() => RunAsync(i)))];
@@ -94,7 +96,8 @@ internal sealed class TransferLoad : IAsyncDisposable
         var goal = Payments + 40;
         await Poll.UntilNoneAsync(async () =>
         {
-            await Task.WhenAll(_callers.Where(static caller => caller.IsCompleted)); // throws what a caller has found
+            if (Array.Find(_callers, static caller => caller.IsFaulted) is { } failed)
+                Assert.Fail($"{failed.Exception!.InnerException}\n{_cluster.Logs()}");
             return Payments >= goal ? null : $"{Payments} payments, not {goal}";
         });
         lock (_gate)
@@ -123,7 +126,7 @@ internal sealed class TransferLoad : IAsyncDisposable
 
     private async Task RunAsync(int account)
     {
-        await using var client = _connection.CreateClient(_keys, new() { RequestTimeout = SafetyNet.Limit });
+        await using var client = _connection.CreateClient(_keys, new() { RequestTimeout = SafetyNet.Limit / 2 });
         var grains = new GrainClient(client);
         for (var payments = 1; !_end.IsCancellationRequested; payments++)
         {
