@@ -53,7 +53,7 @@ internal static class MembersVerb
             var (_, current) = await MemberOptions.ConnectAsync(context, parse, cancelled);
             var document = MembersDocument.Of(current, [], history: null);
             var json = JsonSerializer.SerializeToNode(document, MembersJson.Default.MembersDocument)!.AsObject();
-            foreach (var unused in new[] { "proposals", "history", "self", "inactive" })
+            foreach (var unused in (string[])["proposals", "history", "self", "inactive"])
                 json.Remove(unused);
             return VerbResult.Done(
                 [

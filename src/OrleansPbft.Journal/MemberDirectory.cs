@@ -100,7 +100,8 @@ internal sealed class MemberDirectory : IDisposable
     public static IDisposable? LockForReading(DirectoryStorage storage) =>
         !storage.List().Contains(FileNames.Lock)
             ? null
-            : storage.TryLock(FileNames.Lock, FileAccess.Read) ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
+            : storage.TryLock(FileNames.Lock, FileAccess.Read)
+                ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
 
     /// <summary>Makes the directory of a new member.</summary>
     public static void Create(IJournalStorage storage, KeyPair votingKey)
@@ -127,7 +128,8 @@ internal sealed class MemberDirectory : IDisposable
         Func<KeyPair>? createKey = null
     )
     {
-        var held = storage.TryLock(FileNames.Lock) ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
+        var held = storage.TryLock(FileNames.Lock)
+            ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
         try
         {
             var own = ReadCluster(storage);
@@ -138,7 +140,14 @@ internal sealed class MemberDirectory : IDisposable
                 );
             }
 
-            var directory = new MemberDirectory(storage, name, own ?? known, options, createKey ?? KeyPair.Create, held);
+            var directory = new MemberDirectory(
+                storage,
+                name,
+                own ?? known,
+                options,
+                createKey ?? KeyPair.Create,
+                held
+            );
             directory.RequireOwnKey();
             storage.WriteText(FileNames.Owner, options.Owner + "\n");
             if (own is null || !directory.IsIntact)
@@ -161,7 +170,11 @@ internal sealed class MemberDirectory : IDisposable
         Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
 
     /// <summary>Must be called before a replica votes without its journal. The next opening then takes that for lost.</summary>
-    public void MarkUnrecorded() => _storage.WriteText(UnrecordedFile, "The replica has voted with Durability None, so it needs a new voting key.\n");
+    public void MarkUnrecorded() =>
+        _storage.WriteText(
+            UnrecordedFile,
+            "The replica has voted with Durability None, so it needs a new voting key.\n"
+        );
 
     /// <summary>Makes the key that is to replace the voting key, unless it is there. The caller disposes of it.</summary>
     public KeyPair PrepareNextKey()
@@ -233,7 +246,9 @@ internal sealed class MemberDirectory : IDisposable
     {
         var key = KeyIn(ConfigFolder.VotingKey);
         if (Cluster.Current.Members.FirstOrDefault(one => one.VotingKey == key && one.Name != Name) is { } owner)
-            throw new JournalMismatchException($"The journal in {_storage.Name} is of {owner.Name}, and this is {Name}. Nothing was changed.");
+            throw new JournalMismatchException(
+                $"The journal in {_storage.Name} is of {owner.Name}, and this is {Name}. Nothing was changed."
+            );
     }
 
     /// <summary>Replaces a voting key that may have signed something which no journal records.</summary>

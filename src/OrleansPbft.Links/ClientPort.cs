@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
-using System.Globalization;
 using System.Net.WebSockets;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Hosting;
@@ -68,6 +67,10 @@ internal sealed class ClientPort : IHostedLifecycleService
     {
         ArgumentNullException.ThrowIfNull(context);
         var gateway = _gateway.Current;
+        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        using (gateway.Ended.Register(ended.SetResult))
+            await EpochQuery.WaitIfNextAsync(context, gateway.Membership.Epoch, ended.Task, _time);
+        gateway = _gateway.Current;
         if (FindObstacle(context, gateway) is { } obstacle)
         {
             await RefuseAsync(context, obstacle);
@@ -193,9 +196,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         }
 
         var own = gateway.Membership.Epoch;
-        var epoch = long.TryParse(context.Request.Query["epoch"], CultureInfo.InvariantCulture, out var named)
-            ? named
-            : own;
+        var epoch = EpochQuery.Read(context) ?? own;
         if (epoch < own)
             return new(
                 "OldEpoch",

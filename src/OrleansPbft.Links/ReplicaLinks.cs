@@ -81,6 +81,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         ];
         lock (_gate)
         {
+            var last = _current;
             Disconnect();
             if (_isStopping)
                 return;
@@ -89,6 +90,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
                 links,
                 new(self, inbox, _options, _metrics, _time, _log, onOpened: peer => links[peer.Index]!.DialNow())
             );
+            last?.Replaced.SetResult();
             if (_hasStarted)
                 Dial(_current);
         }
@@ -153,13 +155,19 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
             : [];
 
     /// <summary>Serves one link from a peer until it ends.</summary>
-    public Task HandleAsync(HttpContext context)
+    public async Task HandleAsync(HttpContext context)
     {
         ArgumentNullException.ThrowIfNull(context);
+        if (_current is { } ending)
+            await EpochQuery.WaitIfNextAsync(context, ending.Self.Membership.Epoch, ending.Replaced.Task, _time);
         if (_current is { } current)
-            return current.Port.HandleAsync(context);
+        {
+            await current.Port.HandleAsync(context);
+            return;
+        }
+
         context.Response.Headers[ReplicaProtocol.RefusedHeader] = nameof(LinkRefusal.Epoch);
-        return TypedResults
+        await TypedResults
             .Problem("This silo runs no replica now.", statusCode: LinkRefusal.Epoch.Status())
             .ExecuteAsync(context);
     }
@@ -225,6 +233,9 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     private sealed record OfEpoch(LinkIdentity Self, ImmutableArray<ReplicaLink?> Links, ReplicaPort Port)
     {
         public CancellationTokenSource Stop { get; } = new(); // it holds nothing once its timer has fired
+
+        /// <summary>Completes when the links of a later epoch are in its place.</summary>
+        public TaskCompletionSource Replaced { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public void Close()
         {

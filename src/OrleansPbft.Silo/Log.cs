@@ -204,10 +204,18 @@ internal static partial class Log
     [LoggerMessage(1309, LogLevel.Warning, "The cluster file in this silo's folder stays out of date. {Reason}")]
     public static partial void ClusterFileNotUpdated(this ILogger log, string reason);
 
-    [LoggerMessage(1312, LogLevel.Warning, "Silos that have missed an epoch may not be able to join, because {Path} cannot be used. {Reason}")]
+    [LoggerMessage(
+        1312,
+        LogLevel.Warning,
+        "Silos that have missed an epoch may not be able to join, because {Path} cannot be used. {Reason}"
+    )]
     public static partial void SharedFileNotUsed(this ILogger log, string path, string reason);
 
-    [LoggerMessage(1313, LogLevel.Error, "The program of epoch {Epoch} cannot read all that was stored after 'upgrade check'. Upgrade to one that can. {Loss}")]
+    [LoggerMessage(
+        1313,
+        LogLevel.Error,
+        "The program of epoch {Epoch} cannot read all that was stored after 'upgrade check'. Upgrade to one that can. {Loss}"
+    )]
     public static partial void UpgradeCannotRead(this ILogger log, long epoch, string loss);
 
     [LoggerMessage(1310, LogLevel.Critical, "A member proves another history than this silo has. {Reason}")]

@@ -103,7 +103,9 @@ internal sealed class AttackProcess : IAsyncDisposable
         }
 
         var members = ClusterFile.Load(Path.Combine(folder, ConfigFolder.Cluster)).Current.Members;
-        var address = new Uri($"wss://{members[0].Address}{LinkFrame.ClientPath}?cluster={cluster.Id}&epoch={cluster.Epoch}");
+        var address = new Uri(
+            $"wss://{members[0].Address}{LinkFrame.ClientPath}?cluster={cluster.Id}&epoch={cluster.Epoch}"
+        );
         if (!name.StartsWith("peer-", StringComparison.Ordinal))
             return Find(name, new(cluster, address, TlsCertificate.Create(key)), key);
 

@@ -20,7 +20,10 @@ public sealed class CredentialTests
         var port = federation.File.Current.Members[0].Address.Port;
         await Federation.RunAsync("keys", "init", "--out", federation.PathOf("other"), "--port", $"{port}");
 
-        await using var stranger = ProgramProcess.Start("Silo", ["--config", federation.PathOf("other", "replica-2"), "--Urls=http://127.0.0.1:0"]);
+        await using var stranger = ProgramProcess.Start(
+            "Silo",
+            ["--config", federation.PathOf("other", "replica-2"), "--Urls=http://127.0.0.1:0"]
+        );
 
         await stranger.SaidAsync("The certificate of replica 0", "but the cluster file has");
         await federation[0].SaidAsync("The certificate of replica 2", "but the cluster file has");

@@ -7,11 +7,13 @@ namespace OrleansPbft.EndToEnd;
 public sealed class LostDiskTests(ITestOutputHelper output)
 {
     [Fact]
-    public Task Two_members_of_an_idle_federation_lose_their_disks_in_turn_and_vote_again() => LoseDisksAsync(isOneOrleansCluster: false);
+    public Task Two_members_of_an_idle_federation_lose_their_disks_in_turn_and_vote_again() =>
+        LoseDisksAsync(isOneOrleansCluster: false);
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public Task Two_silos_of_an_idle_Orleans_cluster_lose_their_disks_in_turn_and_vote_again() => LoseDisksAsync(isOneOrleansCluster: true);
+    public Task Two_silos_of_an_idle_Orleans_cluster_lose_their_disks_in_turn_and_vote_again() =>
+        LoseDisksAsync(isOneOrleansCluster: true);
 
     [Fact]
     [Trait("Category", "Nightly")]
@@ -23,13 +25,29 @@ public sealed class LostDiskTests(ITestOutputHelper output)
         await federation.SettledAsync();
         await federation.KillAllAsync();
 
-        await Task.WhenAll(federation.StartAsync(0), StartElsewhereAsync(1), StartElsewhereAsync(2), StartElsewhereAsync(3));
+        await Task.WhenAll(
+            federation.StartAsync(0),
+            StartElsewhereAsync(1),
+            StartElsewhereAsync(2),
+            StartElsewhereAsync(3)
+        );
 
         await federation[3].SaidAsync("so its voting key is lost");
         // Another key: the outcome of a request that timed out is unknown, and it may execute once the disks are back.
-        var (exitCode, _) = await Federation.RunAsync("put", "claim", "theirs", "--config", federation.PathOf("client"), "--timeout", "3");
+        var (exitCode, _) = await Federation.RunAsync(
+            "put",
+            "claim",
+            "theirs",
+            "--config",
+            federation.PathOf("client"),
+            "--timeout",
+            "3"
+        );
         Assert.NotEqual(0, exitCode);
-        Assert.Equal(["Inactive", "Inactive", "Inactive"], (await federation.StatusAsync()).Replicas.Skip(1).Select(static replica => replica.State));
+        Assert.Equal(
+            ["Inactive", "Inactive", "Inactive"],
+            (await federation.StatusAsync()).Replicas.Skip(1).Select(static replica => replica.State)
+        );
 
         await federation.KillAllAsync();
         await federation.StartAllAsync();
@@ -52,7 +70,9 @@ public sealed class LostDiskTests(ITestOutputHelper output)
             await cluster.StartAsync(member);
             await cluster[member].SaidAsync($"This silo runs r{member} of epoch {epoch}");
             await cluster.SettledAsync();
-            output.WriteLine($"replica-{member} votes again {waited.Elapsed.TotalSeconds:F1} s after its process started");
+            output.WriteLine(
+                $"replica-{member} votes again {waited.Elapsed.TotalSeconds:F1} s after its process started"
+            );
         }
 
         await cluster.KillAsync(3); // now there is no quorum without both

@@ -57,7 +57,15 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
     {
         await using var federation = await Federation.CreateAsync(settings: ["--Pbft:Durability=None"]);
         await federation.StartAllAsync();
-        await federation.DecideAsync([0, 1, 2], "proposals", "create", "--option", "MaxResultBytes=3000000", "--option", "MaxSessionReplyBytes=3000000");
+        await federation.DecideAsync(
+            [0, 1, 2],
+            "proposals",
+            "create",
+            "--option",
+            "MaxResultBytes=3000000",
+            "--option",
+            "MaxSessionReplyBytes=3000000"
+        );
         await federation.SettledAsync();
         var before = KeysOf(federation, 3);
 
@@ -78,7 +86,11 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows cannot freeze a process with a signal.");
         var first = await SiloBuild.BuildAsync(_builds, "first", TransferLoad.FirstVersion, "1.0.0");
         var second = await SiloBuild.BuildAsync(_builds, "second", TransferLoad.SecondVersion, "2.0.0");
-        await using var cluster = await Federation.CreateAsync(["--service", "Grains"], isOneOrleansCluster: isOneOrleansCluster, program: first);
+        await using var cluster = await Federation.CreateAsync(
+            ["--service", "Grains"],
+            isOneOrleansCluster: isOneOrleansCluster,
+            program: first
+        );
         await cluster.StartAllAsync();
         await using var load = new TransferLoad(cluster);
         await load.GoesOnAsync();
@@ -119,8 +131,16 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         await ReportAsync("upgrade");
 
         // The folder of this client has the founding document, but no founder is left to tell it of the later epochs.
-        File.Copy(cluster.PathOf("replica-7", ConfigFolder.Cluster), cluster.PathOf("client", ConfigFolder.Cluster), overwrite: true);
-        Assert.StartsWith("2", (await cluster.AskAsync("call", "Account", "0", "Version")).Output, StringComparison.Ordinal);
+        File.Copy(
+            cluster.PathOf("replica-7", ConfigFolder.Cluster),
+            cluster.PathOf("client", ConfigFolder.Cluster),
+            overwrite: true
+        );
+        Assert.StartsWith(
+            "2",
+            (await cluster.AskAsync("call", "Account", "0", "Version")).Output,
+            StringComparison.Ordinal
+        );
         await load.EndAsync();
         await cluster.SettledAsync();
         output.WriteLine($"{load.Payments} payments, {(await cluster.StatusAsync()).Epoch} epochs");
@@ -158,7 +178,11 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
     }
 
     private static PublicKey[] KeysOf(Federation cluster, int member) =>
-        [.. ClusterFile.Load(cluster.PathOf($"replica-{member}", ConfigFolder.Cluster)).Current.Members.SelectMany(static one => one.Keys)];
+        [
+            .. ClusterFile
+                .Load(cluster.PathOf($"replica-{member}", ConfigFolder.Cluster))
+                .Current.Members.SelectMany(static one => one.Keys),
+        ];
 
     private static async Task<TimeSpan> FreezePrimaryAsync(Federation cluster, TransferLoad load)
     {
@@ -177,12 +201,15 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         cluster.Program = program;
         await cluster.KillAsync(members[^1]); // this one restarts with the new build too early
         await cluster.StartAsync(members[^1]);
-        var supervisors = Task.WhenAll(members[..^1].Select(async member =>
-        {
-            Assert.Equal(UpgradeExitCode, await cluster[member].ExitAsync());
-            await cluster.KillAsync(member);
-            await cluster.StartAsync(member);
-        }));
+        var supervisors = Task.WhenAll(
+            members[..^1]
+                .Select(async member =>
+                {
+                    Assert.Equal(UpgradeExitCode, await cluster[member].ExitAsync());
+                    await cluster.KillAsync(member);
+                    await cluster.StartAsync(member);
+                })
+        );
         var id = (await cluster.AdministerAsync(members[0], "upgrade", "propose")).GetProperty("id").GetString()!;
         foreach (var member in members[1..3])
             await cluster.AdministerAsync(member, "proposals", "approve", id);

@@ -208,7 +208,8 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
         {
             First = await SiloBuild.BuildAsync(_folder, "first", Source, version: "1.0.0");
             FirstAgain = await SiloBuild.BuildAsync(_folder, "elsewhere", Source, version: "1.10.0-beta");
-            Second = await SiloBuild.BuildAsync(_folder, 
+            Second = await SiloBuild.BuildAsync(
+                _folder,
                 "second",
                 Source
                     .Replace(
@@ -219,7 +220,8 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
                     .Replace("+= cents", "+= cents - 1", StringComparison.Ordinal),
                 version: "1.0.0"
             );
-            Renamed = await SiloBuild.BuildAsync(_folder, 
+            Renamed = await SiloBuild.BuildAsync(
+                _folder,
                 "renamed",
                 Source.Replace("Cents", "Balance", StringComparison.Ordinal),
                 version: "1.0.0"

@@ -102,7 +102,10 @@ public sealed class OrleansClusterTests
         await using var silos = await Federation.CreateAsync(isOneOrleansCluster: true);
         await silos.StartAsync(0);
 
-        await SiloPort.AssertOnlyReplicasGetInAsync(silos.File.Current.Members[0].Address.Port, silos.PathOf("replica-1"));
+        await SiloPort.AssertOnlyReplicasGetInAsync(
+            silos.File.Current.Members[0].Address.Port,
+            silos.PathOf("replica-1")
+        );
     }
 
     [Fact]
@@ -123,7 +126,9 @@ public sealed class OrleansClusterTests
             .BeginAnother(3, $"--Pbft:Silos:File={silos.PathOf("silos.json")}")
             .AssertRefusesAsync(1, "Start all silos from folders that were made together.");
         await silos.BeginAnother(1).AssertRefusesAsync(2, silos.PathOf("replica-1", ConfigFolder.IdentityKey));
-        await silos.BeginAnother(2).AssertRefusesAsync(1, $"Another program uses port {silos.File.Current.Members[2].Address.Port}");
+        await silos
+            .BeginAnother(2)
+            .AssertRefusesAsync(1, $"Another program uses port {silos.File.Current.Members[2].Address.Port}");
         await silos
             .BeginAnother(3, "--Pbft:Silos:File=cluster.json/silos.json")
             .AssertRefusesAsync(1, "The list of this cluster's silos cannot be read");

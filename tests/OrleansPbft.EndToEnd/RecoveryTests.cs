@@ -22,17 +22,42 @@ public sealed class RecoveryTests
 
         await RunAsync("backup", "verify", backup, "--cluster", old.PathOf(ConfigFolder.Cluster));
         await RunAsync("export", backup, "--out", lines);
-        Assert.Contains(File.ReadLines(lines), static line => line.Contains("\"part\":\"Bolt\"", StringComparison.Ordinal));
+        Assert.Contains(File.ReadLines(lines), static line =>
+            line.Contains("\"part\":\"Bolt\"", StringComparison.Ordinal)
+        );
 
         var (port, httpPort) = Federation.FreePorts();
         string[] founders = [old.PathOf("ann"), old.PathOf("bob"), old.PathOf("cat"), old.PathOf("dan")];
-        await Task.WhenAll(founders.Select((folder, i) =>
-            RunAsync("keys", "member", "--name", Path.GetFileName(folder), "--address", $"127.0.0.1:{port + i}", "--http-port", $"{httpPort + i}", "--out", folder)));
+        await Task.WhenAll(
+            founders.Select(
+                (folder, i) =>
+                    RunAsync(
+                        "keys",
+                        "member",
+                        "--name",
+                        Path.GetFileName(folder),
+                        "--address",
+                        $"127.0.0.1:{port + i}",
+                        "--http-port",
+                        $"{httpPort + i}",
+                        "--out",
+                        folder
+                    )
+            )
+        );
         var input = Digests(old.JournalOf(2));
         await RunAsync([
-            "recover", "--backup", backup, "--journal", old.JournalOf(2), "--out", recovered,
+            "recover",
+            "--backup",
+            backup,
+            "--journal",
+            old.JournalOf(2),
+            "--out",
+            recovered,
             .. founders.SelectMany(static folder => new[] { "--member", Path.Combine(folder, ConfigFolder.Member) }),
-            "--", "dotnet", ProgramProcess.PathOf("Register"),
+            "--",
+            "dotnet",
+            ProgramProcess.PathOf("Register"),
         ]);
         Assert.Equal(input, Digests(old.JournalOf(2)));
         var document = Path.Combine(recovered, ConfigFolder.Cluster);
@@ -62,5 +87,10 @@ public sealed class RecoveryTests
     }
 
     private static string[] Digests(string folder) =>
-        [.. Directory.GetFiles(folder, "*", SearchOption.AllDirectories).Order().Select(static file => $"{file} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))}")];
+        [
+            .. Directory
+                .GetFiles(folder, "*", SearchOption.AllDirectories)
+                .Order()
+                .Select(static file => $"{file} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))}"),
+        ];
 }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -44,6 +45,16 @@ public sealed class ContractTests
             Assert.Throws<NotSupportedException>(() => Create(grain)).Message,
             StringComparison.Ordinal
         );
+
+    /// <summary>Sessions keep results, and the list is no part of the agreed state.</summary>
+    [Fact]
+    public void The_list_of_grains_is_never_the_result_of_an_ordered_call()
+    {
+        var grains = new ReplicatedGrainTester(typeof(Kettle));
+
+        Assert.Equal(1, grains.Run(GrainCall.Describe, isReadOnly: true).GetArrayLength());
+        Assert.Throws<PbftOperationException>(() => grains.Run(GrainCall.Describe, isReadOnly: false));
+    }
 
     [Fact]
     public void The_build_gets_all_problems_of_a_class_at_once()

@@ -3,34 +3,22 @@ using Microsoft.Extensions.Logging;
 using Orleans.TestingHost;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Links.Tests;
+using OrleansPbft.Journal;
+using OrleansPbft.Journal.Storage;
 using OrleansPbft.Silo;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>Replicated grains in an Orleans cluster of four silos, each with one replica.</summary>
 public sealed class SilosTests : IDisposable
 {
-    private readonly KeyPair[] _keys = [.. Enumerable.Range(0, 4).Select(static _ => KeyPair.Create())];
-    private readonly CapturedLog _log = new();
-
-    [Fact]
-    public async Task A_silo_with_other_grains_says_so_when_it_starts()
-    {
-        await using var cluster = await StartAsync(static replica =>
-            replica == 3 ? typeof(DifferenceTests.Next.Lamp) : typeof(DifferenceTests.Old.Lamp)
-        );
-
-        Assert.Matches(
-            "Only here: .*Lamp: Tone { Cold = 0, Warm = 1 }.* Only there: .*Lamp: Tone { Warm = 0, Cold = 1 }",
-            await _log.LineAsync("Most replicas have other replicated grains than this silo.")
-        );
-    }
+    private readonly DirectoryInfo _folders = Directory.CreateTempSubdirectory("orleanspbft-members-");
 
     [Fact]
     public async Task A_reminder_comes_although_the_silo_that_asks_first_is_gone()
     {
-        await using var cluster = await StartAsync(static _ => typeof(Kettle));
+        await using var cluster = await StartAsync();
         await cluster.StopSiloAsync(
             cluster.Silos.Single(static silo => Hosts(silo, 0)),
             TestContext.Current.CancellationToken
@@ -45,13 +33,13 @@ public sealed class SilosTests : IDisposable
         await HostTests.EventuallyAsync(kettle.HasBoiled);
 
         static bool Hosts(InProcessSiloHandle silo, int replica) =>
-            silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosts(new(replica));
+            silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosted.Contains(new(replica));
     }
 
     [Fact]
     public async Task A_call_id_is_refused_where_a_repeated_call_may_reach_another_silo()
     {
-        await using var cluster = await StartAsync(static _ => typeof(Kettle));
+        await using var cluster = await StartAsync();
         var kettle = cluster.Client.GetGrain<IKettle>("kitchen");
 
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => kettle.WithCallId("a").Fill(1));
@@ -60,42 +48,37 @@ public sealed class SilosTests : IDisposable
         Assert.Equal(1, await kettle.Fill(1));
     }
 
-    public void Dispose()
-    {
-        foreach (var key in _keys)
-            key.Dispose();
-        _log.Dispose();
-    }
+    public void Dispose() => _folders.Delete(recursive: true);
 
-    private async Task<InProcessTestCluster> StartAsync(Func<int, Type> grainOf)
+    private async Task<InProcessTestCluster> StartAsync()
     {
-        var options = new PbftOptions { Service = "Grains" }.ToProtocolOptions();
-        var membership = new Membership(
-            [.. _keys.Select(static key => key.PublicKey)],
-            ClusterParameters.DigestOf("Grains", options)
-        );
-        var builder = new InProcessTestClusterBuilder((short)_keys.Length);
+        var file = TestMembers.Found(service: "Grains", hasProgram: false);
+        var builder = new InProcessTestClusterBuilder((short)TestMembers.Founders.Length);
         var started = 0;
-        builder.ConfigureSiloHost((_, host) => host.Logging.ClearProviders().AddProvider(_log));
+        builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
         builder.ConfigureSilo(
             (_, silo) =>
-            {
-                var replica = Interlocked.Increment(ref started) - 1;
-                silo.Services.AddSingleton(_ =>
-                    PbftCluster.CreateMember(
-                        membership,
-                        _keys[replica],
-                        options,
-                        "Grains",
-                        [],
-                        isOneOrleansCluster: true
-                    )
-                );
-                HostTests.AddGrain(silo.AddPbft(), grainOf(replica));
-            }
+                HostTests.AddGrain(
+                    silo.AddPbft(MakeFolder(file, TestMembers.Founders[Interlocked.Increment(ref started) - 1])),
+                    typeof(Kettle)
+                )
         );
         var cluster = builder.Build();
         await cluster.DeployAsync(TestContext.Current.CancellationToken);
         return cluster;
+    }
+
+    private string MakeFolder(ClusterFile file, string member)
+    {
+        var folder = _folders.CreateSubdirectory(member).FullName;
+        file.Save(Path.Combine(folder, ConfigFolder.Cluster));
+        File.WriteAllText(Path.Combine(folder, ConfigFolder.Member), TestMembers.FileOf(member).ToJson());
+        KeyFile.Save(Path.Combine(folder, ConfigFolder.IdentityKey), TestMembers.Key($"{member}/identity"));
+        KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), TestMembers.Key($"{member}/client"));
+        MemberDirectory.Create(
+            new DirectoryStorage(Path.Combine(folder, ConfigFolder.Journals)),
+            TestMembers.Key($"{member}/voting")
+        );
+        return folder;
     }
 }

@@ -86,7 +86,9 @@ internal static class TestMembers
         new(
             sequence.Value,
             header.Encode(),
-            (signers ?? epoch.Members.Take(epoch.Membership.Cluster.Quorum).Select(static one => one.Name)).ToDictionary(
+            (
+                signers ?? epoch.Members.Take(epoch.Membership.Cluster.Quorum).Select(static one => one.Name)
+            ).ToDictionary(
                 static name => name,
                 name =>
                     Statement
@@ -127,5 +129,7 @@ internal static class TestMembers
     public static ClusterFile After(this ClusterFile file, int epochs) =>
         Enumerable
             .Range(0, epochs)
-            .Aggregate(file, static (file, _) => file.Then(Changes((Setting.Program + "app", $"{file.Current.Epoch}"))));
+            .Aggregate(file, static (file, _) =>
+                file.Then(Changes((Setting.Program + "app", $"{file.Current.Epoch}")))
+            );
 }

@@ -312,7 +312,9 @@ internal sealed class ClusterConfiguration
             : throw new InvalidDataException($"{name} must have 64 hexadecimal digits.");
 
     private PublicKey KeyIn(string name) =>
-        PublicKey.TryParse(Text(name), out var key) && key.ToString() == Text(name) && (_validKeys.Contains(key) || key.IsValid())
+        PublicKey.TryParse(Text(name), out var key)
+        && key.ToString() == Text(name)
+        && (_validKeys.Contains(key) || key.IsValid())
             ? key
             : throw new InvalidDataException($"{name} is not a P-256 public key in 128 hexadecimal digits.");
 

@@ -26,6 +26,9 @@ internal sealed class SegmentAllocator(
 
     private Task<IJournalFile?>? _spare;
 
+    /// <summary>The usual length of a segment.</summary>
+    public int SegmentBytes => options.SegmentBytes;
+
     /// <summary>
     /// Makes a segment with room for at least <paramref name="bytes"/> bytes of records, and a mark after them.
     /// </summary>

@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Http.HttpResults;
 using Microsoft.AspNetCore.Mvc;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
@@ -48,7 +49,7 @@ internal static class MembersApi
             )
             : next(invocation);
 
-    private static IResult Describe(PbftCluster cluster, [FromServices] MemberAgent? agent) =>
+    private static JsonHttpResult<MembersDocument> Describe(PbftCluster cluster, [FromServices] MemberAgent? agent) =>
         TypedResults.Json(
             MembersDocument.Of(cluster.Configuration!, agent!.Proposals, cluster.File) with
             {

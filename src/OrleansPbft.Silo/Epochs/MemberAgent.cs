@@ -149,17 +149,30 @@ internal sealed class MemberAgent(
             // It was restarted with the next program too early. The upgrade to that needs its word all the same.
             var records = await Task.WhenAll(current.Members.Select(one => _client.Value.ReadAsync(one.Name, stop)));
             var open = records.Select(static one => one.Open).OfType<Proposal>();
-            await SayReadyAsync(current, open.Where(one => current.Next(one.Changes).DescribeDifference(host.OwnProgram) is null), stop);
+            await SayReadyAsync(
+                current,
+                open.Where(one => current.Next(one.Changes).DescribeDifference(host.OwnProgram) is null),
+                stop
+            );
             await Task.Delay(AfterRefusal, time, stop);
         }
     }
 
     /// <summary>Answers all at once, so that a faulty member's proposal which refuses the answer holds up no other.</summary>
-    private Task<MemberRecord[]> SayReadyAsync(ClusterConfiguration current, IEnumerable<Proposal> proposals, CancellationToken stop) =>
+    private Task<MemberRecord[]> SayReadyAsync(
+        ClusterConfiguration current,
+        IEnumerable<Proposal> proposals,
+        CancellationToken stop
+    ) =>
         Task.WhenAll(
             proposals
                 .Where(one => !one.Ready.Contains(Member) && IsReady(current, one))
-                .Select(one => _client.Value.SubmitAsync(Respond.Of(current, Member, one, ProposalResponse.Ready, folder.Identity), stop))
+                .Select(one =>
+                    _client.Value.SubmitAsync(
+                        Respond.Of(current, Member, one, ProposalResponse.Ready, folder.Identity),
+                        stop
+                    )
+                )
         );
 
     private bool IsReady(ClusterConfiguration current, Proposal proposal)

@@ -137,7 +137,9 @@ internal sealed class MemberHost(
         }
 
         return status.Replicas.Count(one =>
-            one.Epoch >= file.Current.Epoch && one.LastExecuted >= file.Start.Sequence.Value && one.State == nameof(ReplicaCondition.Normal)
+            one.Epoch >= file.Current.Epoch
+            && one.LastExecuted >= file.Start.Sequence.Value
+            && one.State == nameof(ReplicaCondition.Normal)
         );
     }
 
@@ -221,7 +223,9 @@ internal sealed class MemberHost(
         }
 
         _hasOldJournals = true;
-        _isUpgradeUnchecked = file.Configurations is [.., { Program.IsEmpty: false } last, var current] && last.DescribeDifference(current.Program) is not null;
+        _isUpgradeUnchecked =
+            file.Configurations is [.., { Program.IsEmpty: false } last, var current]
+            && last.DescribeDifference(current.Program) is not null;
     }
 
     private string? FindObstacle(ClusterConfiguration configuration) =>

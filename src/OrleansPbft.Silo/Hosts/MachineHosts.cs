@@ -105,7 +105,9 @@ internal sealed class MachineHosts : IDisposable
         if (cluster.IsLocal)
             return; // its status can still be read
         // Its last CHECKPOINT may be what the others wait for, and nothing may go to the next epoch's peers.
-        await Task.WhenAll(machines.SelectMany(static one => new[] { one.Leader.WhenSentAsync(), one.Replica.WhenSentAsync() }));
+        await Task.WhenAll(
+            machines.SelectMany(static one => new[] { one.Leader.WhenSentAsync(), one.Replica.WhenSentAsync() })
+        );
         Dispose();
         _running = new(cluster, []);
     }

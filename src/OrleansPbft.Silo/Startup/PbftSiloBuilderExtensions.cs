@@ -308,7 +308,9 @@ public static class PbftSiloBuilderExtensions
     internal static ISiloBuilder UseReplicaTls(this ISiloBuilder builder, ReplicaFolder folder, string sharedFile)
     {
         ArgumentNullException.ThrowIfNull(folder);
-        builder.Services.AddSingleton(provider => ActivatorUtilities.CreateInstance<SharedClusterFile>(provider, sharedFile));
+        builder.Services.AddSingleton(provider =>
+            ActivatorUtilities.CreateInstance<SharedClusterFile>(provider, sharedFile)
+        );
         return builder.Configure<SiloConnectionOptions>(connections =>
         {
             connections.ConfigureSiloInboundConnection(inbound => inbound.UseServerTls(TlsOf(inbound)));

@@ -111,7 +111,10 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
         var record = furthest.Configuration.RecordOf(proposer);
         if (record.Open is not { } open)
         {
-            client.Submit(Propose.Of(current, record, changes, proofs, run.MemberNamed(proposer).Admin), endsEpoch: false);
+            client.Submit(
+                Propose.Of(current, record, changes, proofs, run.MemberNamed(proposer).Admin),
+                endsEpoch: false
+            );
             return;
         }
 

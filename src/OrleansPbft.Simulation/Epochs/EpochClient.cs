@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
@@ -6,6 +7,11 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Simulation.Epochs;
 
 /// <summary>A client with one call at a time. It uses the real session, quorum read and <see cref="EpochFollower"/>.</summary>
+[SuppressMessage(
+    "Design",
+    "CA1001:Types that own disposable fields should be disposable",
+    Justification = "A simulated transport has nothing to close."
+)]
 internal sealed class EpochClient
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(150);
@@ -108,7 +114,8 @@ internal sealed class EpochClient
     private static ReadOnlyMemory<byte> Address(byte[] operation, int service) =>
         ServiceAddress.Add(operation, service, services: 2);
 
-    private static long ValueOf(OperationResult result) => Counter.TryRead(result.Data.Span, out var value) ? value : -1;
+    private static long ValueOf(OperationResult result) =>
+        Counter.TryRead(result.Data.Span, out var value) ? value : -1;
 
     private OperationResult ResultIn(ReadOnlyMemory<byte> bytes)
     {

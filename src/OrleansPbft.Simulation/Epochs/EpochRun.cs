@@ -140,7 +140,8 @@ internal sealed class EpochRun : Observer, IDisposable
     }
 
     /// <summary>Repeats an action, at intervals that vary around the given one.</summary>
-    public void Every(TimeSpan interval, Action action) => Time.After(Random.Between(interval / 2, interval * 1.5), () =>
+    public void Every(TimeSpan interval, Action action) =>
+        Time.After(Random.Between(interval / 2, interval * 1.5), () =>
         {
             action();
             Every(interval, action);
@@ -283,7 +284,10 @@ internal sealed class EpochRun : Observer, IDisposable
         RunUntil(() => Time.Now >= end);
 
         Heal();
-        Checker.Require(RunUntil(() => _administrators.IsDone && !Clients.Any(static one => one.IsBusy)), "Liveness: a call or a change does not end.");
+        Checker.Require(
+            RunUntil(() => _administrators.IsDone && !Clients.Any(static one => one.IsBusy)),
+            "Liveness: a call or a change does not end."
+        );
         _writers[0].Add(++_lastAmount);
         Checker.Require(RunUntil(() => !_writers[0].IsBusy), "Liveness: the last epoch executes nothing.");
         Checker.Require(RunUntil(HasSettled), $"Liveness: not all members reach the value {Checker.Value}.");

@@ -128,7 +128,10 @@ internal sealed class KeyThief(EpochRun run)
         var far = History.Start.Sequence.Plus(100L * epoch.Options.CheckpointInterval);
         var id = new CheckpointId(far, epoch.Digest);
         foreach (var signer in SignersOf(epoch))
-            Broadcast(signer.Replica, signer.Sign(new StableCheckpoint(CheckpointCertificate.OfStart(id), signer.Replica)));
+            Broadcast(
+                signer.Replica,
+                signer.Sign(new StableCheckpoint(CheckpointCertificate.OfStart(id), signer.Replica))
+            );
         foreach (var victim in epoch.Membership.Cluster.All)
         {
             var signer = new ReplicaSigner(epoch.Membership.Id, victim, run.Keys[_stolen[0]]);

@@ -2,7 +2,6 @@ using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Journal;
-using OrleansPbft.Journal.Storage;
 using OrleansPbft.Simulation.Storage;
 
 namespace OrleansPbft.Simulation.Epochs;
@@ -244,7 +243,8 @@ internal sealed class SimulatedMember
             _run.Report.Count(EpochWitness.ReplicasTwoEpochsBehind);
         Start();
         _run.Checker.Require(
-            old?.Machine.FinalState?.Sequence != _newest.Start.Sequence || Replica is null or { Machine.StableState: not null },
+            old?.Machine.FinalState?.Sequence != _newest.Start.Sequence
+                || Replica is null or { Machine.StableState: not null },
             $"Handover: {Name} has lost the last state of epoch {left}."
         );
         Wake();

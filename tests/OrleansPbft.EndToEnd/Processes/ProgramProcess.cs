@@ -100,7 +100,10 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
 
     /// <summary>Gets the assembly of a program, by its name in the project file.</summary>
     public static string PathOf(string program) =>
-        typeof(ProgramProcess).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(metadata => metadata.Key == program).Value!;
+        typeof(ProgramProcess)
+            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+            .Single(metadata => metadata.Key == program)
+            .Value!;
 
     /// <summary>Starts another program that is installed on this machine.</summary>
     public static ProgramProcess StartCommand(string command, IEnumerable<string> arguments) =>

@@ -137,7 +137,9 @@ internal sealed class Federation : IAsyncDisposable
                 : null,
         };
         if (isProxied)
-            federation.Network = new(port, port + (2 * MaxMembers), replica => federation._silos.GetValueOrDefault(replica)?.Id);
+            federation.Network = new(port, port + (2 * MaxMembers), replica =>
+                federation._silos.GetValueOrDefault(replica)?.Id
+            );
         return federation;
     }
 
@@ -178,7 +180,15 @@ internal sealed class Federation : IAsyncDisposable
     public ProgramProcess BeginAnother(int replica, params string[] settings) =>
         ProgramProcess.Start(
             Program,
-            ["--config", PathOf($"replica-{replica}"), .. Settings, .. Network is null ? (string[])[] : [$"--Pbft:Links:Listen=127.0.0.1:{Text(_port + (2 * MaxMembers) + replica)}"], .. settings],
+            [
+                "--config",
+                PathOf($"replica-{replica}"),
+                .. Settings,
+                .. Network is null
+                    ? (string[])[]
+                    : [$"--Pbft:Links:Listen=127.0.0.1:{Text(_port + (2 * MaxMembers) + replica)}"],
+                .. settings,
+            ],
             Environment
         );
 
@@ -220,8 +230,15 @@ internal sealed class Federation : IAsyncDisposable
         string[] target = Silos is null ? ["--config", folder] : ["--endpoint", Silos[member].ToString()];
         string[] own = Silos is null || arguments[0] == "backup" ? [] : ["--folder", folder];
         var end = arguments.Contains("--") ? Array.IndexOf(arguments, "--") : arguments.Length;
-        await using var console = ProgramProcess.Start("Client", [.. arguments[..end], .. target, .. own, "--timeout", "50", "--json", .. arguments[end..]], Environment);
-        Assert.True(await console.ExitAsync() == 0, $"{string.Join(' ', arguments)}: {console.Output}{console.Errors}\n{Logs()}");
+        await using var console = ProgramProcess.Start(
+            "Client",
+            [.. arguments[..end], .. target, .. own, "--timeout", "50", "--json", .. arguments[end..]],
+            Environment
+        );
+        Assert.True(
+            await console.ExitAsync() == 0,
+            $"{string.Join(' ', arguments)}: {console.Output}{console.Errors}\n{Logs()}"
+        );
         return JsonElement.Parse(console.Output);
     }
 
@@ -240,8 +257,18 @@ internal sealed class Federation : IAsyncDisposable
     {
         var folder = PathOf($"replica-{member}");
         var (exitCode, output) = await RunAsync(
-            "keys", "member", "--name", $"replica-{member}", "--address", $"127.0.0.1:{Text(_port + member)}",
-            "--http-port", Text(_port + MaxMembers + member), "--out", folder, "--cluster", PathOf($"replica-{_silos.Keys.Max()}", ConfigFolder.Cluster)
+            "keys",
+            "member",
+            "--name",
+            $"replica-{member}",
+            "--address",
+            $"127.0.0.1:{Text(_port + member)}",
+            "--http-port",
+            Text(_port + MaxMembers + member),
+            "--out",
+            folder,
+            "--cluster",
+            PathOf($"replica-{_silos.Keys.Max()}", ConfigFolder.Cluster)
         );
         Assert.True(exitCode == 0, output);
         return Path.Combine(folder, ConfigFolder.Member);
@@ -284,7 +311,11 @@ internal sealed class Federation : IAsyncDisposable
     public ClusterConnection Connect(KeyPair keys) =>
         Silos is null
             ? new(File, keys, new() { MaxReconnectAfter = TimeSpan.FromSeconds(1) })
-            : new(Silos[0], new(File.Current), new() { OtherSilos = Silos[1..], MaxReconnectAfter = TimeSpan.FromSeconds(1) });
+            : new(
+                Silos[0],
+                new(File.Current),
+                new() { OtherSilos = Silos[1..], MaxReconnectAfter = TimeSpan.FromSeconds(1) }
+            );
 
     /// <summary>The status of every replica, in the newest epoch that a running silo has entered.</summary>
     public Task<StatusDocument> StatusAsync() =>
@@ -359,7 +390,9 @@ internal sealed class Federation : IAsyncDisposable
     }
 
     private ClusterFile Newest() =>
-        _silos.Keys.Aggregate(File, (newest, member) => newest.Newest(ClusterFile.Load(PathOf($"replica-{member}", ConfigFolder.Cluster))));
+        _silos.Keys.Aggregate(File, (newest, member) =>
+            newest.Newest(ClusterFile.Load(PathOf($"replica-{member}", ConfigFolder.Cluster)))
+        );
 
     private ProgramProcess Begin(int replica, params string[] settings) =>
         _silos[replica] = BeginAnother(replica, settings);

@@ -84,13 +84,16 @@ internal sealed class Network : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private static IEnumerable<int> OthersOf(int replica) => Enumerable.Range(0, Federation.Replicas).Where(other => other != replica);
+    private static IEnumerable<int> OthersOf(int replica) =>
+        Enumerable.Range(0, Federation.Replicas).Where(other => other != replica);
 
     private static bool HasSocket(int process, string[] sockets)
     {
         try
         {
-            return new DirectoryInfo($"/proc/{process}/fd").EnumerateFileSystemInfos().Any(file => sockets.Contains(file.LinkTarget));
+            return new DirectoryInfo($"/proc/{process}/fd")
+                .EnumerateFileSystemInfos()
+                .Any(file => sockets.Contains(file.LinkTarget));
         }
         catch (Exception ended) when (ended is IOException or UnauthorizedAccessException)
         {
@@ -122,6 +125,7 @@ internal sealed class Network : IAsyncDisposable
                 .Where(columns => columns[PortColumn].EndsWith(port, StringComparison.Ordinal))
                 .Select(static columns => $"socket:[{columns[InodeColumn]}]"),
         ];
-        return OthersOf(to).FirstOrDefault(from => _processOf(from) is { } process && HasSocket(process, sockets), Clients);
+        return OthersOf(to)
+            .FirstOrDefault(from => _processOf(from) is { } process && HasSocket(process, sockets), Clients);
     }
 }

@@ -7,16 +7,16 @@ namespace OrleansPbft.EndToEnd;
 internal static class SiloBuild
 {
     /// <summary>Builds the assembly Purses in a new folder, and returns its path.</summary>
-        public static async Task<string> BuildAsync(DirectoryInfo parent, string name, string source, string version)
-        {
-            var folder = parent.CreateSubdirectory(name).FullName;
-            var configuration = typeof(SiloBuild)
-                .Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!
-                .Configuration;
-            await File.WriteAllTextAsync(Path.Combine(folder, "Program.cs"), source);
-            await File.WriteAllTextAsync(
-                Path.Combine(folder, "Purses.csproj"),
-                $"""
+    public static async Task<string> BuildAsync(DirectoryInfo parent, string name, string source, string version)
+    {
+        var folder = parent.CreateSubdirectory(name).FullName;
+        var configuration = typeof(SiloBuild)
+            .Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!
+            .Configuration;
+        await File.WriteAllTextAsync(Path.Combine(folder, "Program.cs"), source);
+        await File.WriteAllTextAsync(
+            Path.Combine(folder, "Purses.csproj"),
+            $"""
                 <Project Sdk="Microsoft.NET.Sdk">
                   <PropertyGroup>
                     <OutputType>Exe</OutputType>
@@ -36,20 +36,20 @@ internal static class SiloBuild
                   <Import Project="{Path.Combine(Repository.Root, "eng/Grains.targets")}" />
                 </Project>
                 """
-            );
-            await using var build = ProgramProcess.StartCommand(
-                "dotnet",
-                ["build", folder, "-c", configuration, "--no-dependencies", "-nodeReuse:false"]
-            );
-            Assert.True(await build.ExitAsync() == 0, build.Output);
-            return Path.Combine(folder, "bin", configuration, "net10.0", "Purses.dll");
-        }
+        );
+        await using var build = ProgramProcess.StartCommand(
+            "dotnet",
+            ["build", folder, "-c", configuration, "--no-dependencies", "-nodeReuse:false"]
+        );
+        Assert.True(await build.ExitAsync() == 0, build.Output);
+        return Path.Combine(folder, "bin", configuration, "net10.0", "Purses.dll");
+    }
 
-        private static string OrleansVersion() =>
-            System
-                .Xml.Linq.XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props"))
-                .Descendants("PackageVersion")
-                .Single(static package => (string?)package.Attribute("Include") == "Microsoft.Orleans.Server")
-                .Attribute("Version")!
-                .Value;
+    private static string OrleansVersion() =>
+        System
+            .Xml.Linq.XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props"))
+            .Descendants("PackageVersion")
+            .Single(static package => (string?)package.Attribute("Include") == "Microsoft.Orleans.Server")
+            .Attribute("Version")!
+            .Value;
 }

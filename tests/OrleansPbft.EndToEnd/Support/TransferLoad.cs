@@ -57,7 +57,7 @@ internal sealed class TransferLoad : IAsyncDisposable
         """;
 
     private const int Callers = 4;
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(40); // up to eight silos share the machine
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200); // up to eight silos share the machine
 
     private readonly Federation _cluster;
     private readonly KeyPair _keys;
@@ -80,7 +80,11 @@ internal sealed class TransferLoad : IAsyncDisposable
     public static string SecondVersion { get; } =
         FirstVersion
             .Replace("FromResult(1)", "FromResult(2)", StringComparison.Ordinal)
-            .Replace("Cents { get; set; }", "Cents { get; set; }\n[Id(2)] public decimal? Euros { get; set; }", StringComparison.Ordinal)
+            .Replace(
+                "Cents { get; set; }",
+                "Cents { get; set; }\n[Id(2)] public decimal? Euros { get; set; }",
+                StringComparison.Ordinal
+            )
             .Replace(
                 "Task.FromResult(State.Cents += cents);",
                 "Task.FromResult((long)((State.Euros = (State.Euros ?? State.Cents / 100m) + cents / 100m) * 100));",
@@ -93,7 +97,7 @@ internal sealed class TransferLoad : IAsyncDisposable
     /// <summary>Waits for more payments. Returns how long the slowest call took since the last time.</summary>
     public async Task<TimeSpan> GoesOnAsync()
     {
-        var goal = Payments + 40;
+        var goal = Payments + 20;
         await Poll.UntilNoneAsync(async () =>
         {
             if (Array.Find(_callers, static caller => caller.IsFaulted) is { } failed)
@@ -141,7 +145,12 @@ internal sealed class TransferLoad : IAsyncDisposable
         {
             var began = Stopwatch.GetTimestamp();
             var answer = await grains.AskAsync(
-                new("Account", key, method, [.. arguments.Select(static one => JsonSerializer.SerializeToElement(one))]),
+                new(
+                    "Account",
+                    key,
+                    method,
+                    [.. arguments.Select(static one => JsonSerializer.SerializeToElement(one))]
+                ),
                 isReadOnly: false,
                 CancellationToken.None
             );

@@ -66,7 +66,11 @@ public sealed class FederationOptionTests : IDisposable
         for (var i = 0; i < 4; i++)
         {
             Assert.Contains($"replica {i} at {file.Current.Members[i].Address}", put.Output, StringComparison.Ordinal);
-            Assert.Contains($"replica {i} at {file.Current.Members[i].Address}", status.Errors, StringComparison.Ordinal);
+            Assert.Contains(
+                $"replica {i} at {file.Current.Members[i].Address}",
+                status.Errors,
+                StringComparison.Ordinal
+            );
         }
     }
 

@@ -263,7 +263,8 @@ public sealed class KeysVerbTests : IDisposable
 
     private Task<ConsoleRun> InitAsync() => ConsoleRun.OfAsync("keys", "init", "--replicas", "4", "--out", Out);
 
-    private static PublicKey KeyIn(string folder, string name) => KeyFile.PublicKeyIn(Path.Combine(folder, name))!.Value;
+    private static PublicKey KeyIn(string folder, string name) =>
+        KeyFile.PublicKeyIn(Path.Combine(folder, name))!.Value;
 
     private void AssertSameAsPublic(string folder, string name) =>
         Assert.Equal(File.ReadAllText(Path.Combine(Out, name)), File.ReadAllText(Path.Combine(folder, name)));

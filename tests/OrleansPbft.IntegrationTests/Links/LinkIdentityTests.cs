@@ -51,9 +51,7 @@ public sealed class LinkIdentityTests : IDisposable
         foreach (var silo in new[] { zero, stranger })
         {
             Assert.Contains("(Cluster)", await silo.Log.LineAsync("Refused a link"), StringComparison.Ordinal);
-            await silo.Log.LineAsync(
-                "belongs to another cluster: it has another founding document"
-            );
+            await silo.Log.LineAsync("belongs to another cluster: it has another founding document");
         }
 
         Assert.Contains(
@@ -166,10 +164,7 @@ public sealed class LinkIdentityTests : IDisposable
         await zero.Counted.Reach("pbft.link.connections.refused/Cluster", 10);
 
         Assert.Equal(1, zero.Log.CountOf("Refused a link"));
-        Assert.Equal(
-            1,
-            stranger.Log.CountOf($"{_cluster.Addresses[0]} belongs to another cluster")
-        );
+        Assert.Equal(1, stranger.Log.CountOf($"{_cluster.Addresses[0]} belongs to another cluster"));
     }
 
     [Fact]
@@ -203,7 +198,9 @@ public sealed class LinkIdentityTests : IDisposable
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         builder.WebHost.ConfigureKestrel(kestrel =>
-            kestrel.Listen(IPAddress.Loopback, self.Addresses[1].Port, listen => listen.UsePbftTls(() => self.Certificate))
+            kestrel.Listen(IPAddress.Loopback, self.Addresses[1].Port, listen =>
+                listen.UsePbftTls(() => self.Certificate)
+            )
         );
         await using var old = builder.Build();
         old.Run(context =>

@@ -94,7 +94,9 @@ public sealed class RoleAuthorityTests : IDisposable
 
         Assert.Equal([Alice, Bob], cluster.RoleAuthority.Select(static id => id.ToString()));
         Assert.Contains($"role authority {Bob}", shown.Output, StringComparison.Ordinal);
-        Assert.Throws<InvalidDataException>(() => ClusterFile.Parse(json.Replace($",{Bob}", "", StringComparison.Ordinal)));
+        Assert.Throws<InvalidDataException>(() =>
+            ClusterFile.Parse(json.Replace($",{Bob}", "", StringComparison.Ordinal))
+        );
         Assert.Throws<OptionsValidationException>(() =>
             ClusterOf(silo => silo.AddPbft(folder), $"--Pbft:RoleAuthority={Bob}")
         );

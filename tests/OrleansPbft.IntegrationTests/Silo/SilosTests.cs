@@ -78,7 +78,8 @@ public sealed class SilosTests : IAsyncLifetime
             var id = $"n{written.Sequence.Value}";
             var there = _orleans
                 .Silos.Single(one =>
-                    one.ServiceProvider.GetRequiredService<PbftCluster>().Hosted.Contains(new((hosted.Index + 1) % Replicas))
+                    one.ServiceProvider.GetRequiredService<PbftCluster>()
+                        .Hosted.Contains(new((hosted.Index + 1) % Replicas))
                 )
                 .ServiceProvider;
 

@@ -54,7 +54,10 @@ public sealed class EpochFollowerTests : IAsyncDisposable
     {
         var hostile = Replaced.End(Replaced.Current.ToMembers("e", "x", "y", "z"), signers: ["e"]);
 
-        await _follower.FollowAsync((_, _) => Task.FromResult<EpochCertificate[]>([.. Replaced.Certificates, hostile]), Cancelled);
+        await _follower.FollowAsync(
+            (_, _) => Task.FromResult<EpochCertificate[]>([.. Replaced.Certificates, hostile]),
+            Cancelled
+        );
         await FollowAsync(Found(service: "Counter").After(3));
         Assert.Equal([0, 1], _entered);
         await FollowAsync(Replaced.After(1));

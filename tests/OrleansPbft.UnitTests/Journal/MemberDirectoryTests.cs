@@ -54,14 +54,22 @@ public sealed class MemberDirectoryTests : IDisposable
         foreach (var storage in new[] { _disk, MemberDirectory.JournalOf(_disk, 0) })
         {
             var prefix = storage == _disk ? "" : "epoch-0/";
-            foreach (var name in storage.List().Where(name => (prefix + name).StartsWith(lost, StringComparison.Ordinal)))
+            foreach (
+                var name in storage.List().Where(name => (prefix + name).StartsWith(lost, StringComparison.Ordinal))
+            )
                 storage.Delete(name);
         }
 
         var directory = Open(Founded);
-        Assert.Equal((Renewing, true, Key("d/new").PublicKey), (directory.Standing, directory.WasLost, KeyOf(directory)));
+        Assert.Equal(
+            (Renewing, true, Key("d/new").PublicKey),
+            (directory.Standing, directory.WasLost, KeyOf(directory))
+        );
         directory = Open(Founded, newKey: "d/unused");
-        Assert.Equal((Renewing, false, Key("d/new").PublicKey), (directory.Standing, directory.WasLost, KeyOf(directory)));
+        Assert.Equal(
+            (Renewing, false, Key("d/new").PublicKey),
+            (directory.Standing, directory.WasLost, KeyOf(directory))
+        );
         directory.Advance(Founded.After(1), state: null);
         Assert.Equal(Renewing, directory.Standing);
         directory.Advance(Founded.After(1).Then(Renew), state: null);
@@ -242,7 +250,10 @@ public sealed class MemberDirectoryTests : IDisposable
                 return;
             }
 
-            Assert.True(crash is SimulatedCrashException || crash.InnerException is SimulatedCrashException, $"{crash}");
+            Assert.True(
+                crash is SimulatedCrashException || crash.InnerException is SimulatedCrashException,
+                $"{crash}"
+            );
             foreach (var outcome in Enum.GetValues<CrashOutcome>())
             {
                 _disk = disk.AfterCrash(new((ulong)operations), outcome);

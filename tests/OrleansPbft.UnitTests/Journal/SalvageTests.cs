@@ -1,6 +1,7 @@
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Cryptography.Tests;
+using OrleansPbft.Journal.Format;
 using OrleansPbft.Journal.Recovery;
 using OrleansPbft.Journal.Storage;
 using OrleansPbft.Services;
@@ -59,7 +60,10 @@ public sealed class SalvageTests : IDisposable
 
     [Fact]
     public void A_backup_alone_needs_no_program() =>
-        Assert.Equal(_states[4].Digest, Run([], Backup(4), services: static _ => throw new NotSupportedException()).Digest);
+        Assert.Equal(
+            _states[4].Digest,
+            Run([], Backup(4), services: static _ => throw new NotSupportedException()).Digest
+        );
 
     [Fact]
     public void Nothing_is_executed_behind_a_gap()
@@ -129,7 +133,8 @@ public sealed class SalvageTests : IDisposable
         AssertRefused("another state at n4 than the cluster certified", () => Run(journals, services: Other));
         AssertRefused("cannot read the state at n4", () => Run(journals, Backup(4), services: Other));
 
-        static IStateMachine[] Other(ClusterConfiguration epoch) => [new Counter(), new ConfigurationService(epoch, null)];
+        static IStateMachine[] Other(ClusterConfiguration epoch) =>
+            [new Counter(), new ConfigurationService(epoch, null)];
     }
 
     [Theory]
@@ -146,7 +151,10 @@ public sealed class SalvageTests : IDisposable
         Assert.True(_state.RestoreSnapshot(_states[8]));
         Execute(Put(9));
 
-        Assert.Equal(_states[9].Digest, Run([Journal("b", Committed(9, 9)), .. old is null ? [] : new[] { old }], backup).Digest);
+        Assert.Equal(
+            _states[9].Digest,
+            Run([Journal("b", Committed(9, 9)), .. old is null ? [] : new[] { old }], backup).Digest
+        );
 
         // The journal of the old epoch says nothing about the new one.
         AssertReported("and there are 1.");
@@ -162,7 +170,7 @@ public sealed class SalvageTests : IDisposable
         AssertRefused("no member's journal directory", () => Run([_root.FullName]));
         File.WriteAllBytes(backup, File.ReadAllBytes(backup)[..^10]);
         AssertRefused($"{backup} cannot be used", () => Run([journal], backup));
-        using var silo = MemberDirectory.Lock(new DirectoryStorage(journal));
+        using var silo = new DirectoryStorage(journal).TryLock(FileNames.Lock);
         AssertRefused($"{journal} cannot be used", () => Run([journal]));
     }
 

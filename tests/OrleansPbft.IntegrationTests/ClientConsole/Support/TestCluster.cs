@@ -65,10 +65,7 @@ public sealed class TestCluster : IAsyncLifetime
         );
         app.MapPbftClientPort();
         app.MapGet(ClusterInfo.Path, static (CurrentEpoch epochs) =>
-            Results.Text(
-                epochs.Cluster.Info.ToJson(),
-                "application/json"
-            )
+            Results.Text(epochs.Cluster.Info.ToJson(), "application/json")
         );
         app.MapGet(StatusDocument.Path, async (ClusterStatus status, CancellationToken cancelled) =>
             Results.Json(StatusIs(await status.ReadAsync(cancelled)), StatusJson.Default.StatusDocument)

@@ -120,5 +120,9 @@ public sealed class BackupFileTests : IDisposable
     }
 
     private void AssertRefused(string reason, byte[] bytes) =>
-        Assert.Contains(reason, Assert.Throws<InvalidDataException>(() => Read(bytes)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            reason,
+            Assert.Throws<InvalidDataException>(() => Read(bytes)).Message,
+            StringComparison.Ordinal
+        );
 }

@@ -80,7 +80,12 @@ public sealed class ClusterFileTests : IDisposable
         Assert.Equal(1, With("c", statement.Sign(Key("c/voting"))).Current.Epoch);
 
         ClusterFile With(string name, byte[] signature) =>
-            Founded.With(two with { State = two.State with { Signatures = new(two.State.Signatures) { [name] = signature } } });
+            Founded.With(
+                two with
+                {
+                    State = two.State with { Signatures = new(two.State.Signatures) { [name] = signature } },
+                }
+            );
     }
 
     [Fact]
@@ -93,9 +98,8 @@ public sealed class ClusterFileTests : IDisposable
         AssertRefused("not that of a member", () => Founded.With(Found().End(Wider)));
         AssertRefused("not that of a member", () => next.With(certificate));
         AssertRefused("not that of a member", () => Founded.With(next.End(Replace)));
-        AssertRefused(
-            "not that of a member",
-            () => Founded.With(certificate with { State = certificate.State with { Sequence = 4096 } })
+        AssertRefused("not that of a member", () =>
+            Founded.With(certificate with { State = certificate.State with { Sequence = 4096 } })
         );
     }
 
@@ -208,13 +212,38 @@ public sealed class ClusterFileTests : IDisposable
         Dictionary<string, byte[]> both = new([.. file.Proofs, .. other.Proofs]);
         MemberFile[] edited =
         [
-            file with { Name = "b" },
-            file with { Address = "a.example" },
-            file with { Proofs = [] },
-            file with { AdminKey = other.AdminKey, Proofs = both },
-            file with { IdentityKey = other.IdentityKey, Proofs = both },
-            file with { VotingKey = other.VotingKey, Proofs = both },
-            file with { ClientKey = other.ClientKey, Proofs = both },
+            file with
+            {
+                Name = "b",
+            },
+            file with
+            {
+                Address = "a.example",
+            },
+            file with
+            {
+                Proofs = [],
+            },
+            file with
+            {
+                AdminKey = other.AdminKey,
+                Proofs = both,
+            },
+            file with
+            {
+                IdentityKey = other.IdentityKey,
+                Proofs = both,
+            },
+            file with
+            {
+                VotingKey = other.VotingKey,
+                Proofs = both,
+            },
+            file with
+            {
+                ClientKey = other.ClientKey,
+                Proofs = both,
+            },
         ];
 
         File.WriteAllText(_path, file.ToJson());

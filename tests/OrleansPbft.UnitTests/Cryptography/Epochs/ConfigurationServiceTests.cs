@@ -56,7 +56,13 @@ public sealed class ConfigurationServiceTests
         var proposal = _test.Send(propose).Open!;
 
         _test.AssertRefused("not signed", _test.Response("b", proposal with { Changes = Widest }, Approve));
-        _test.AssertRefused("not signed", _test.Response("b", proposal with { Id = "a-2" }, Approve) with { Id = "a-1" });
+        _test.AssertRefused(
+            "not signed",
+            _test.Response("b", proposal with { Id = "a-2" }, Approve) with
+            {
+                Id = "a-1",
+            }
+        );
         _test.AssertRefused("not signed", _test.Response("b", proposal, Withdraw) with { Response = Approve });
         _test.AssertRefused("not signed", foreign.Response("b", proposal, Approve));
         _test.AssertRefused("not signed", foreign.Renewal("b", "b/2"));
@@ -190,7 +196,10 @@ public sealed class ConfigurationServiceTests
         _test.AssertRefused("Nothing proves that e holds", added with { Proofs = stolen });
         _test.AssertRefused(
             "Nothing proves that d holds",
-            _test.Renewal("d", "e/voting") with { Proof = added.Proofs[Key("e/voting").PublicKey.Fingerprint] }
+            _test.Renewal("d", "e/voting") with
+            {
+                Proof = added.Proofs[Key("e/voting").PublicKey.Fingerprint],
+            }
         );
         _test.AssertRefused("was used before", _test.Proposal("a", swapped));
         _test.AssertRefused("is used twice", _test.Renewal("d", "a/voting"));
@@ -298,7 +307,9 @@ public sealed class ConfigurationServiceTests
         _test.Service.Query(new ReadMember("a").Encode(), result);
 
         Assert.Equal("a-1", MemberRecord.Decode(result.WrittenSpan).Open!.Id);
-        Assert.Throws<OperationRejectedException>(() => _test.Service.Query(_test.Renewal("a", "a/2").Encode(), result));
+        Assert.Throws<OperationRejectedException>(() =>
+            _test.Service.Query(_test.Renewal("a", "a/2").Encode(), result)
+        );
     }
 
     [Fact]

@@ -59,7 +59,10 @@ public sealed class EpochRunTests(ITestOutputHelper output)
     [Fact]
     public void Stolen_keys_deceive_nobody_who_is_two_epochs_behind() =>
         Run(
-            new(Seed: 1, [EpochChange.ReplaceMember, EpochChange.RenewKey, EpochChange.RenewKey, EpochChange.RaiseOption])
+            new(
+                Seed: 1,
+                [EpochChange.ReplaceMember, EpochChange.RenewKey, EpochChange.RenewKey, EpochChange.RaiseOption]
+            )
             {
                 Faults = [BoundaryFault.CutOffBackup, BoundaryFault.None],
                 HasThief = true,
