@@ -7,7 +7,7 @@ namespace OrleansPbft.EndToEnd;
 /// <summary>
 /// What a silo does with a damaged journal and with one that belongs to another. The console says the same.
 /// </summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
     : IClassFixture<DamagedJournalTests.Journals>
 {

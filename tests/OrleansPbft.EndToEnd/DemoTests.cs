@@ -1,7 +1,7 @@
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>Guided scenarios as teachers start them, with a console process and a silo process.</summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class DemoTests(FaultySiloFixture fixture) : IClassFixture<FaultySiloFixture>
 {
     private SiloProcess Silo => fixture.Silo;

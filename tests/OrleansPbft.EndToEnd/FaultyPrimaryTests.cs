@@ -9,7 +9,7 @@ namespace OrleansPbft.EndToEnd;
 /// Whatever the primary does wrong, clients still get answers, and nothing is lost or executed twice. After healing,
 /// all replicas reach one state.
 /// </summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class FaultyPrimaryTests(FaultyPrimaryTests.QuickSilo fixture)
     : IClassFixture<FaultyPrimaryTests.QuickSilo>
 {

@@ -8,7 +8,7 @@ namespace OrleansPbft.EndToEnd;
 /// What the silos of a real federation report about one request: each its own end of the messages, and together all of
 /// them.
 /// </summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class FederationHistoryTests
 {
     private const int BetweenReplicas = 3 + 9 + 12; // PRE-PREPAREs, PREPAREs, COMMITs

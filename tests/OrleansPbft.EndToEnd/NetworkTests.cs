@@ -7,7 +7,7 @@ namespace OrleansPbft.EndToEnd;
 /// Real partitions between real processes, and paused processes, under load. The others continue, and the affected
 /// replicas come back.
 /// </summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClassFixture<NetworkTests.ProxiedFederation>
 {
     private Federation Federation => fixture.Federation;

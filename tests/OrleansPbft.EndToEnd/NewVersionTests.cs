@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>Old calls never run under new code. Each version is a real build of an application.</summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixture<NewVersionTests.Builds>, IDisposable
 {
     private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("orleanspbft-versions-");

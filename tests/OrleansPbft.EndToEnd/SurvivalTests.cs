@@ -11,7 +11,7 @@ namespace OrleansPbft.EndToEnd;
 /// Clients survive a restart of the whole cluster: all replicas are killed during their calls, and every call succeeds
 /// once.
 /// </summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class SurvivalTests : IDisposable
 {
     private const int Clients = 8;

@@ -5,7 +5,7 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 
 /// <summary>Replicas are made faulty at their names in the diagram, and the page shows the effect.</summary>
 [Collection(nameof(BrowserFixture))]
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class FaultTests(SiloFixture fixture, BrowserFixture browser)
     : IClassFixture<SiloFixture>,
         IAsyncDisposable

@@ -4,7 +4,7 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 
 /// <summary>The page with 31 replicas, ten of which may fail.</summary>
 [Collection(nameof(BrowserFixture))]
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class ManyReplicasTests(BrowserFixture browser)
 {
     [Fact]
