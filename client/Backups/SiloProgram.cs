@@ -44,10 +44,16 @@ internal sealed class SiloProgram : IDisposable
         return OfflineResult.Load(_directory.FullName) switch
         {
             null => throw new IOException(
-                $"'{string.Join(' ', command)}' ended with {process.ExitCode} and without an answer. Is it a silo's program? It said: {string.Concat(texts).Trim()}"
+                $"'{string.Join(' ', command)}' ended with {process.ExitCode} and without an answer. It must be a silo's program. "
+                    + (
+                        task.IsRecovery
+                            ? "If it names a call that halts the replica, add --skip and that call's sequence number. "
+                            : ""
+                    )
+                    + $"It said: {string.Concat(texts).Trim().ReplaceLineEndings(" ")}"
             ),
             { Problems: [_, ..] problems } => throw new InvalidDataException(
-                $"This build cannot use the data:{string.Concat(problems.Select(static one => $"\n  * {one}"))}"
+                (task.IsRecovery ? "" : "This build cannot use the data. ") + string.Join(' ', problems)
             ),
             var result => result,
         };

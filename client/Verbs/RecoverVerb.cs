@@ -50,9 +50,10 @@ internal static class RecoverVerb
             Description = "Leave out everything after this sequence number.",
             HelpName = "number",
         };
-        var resetsTime = new Option<bool>("--reset-time")
+        var resetsTime = new Option<DateTimeOffset?>("--reset-time")
         {
-            Description = "Set the agreed time back to this machine's.",
+            Description = "Set the agreed time back to this one, such as 2030-01-31T12:00Z.",
+            HelpName = "time",
         };
         var command = SiloProgram.CommandArgument(
             "the build that the cluster ran, if it had grains or services of its own",
@@ -95,6 +96,12 @@ internal static class RecoverVerb
                 cancelled
             );
             var time = TimeOf(state, context.Io.Time.GetUtcNow(), parse.GetValue(resetsTime));
+            if (time != state.Header.Timestamp)
+                report =
+                [
+                    .. report,
+                    $"The agreed time changes from {state.Header.Timestamp.ToDateTimeOffset():u} to {time.ToDateTimeOffset():u}.",
+                ];
             var (file, start) = Found(old, state, founders, time);
             KeyFolder.Create(folder.FullName);
             BackupFile.Save(Path.Combine(folder.FullName, ConfigFolder.RecoveredState), file, start);
@@ -157,15 +164,15 @@ internal static class RecoverVerb
         ];
     }
 
-    private static Instant TimeOf(StateSnapshot state, DateTimeOffset now, bool isReset)
+    /// <summary>Chooses the new cluster's time. A reset names one, so that all founders can get the same state.</summary>
+    private static Instant TimeOf(StateSnapshot state, DateTimeOffset now, DateTimeOffset? reset)
     {
-        var agreed = state.Header.Timestamp.ToDateTimeOffset();
-        if (agreed > now + MaxAhead && !isReset)
+        var time = reset ?? state.Header.Timestamp.ToDateTimeOffset();
+        if (time > now + MaxAhead || time < DateTimeOffset.UnixEpoch)
             throw new UsageException(
-                $"The agreed time is {agreed:u}, and it is {now:u} here. If this clock is right, add --reset-time."
+                $"The agreed time would be {time:u}, and it is {now:u} here. If this clock is right, use --reset-time {now.UtcDateTime:yyyy-MM-dd'T'HH':'mm}Z"
             );
-        // A whole minute, so that founders who repeat the recovery at once can get the same state.
-        return isReset && agreed > now ? new(now.ToUnixTimeSeconds() / 60 * 60_000_000) : state.Header.Timestamp;
+        return reset is null ? state.Header.Timestamp : new(time.ToUnixTimeMilliseconds() * 1000);
     }
 
     /// <summary>Makes the founding document, and the state that it names: without sessions, and with the new members' clients.</summary>

@@ -13,7 +13,7 @@ internal static class UpgradeVerb
         var member = new MemberOptions(context);
         var propose = new Command(
             "propose",
-            "Propose the build that you have checked. All members must have checked it before it takes effect."
+            "Propose the build that you have checked. Before it takes effect, each member must have checked it or started it."
         );
         member.AddTo(propose);
         context.SetAction(propose, (parse, cancelled) => member.ProposeAsync(
@@ -78,7 +78,7 @@ internal static class UpgradeVerb
                     [
                         $"This build is another program: {difference}.",
                         $"It reads all {data.Entries} entries of the state at {data.Id.Sequence}, and loses no value of a grain.",
-                        "Install it so that the silo's next start runs it. One member then runs 'upgrade propose'.",
+                        "One member runs 'upgrade propose'. Before you approve that, install this build so that the silo's next start runs it.",
                     ],
                 new()
                 {

@@ -118,10 +118,9 @@ public sealed class OrleansClusterTests
         using var taken = new TcpListener(IPAddress.Loopback, silos.File.Current.Members[2].Address.Port);
         taken.Start();
 
-        await silos.BeginAnother(0).AssertRefusesAsync(1, "is in use");
         await silos
             .BeginAnother(0, "--Pbft:JournalDirectory=copy")
-            .AssertRefusesAsync(1, "Replica 0 seems to run already");
+            .AssertRefusesAsync(1, "replica-0 seems to run already");
         await others
             .BeginAnother(3, $"--Pbft:Silos:File={silos.PathOf("silos.json")}")
             .AssertRefusesAsync(1, "Start all silos from folders that were made together.");

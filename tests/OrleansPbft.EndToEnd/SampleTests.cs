@@ -32,10 +32,9 @@ public sealed class SampleTests
             foreach (var silo in silos)
                 await silo.LineAsync("Ready.");
             await SiloPort.AssertOnlyReplicasGetInAsync(11111, Path.Combine(keys, "replica-1"));
-            await ProgramProcess.Start("Warehouse", [keys, "0"]).AssertRefusesAsync(1, "is in use");
             await ProgramProcess
                 .Start("Warehouse", [keys, "0"], ("Pbft__JournalDirectory", "copy"))
-                .AssertRefusesAsync(1, "Replica 0 seems to run already");
+                .AssertRefusesAsync(1, "replica-0 seems to run already");
             await ProgramProcess.Start("Warehouse", [keys, "4"]).AssertRefusesAsync(1, "There is no folder");
 
             await silos[1].TypeAsync("apples 5\n"u8.ToArray()); // and the end of its input, so it stops

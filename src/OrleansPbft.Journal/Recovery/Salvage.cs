@@ -66,7 +66,9 @@ internal sealed class Salvage
 
         if (state is null)
             throw new InvalidDataException(
-                "These journals have neither a state nor a batch from the cluster's start. Give more journals, or a backup."
+                _logs.Values.SelectMany(static log => log.States).MinBy(static one => one.Sequence) is { } oldest
+                    ? $"The oldest state of these sources is at {oldest.Sequence}, so it has what you want to leave out. Give an older backup."
+                    : "These journals have neither a state nor a batch from the cluster's start. Give more journals, or a backup."
             );
         ReportRisk(state.Sequence);
         return state;
@@ -80,7 +82,11 @@ internal sealed class Salvage
         }
         catch (Exception damaged) when (damaged is JournalException or InvalidDataException)
         {
-            throw new InvalidDataException($"{path} cannot be used. {damaged.Message} Leave it out.", damaged);
+            // Without the advice that a silo's operator gets.
+            var problem = damaged is JournalDamagedException at
+                ? $"It is damaged in {at.File} at byte {at.Offset}: {at.Problem}."
+                : damaged.Message;
+            throw new InvalidDataException($"{path} cannot be used. {problem} Leave it out.", damaged);
         }
     }
 
@@ -165,7 +171,7 @@ internal sealed class Salvage
             var isSkipped = _sources.Skipped.Contains(n.Value);
             if (isSkipped)
                 _report.Add(
-                    $"Lost: the {batch.Requests.Length} requests of {n}, which is skipped. Later calls may have other results than their callers got."
+                    $"Lost: the requests of {n}, which is skipped ({batch.Requests.Length} in all). Later calls may have other results than their callers got."
                 );
             prepared += isCommitted ? 0 : 1;
             state.Execute(n, isSkipped ? BatchEncoding.Null : batch, View.Initial, default, outbox);

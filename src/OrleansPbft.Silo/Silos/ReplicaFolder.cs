@@ -67,6 +67,14 @@ internal sealed class ReplicaFolder
             return null;
         }
 
+        if (!System.IO.File.Exists(System.IO.Path.Combine(path, ConfigFolder.Cluster)))
+        {
+            problems.Add(
+                $"{path} has no {ConfigFolder.Cluster}. A founder gets it by running 'keys sign' once all have signed. A newcomer copies it from a member."
+            );
+            return null;
+        }
+
         var file = Try(ConfigFolder.Cluster, static file => ClusterFile.Load(file));
         var member = Try(ConfigFolder.Member, MemberFile.Load)?.ToMember();
         var wanted = member is null ? null : file?.Current.Find(member.Name)?.IdentityKey;

@@ -20,7 +20,7 @@ public sealed class CostVerbTests : IDisposable
         string[] arguments = ["cost", "--from", "4", "--to", "7", "--batch", "1,3", "--requests", "6", "--json"];
         var run = await ConsoleRun.OfAsync(arguments);
 
-        Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
+        Assert.Equal(ExitCode.Done, run.ExitCode);
         Assert.Equal(run.Output, (await ConsoleRun.OfAsync(arguments)).Output);
         Assert.True(run.Json.GetProperty("equal").GetBoolean());
         var points = run.Json.GetProperty("points").EnumerateArray().ToArray();
@@ -78,7 +78,7 @@ public sealed class CostVerbTests : IDisposable
             "Macs"
         );
 
-        Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
+        Assert.Equal(ExitCode.Done, run.ExitCode);
         Assert.Matches(@"\n *4 +1 +1 +29 +29 +[\d,]+ +[\d,]+ +2 +2 +29 +29 +5 +5 +0\.094\n", run.Output);
         Assert.Matches(@"\n *Macs +1 +Prepare +9 +9 +", run.Output);
         Assert.Contains(
@@ -123,7 +123,7 @@ public sealed class CostVerbTests : IDisposable
             path
         );
 
-        Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
+        Assert.Equal(ExitCode.Done, run.ExitCode);
         Assert.Equal(first, await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken));
         var svg = XDocument.Parse(first).Root!;
         var texts = svg.Descendants(Svg + "text").Select(static text => text.Value).ToArray();

@@ -113,7 +113,7 @@ public sealed class ClientPortTests
             port.Endpoint,
             cancellationToken: TestContext.Current.CancellationToken
         );
-        await using var known = connection.CreateClient(listed);
+        await using var known = connection.CreateClient(listed, PortUnderTest.Patient);
         await using var unknown = connection.CreateClient(stranger);
 
         var write = await Assert.ThrowsAsync<PbftNotListedException>(() =>

@@ -158,6 +158,15 @@ internal sealed class PortUnderTest : IAsyncDisposable
         Assert.Equal("done"u8, outcome.Result.Data.Span);
     }
 
+    /// <summary>Options with which a slow machine does not make a client order its read.</summary>
+    public static PbftClientOptions Patient =>
+        new()
+        {
+            RequestTimeout = SafetyNet.Limit,
+            RetransmitAfter = SafetyNet.Limit / 4,
+            MaxRetransmitAfter = SafetyNet.Limit / 4,
+        };
+
     /// <summary>Checks that a real client can read.</summary>
     public async Task AssertServesReadsAsync()
     {
@@ -166,7 +175,7 @@ internal sealed class PortUnderTest : IAsyncDisposable
             Endpoint,
             cancellationToken: TestContext.Current.CancellationToken
         );
-        await using var client = connection.CreateClient(key);
+        await using var client = connection.CreateClient(key, Patient);
         var read = await client.QueryAsync("get"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         Assert.Equal("read"u8, read.Result.Data.Span);
     }
