@@ -12,7 +12,12 @@ using OrleansPbft.Silo;
 // Start the silos:  eng/cluster start 4 orleans
 // Then:             dotnet run --project samples/OrleansClient -- orleans
 var cluster = JsonNode.Parse(await File.ReadAllTextAsync(Path.Combine(args[0], "cluster.json")))!;
-var silos = cluster["replicas"]!.AsArray().Select(static replica => IPEndPoint.Parse((string)replica!["address"]!));
+
+// The founders' silos. In production: your own clustering, which also knows those that have joined since.
+var founding = cluster["founding"]!;
+var silos = ((string)founding["members"]!)
+    .Split(',')
+    .Select(name => IPEndPoint.Parse((string)founding[$"member:{name}:address"]!));
 
 var builder = Host.CreateApplicationBuilder();
 builder.Logging.SetMinimumLevel(LogLevel.Error);
