@@ -30,7 +30,7 @@ internal static class FederationGenerator
             var file = members.Aggregate(
                 found([.. members.Select(static one => one.File)], [new(clientKey.PublicKey, client)]),
                 static (file, one) =>
-                    file.WithSignature(one.File.Name, Statement.Founding(file.Founding).Sign(one.Admin))
+                    file.WithSignature(one.File.Name, SigningInput.Founding(file.Founding).Sign(one.Admin))
             );
             KeyFolder.Create(root.FullName);
             KeyFolder.WritePublic(Path.Combine(root.FullName, ConfigFolder.Cluster), file.ToJson());
@@ -129,7 +129,7 @@ internal static class FederationGenerator
         if (!file.Signatures.ContainsKey(own.Name))
         {
             using var admin = KeyFile.Load(adminKey);
-            file = file.WithSignature(own.Name, Statement.Founding(file.Founding).Sign(admin));
+            file = file.WithSignature(own.Name, SigningInput.Founding(file.Founding).Sign(admin));
         }
 
         // First, so that a refusal leaves no signature.

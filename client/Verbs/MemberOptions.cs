@@ -237,7 +237,7 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
             KeyFile.LoadCurrent(keyFile, inUse).Dispose();
         using var next = KeyFile.LoadOrCreate(ConfigFolder.NextOf(keyFile));
         Settings[setting] = next.ToString();
-        Proofs[next.PublicKey.Fingerprint] = Statement.Possession(proposer.Name).Sign(next);
+        Proofs[next.PublicKey.Fingerprint] = SigningInput.Possession(proposer.Name).Sign(next);
     }
 
     /// <exception cref="UsageException">There is no such member.</exception>

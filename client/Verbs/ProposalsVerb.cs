@@ -33,8 +33,7 @@ internal static class ProposalsVerb
         context.SetAction(verb, async (parse, cancelled) =>
         {
             var (service, current) = await MemberOptions.ConnectAsync(context, parse, cancelled);
-            var records = await Task.WhenAll(current.Members.Select(one => service.ReadAsync(one.Name, cancelled)));
-            return Describe(current, records.Select(static one => one.Open).OfType<Proposal>());
+            return Describe(current, await service.ReadProposalsAsync(current, cancelled));
         });
         return verb;
 

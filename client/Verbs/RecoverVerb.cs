@@ -89,7 +89,7 @@ internal static class RecoverVerb
             [
                 .. parse.GetRequiredValue(members).Select(static one => MemberFile.Load(one.FullName)),
             ];
-            var (old, state, report) = await SalvageAsync(
+            var (old, state, report) = await StateRecoveryAsync(
                 sources,
                 parse.GetValue(command) ?? [],
                 context.Io,
@@ -125,7 +125,7 @@ internal static class RecoverVerb
         return verb;
     }
 
-    private static async Task<(ClusterFile Cluster, StateSnapshot State, string[] Report)> SalvageAsync(
+    private static async Task<(ClusterFile Cluster, StateSnapshot State, string[] Report)> StateRecoveryAsync(
         RecoverySources sources,
         string[] command,
         ConsoleIo io,
@@ -134,8 +134,8 @@ internal static class RecoverVerb
     {
         if (command is [])
         {
-            var salvage = new Salvage(sources);
-            return (salvage.Cluster, salvage.Run(CreateBuiltIn), [.. salvage.Report]);
+            var recovery = new StateRecovery(sources);
+            return (recovery.Cluster, recovery.Run(CreateBuiltIn), [.. recovery.Report]);
         }
 
         using var silo = new SiloProgram();

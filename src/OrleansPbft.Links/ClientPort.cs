@@ -69,7 +69,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         var gateway = _gateway.Current;
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         using (gateway.Ended.Register(ended.SetResult))
-            await EpochQuery.WaitIfNextAsync(context, gateway.Membership.Epoch, ended.Task, _time);
+            await EpochParameter.WaitIfNextAsync(context, gateway.Membership.Epoch, ended.Task, _time);
         gateway = _gateway.Current;
         if (FindObstacle(context, gateway) is { } obstacle)
         {
@@ -196,7 +196,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         }
 
         var own = gateway.Membership.Epoch;
-        var epoch = EpochQuery.Read(context) ?? own;
+        var epoch = EpochParameter.Read(context) ?? own;
         if (epoch < own)
             return new(
                 "OldEpoch",

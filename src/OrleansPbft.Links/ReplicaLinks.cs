@@ -159,7 +159,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     {
         ArgumentNullException.ThrowIfNull(context);
         if (_current is { } ending)
-            await EpochQuery.WaitIfNextAsync(context, ending.Self.Membership.Epoch, ending.Replaced.Task, _time);
+            await EpochParameter.WaitIfNextAsync(context, ending.Self.Membership.Epoch, ending.Replaced.Task, _time);
         if (_current is { } current)
         {
             await current.Port.HandleAsync(context);

@@ -239,7 +239,7 @@ internal sealed class ReplicaPort
             );
         }
 
-        if (context.Request.Query["epoch"].ToString() != _self.Membership.Epoch.ToString(CultureInfo.InvariantCulture))
+        if (EpochParameter.Read(context) != _self.Membership.Epoch)
             return (LinkRefusal.Epoch, $"This silo is in epoch {_self.Membership.Epoch}.");
 
         if (

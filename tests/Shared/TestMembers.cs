@@ -56,7 +56,7 @@ internal static class TestMembers
             hasProgram ? ClusterConfiguration.BuiltInProgram.ToArray() : []
         );
         return founding.Members.Aggregate(ClusterFile.Of(founding), (file, one) =>
-            file.WithSignature(one.Name, Statement.Founding(founding).Sign(PairOf(one.AdminKey)))
+            file.WithSignature(one.Name, SigningInput.Founding(founding).Sign(PairOf(one.AdminKey)))
         );
     }
 
@@ -91,7 +91,7 @@ internal static class TestMembers
             ).ToDictionary(
                 static name => name,
                 name =>
-                    Statement
+                    SigningInput
                         .Checkpoint(
                             epoch.Membership.Id,
                             epoch.ReplicaOf(name)!.Value,

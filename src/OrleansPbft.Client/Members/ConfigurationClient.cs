@@ -13,6 +13,13 @@ internal sealed class ConfigurationClient(IPbftClient client)
     public async Task<MemberRecord> ReadAsync(string member, CancellationToken cancellationToken) =>
         Decode(await _service.QueryAsync([new ReadMember(member).Encode()], cancellationToken));
 
+    /// <summary>Reads the open proposals of all members.</summary>
+    public async Task<Proposal[]> ReadProposalsAsync(ClusterConfiguration current, CancellationToken cancellationToken)
+    {
+        var records = await Task.WhenAll(current.Members.Select(one => ReadAsync(one.Name, cancellationToken)));
+        return [.. records.Select(static one => one.Open).OfType<Proposal>()];
+    }
+
     public async Task<MemberRecord> SubmitAsync(ConfigurationCommand command, CancellationToken cancellationToken) =>
         Decode(await _service.SubmitAsync([command.Encode()], cancellationToken));
 

@@ -60,7 +60,7 @@ internal sealed class ClusterFile
     /// <summary>Adds a founder's signature.</summary>
     /// <exception cref="InvalidDataException">It is not that founder's signature of this document.</exception>
     public ClusterFile WithSignature(string founder, byte[] signature) =>
-        Founding.Find(founder) is { } member && Statement.Founding(Founding).IsSignedBy(member.AdminKey, signature)
+        Founding.Find(founder) is { } member && SigningInput.Founding(Founding).IsSignedBy(member.AdminKey, signature)
             ? new(Configurations, Signatures.SetItem(founder, signature), Certificates)
             : throw new InvalidDataException(
                 "The founding document is not the one that its founders signed. Get it again."

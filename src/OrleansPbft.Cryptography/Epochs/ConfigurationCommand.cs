@@ -26,8 +26,8 @@ internal sealed record ReadMember(string Member) : ConfigurationCommand(Member);
 /// <param name="Id">Its <see cref="MemberRecord.NextProposal"/>.</param>
 /// <param name="Epoch">The epoch that the changes are meant for.</param>
 /// <param name="Changes">What changes.</param>
-/// <param name="Proofs">Each new key's <see cref="Statement.Possession"/>, by its fingerprint.</param>
-/// <param name="Signature">The administrator's <see cref="Statement.Proposal"/>.</param>
+/// <param name="Proofs">Each new key's <see cref="SigningInput.Possession"/>, by its fingerprint.</param>
+/// <param name="Signature">The administrator's <see cref="SigningInput.Proposal"/>.</param>
 internal sealed record Propose(
     string Member,
     string Id,
@@ -50,7 +50,7 @@ internal sealed record Propose(
             current.Epoch,
             changes,
             proofs,
-            Statement.Proposal(current, proposer.NextProposal, changes).Sign(admin)
+            SigningInput.Proposal(current, proposer.NextProposal, changes).Sign(admin)
         );
 }
 
@@ -67,7 +67,7 @@ internal enum ProposalResponse
     Ready,
 }
 
-/// <summary>Answers an open proposal, with a signed <see cref="Statement.Response"/>.</summary>
+/// <summary>Answers an open proposal, with a signed <see cref="SigningInput.Response"/>.</summary>
 internal sealed record Respond(string Member, string Id, ProposalResponse Response, byte[] Signature)
     : ConfigurationCommand(Member)
 {
@@ -82,15 +82,15 @@ internal sealed record Respond(string Member, string Id, ProposalResponse Respon
             member,
             proposal.Id,
             response,
-            Statement.Response(current.Membership.ClusterId, response, proposal.Id, proposal.Changes).Sign(key)
+            SigningInput.Response(current.Membership.ClusterId, response, proposal.Id, proposal.Changes).Sign(key)
         );
 }
 
 /// <summary>Replaces a member's voting key, which needs nobody's approval.</summary>
 /// <param name="Member">The member.</param>
 /// <param name="Key">The new key, in 128 hexadecimal digits.</param>
-/// <param name="Proof">The new key's <see cref="Statement.Possession"/>.</param>
-/// <param name="Signature">The identity key's <see cref="Statement.Renewal"/>.</param>
+/// <param name="Proof">The new key's <see cref="SigningInput.Possession"/>.</param>
+/// <param name="Signature">The identity key's <see cref="SigningInput.Renewal"/>.</param>
 internal sealed record RenewVotingKey(string Member, string Key, byte[] Proof, byte[] Signature)
     : ConfigurationCommand(Member)
 {
@@ -98,8 +98,8 @@ internal sealed record RenewVotingKey(string Member, string Key, byte[] Proof, b
         new(
             member.Name,
             next.ToString(),
-            Statement.Possession(member.Name).Sign(next),
-            Statement.Renewal(current.Membership.ClusterId, member.VotingKey, next.PublicKey).Sign(identity)
+            SigningInput.Possession(member.Name).Sign(next),
+            SigningInput.Renewal(current.Membership.ClusterId, member.VotingKey, next.PublicKey).Sign(identity)
         );
 }
 
@@ -112,7 +112,7 @@ internal sealed record DeclareProgram(string Member, ConfigurationChanges Progra
         string member,
         ConfigurationChanges program,
         KeyPair identity
-    ) => new(member, program, Statement.Program(current.Membership.ClusterId, program).Sign(identity));
+    ) => new(member, program, SigningInput.Program(current.Membership.ClusterId, program).Sign(identity));
 }
 
 /// <summary>What the replicated state has about one member.</summary>

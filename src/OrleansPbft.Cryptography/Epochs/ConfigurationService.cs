@@ -149,7 +149,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             $"The proposal is stale: it was made for epoch {propose.Epoch}, and this is epoch {current.Epoch}. Make it again."
         );
         RequireSignature(
-            Statement.Proposal(current, propose.Id, propose.Changes),
+            SigningInput.Proposal(current, propose.Id, propose.Changes),
             member,
             isOfAdmin: true,
             propose.Signature
@@ -171,7 +171,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         if (record.Open is not { } proposal || proposal.Id != respond.Id)
             throw new OperationRejectedException(MemberRecord.WhyNotOpen(record, respond.Id));
         RequireSignature(
-            Statement.Response(current.Membership.ClusterId, respond.Response, proposal.Id, proposal.Changes),
+            SigningInput.Response(current.Membership.ClusterId, respond.Response, proposal.Id, proposal.Changes),
             member,
             isOfAdmin: respond.Response != ProposalResponse.Ready,
             respond.Signature
@@ -219,7 +219,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         Require(PublicKey.TryParse(renew.Key, out var key), "The key is malformed.");
         Require(key != member.VotingKey, $"{member.Name} has this voting key already.");
         RequireSignature(
-            Statement.Renewal(current.Membership.ClusterId, member.VotingKey, key),
+            SigningInput.Renewal(current.Membership.ClusterId, member.VotingKey, key),
             member,
             isOfAdmin: false,
             renew.Signature
@@ -253,7 +253,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     {
         Require(!IsProgramAgreed, "The program is agreed already. 'pbft upgrade' changes it.");
         RequireSignature(
-            Statement.Program(current.Membership.ClusterId, declare.Program),
+            SigningInput.Program(current.Membership.ClusterId, declare.Program),
             member,
             isOfAdmin: false,
             declare.Signature
@@ -296,14 +296,14 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
                     $"The key {key.Fingerprint} was used before. Make a new one."
                 );
                 Require(
-                    Statement.Possession(member.Name).IsSignedBy(key, proofs.GetValueOrDefault(key.Fingerprint)),
+                    SigningInput.Possession(member.Name).IsSignedBy(key, proofs.GetValueOrDefault(key.Fingerprint)),
                     $"Nothing proves that {member.Name} holds the key {key.Fingerprint}."
                 );
             }
         }
     }
 
-    private void RequireSignature(Statement statement, Member member, bool isOfAdmin, byte[] signature) =>
+    private void RequireSignature(SigningInput statement, Member member, bool isOfAdmin, byte[] signature) =>
         Require(
             statement.IsSignedBy(isOfAdmin ? member.AdminKey : member.IdentityKey, signature),
             $"This is not signed with the {(isOfAdmin ? "administrator's" : "identity")} key that {member.Name} has in epoch {current.Epoch}."

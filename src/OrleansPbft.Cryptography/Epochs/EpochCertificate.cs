@@ -27,7 +27,7 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
                 one => configuration.Members[one.Sender.Index].Name,
                 one =>
                     one.Envelope.IsEmpty
-                        ? Statement.Checkpoint(configuration.Membership.Id, one.Sender, certificate.Id).Sign(votingKey)
+                        ? SigningInput.Checkpoint(configuration.Membership.Id, one.Sender, certificate.Id).Sign(votingKey)
                         : one.Envelope[^EnvelopeEncoding.SignatureBytes..].ToArray()
             )
         );
@@ -48,7 +48,7 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
         {
             if (
                 configuration.ReplicaOf(name) is not { } signer
-                || !Statement
+                || !SigningInput
                     .Checkpoint(configuration.Membership.Id, signer, id)
                     .IsSignedBy(configuration.Members[signer.Index].VotingKey, signature)
             )

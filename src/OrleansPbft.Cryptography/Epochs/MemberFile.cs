@@ -9,7 +9,7 @@ namespace OrleansPbft.Cryptography;
 /// <param name="IdentityKey">See <see cref="Member"/>.</param>
 /// <param name="VotingKey">See <see cref="Member"/>.</param>
 /// <param name="ClientKey">The key with which its silo calls the cluster.</param>
-/// <param name="Proofs">Each key's <see cref="Statement.Possession"/>, by its fingerprint.</param>
+/// <param name="Proofs">Each key's <see cref="SigningInput.Possession"/>, by its fingerprint.</param>
 internal sealed record MemberFile(
     string Name,
     string Address,
@@ -41,7 +41,7 @@ internal sealed record MemberFile(
 
     /// <summary>Proves that a member holds these keys.</summary>
     public static Dictionary<string, byte[]> Prove(string member, params KeyPair[] keys) =>
-        keys.ToDictionary(static key => key.PublicKey.Fingerprint, Statement.Possession(member).Sign);
+        keys.ToDictionary(static key => key.PublicKey.Fingerprint, SigningInput.Possession(member).Sign);
 
     /// <summary>Reads and verifies a file.</summary>
     /// <exception cref="InvalidDataException">The file is not valid. The message names it and says why.</exception>
@@ -75,7 +75,7 @@ internal sealed record MemberFile(
 
     private PublicKey Proven(string text) =>
         PublicKey.TryParse(text, out var key)
-        && Statement.Possession(Name).IsSignedBy(key, Proofs.GetValueOrDefault(key.Fingerprint))
+        && SigningInput.Possession(Name).IsSignedBy(key, Proofs.GetValueOrDefault(key.Fingerprint))
             ? key
             : throw new InvalidDataException("A key has not signed the member's name. Was the file edited?");
 }

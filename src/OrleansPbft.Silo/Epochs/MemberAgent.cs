@@ -36,7 +36,7 @@ internal sealed class MemberAgent(
 
     /// <summary>The open proposals, as this silo's replica has them.</summary>
     public Proposal[] Proposals =>
-        ReadState(static service => service.HasEnded ? [] : service.Proposals.ToArray()) ?? [];
+        machines.TryInspect(static (ConfigurationService service) => service.HasEnded ? [] : service.Proposals.ToArray()) ?? [];
 
     /// <summary>Has an epoch install a new voting key, and erase the old one.</summary>
     /// <returns>The new key.</returns>
@@ -134,7 +134,7 @@ internal sealed class MemberAgent(
         {
             var program = ConfigurationChanges.Of(host.OwnProgram);
             if (
-                ReadState(service => service.HasEnded ? null : service.RecordOf(Member)) is { } record
+                machines.TryInspect((ConfigurationService service) => service.HasEnded ? null : service.RecordOf(Member)) is { } record
                 && record.Program != program.Digest.ToHex()
             )
                 await _client.Value.SubmitAsync(DeclareProgram.Of(current, Member, program, folder.Identity), stop);
@@ -147,8 +147,7 @@ internal sealed class MemberAgent(
         else if (host.Standing == MemberStanding.Voting && current.DescribeDifference(host.OwnProgram) is not null)
         {
             // It was restarted with the next program too early. The upgrade to that needs its word all the same.
-            var records = await Task.WhenAll(current.Members.Select(one => _client.Value.ReadAsync(one.Name, stop)));
-            var open = records.Select(static one => one.Open).OfType<Proposal>();
+            var open = await _client.Value.ReadProposalsAsync(current, stop);
             await SayReadyAsync(
                 current,
                 open.Where(one => current.Next(one.Changes).DescribeDifference(host.OwnProgram) is null),
@@ -210,7 +209,4 @@ internal sealed class MemberAgent(
         _said[subject] = sentence;
         return isNews;
     }
-
-    private T? ReadState<T>(Func<ConfigurationService, T?> read)
-        where T : class => machines.TryInspect(read);
 }

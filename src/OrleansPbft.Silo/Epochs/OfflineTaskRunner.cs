@@ -34,15 +34,15 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
     {
         try
         {
-            var salvage = new Salvage(task.Sources);
-            var file = salvage.Cluster;
+            var recovery = new StateRecovery(task.Sources);
+            var file = recovery.Cluster;
             if (file.Current.Service.Split(',').Except(services.Names).ToArray() is [_, ..] missing)
                 throw new InvalidDataException(
                     $"This program does not have the service {string.Join(" and ", missing)}."
                 );
             var program = new ApplicationProgram(provider, services.CreateApplication(ClusterOf(file), provider));
             var settings = program.Identify().ToSettings();
-            var state = salvage.Run(configuration =>
+            var state = recovery.Run(configuration =>
                 configuration.DescribeDifference(settings) is { } difference
                     ? throw new InvalidDataException(
                         $"The calls of epoch {configuration.Epoch} ran under another program than this one: {difference}. Use that build."
@@ -52,7 +52,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             if (!task.IsRecovery)
                 return new(settings, [], [.. program.FindLosses(state), .. FindRefusals(file, state)]);
             BackupFile.Save(Path.Combine(directory, OfflineTask.StateFile), file, state);
-            return new(settings, [.. salvage.Report], []);
+            return new(settings, [.. recovery.Report], []);
         }
         catch (Exception failure) when (failure is InvalidDataException or IOException or UnauthorizedAccessException)
         {

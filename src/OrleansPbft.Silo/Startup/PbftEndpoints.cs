@@ -75,20 +75,7 @@ public static class PbftEndpoints
             .Services.AddSingleton(settings)
             .AddSingleton(settings.Http)
             .AddSingleton(new OperatorAccess { Token = settings.Http.Token, Hosts = settings.Http.HostNames });
-        builder
-            .Services.AddPbftClientPort()
-            .AddOptions<ClientPortOptions>()
-            .Configure<IOptions<PbftOptions>>(
-                (port, pbft) =>
-                {
-                    // If the cluster allows larger requests, its port does too, unless a setting says otherwise.
-                    port.MaxMessageBytes = Math.Max(
-                        port.MaxMessageBytes,
-                        LinkFrame.BytesOf(pbft.Value.Protocol.MaxRequestBytes)
-                    );
-                    settings.BindClientPort(port);
-                }
-            );
+        builder.Services.AddPbftClientPort().Configure<ClientPortOptions>(settings.BindClientPort);
         builder.AddHttpApi(settings.Http, federation is not null);
     }
 

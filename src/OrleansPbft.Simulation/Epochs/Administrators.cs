@@ -64,7 +64,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
             foreach (var (name, value) in joining.Entry.Settings)
                 settings[name] = value;
             foreach (var key in joining.Entry.Keys)
-                proofs[key.Fingerprint] = Statement.Possession(joining.Name).Sign(run.Keys[key]);
+                proofs[key.Fingerprint] = SigningInput.Possession(joining.Name).Sign(run.Keys[key]);
             run.Report.Count(EpochWitness.MembersAdded);
         }
 

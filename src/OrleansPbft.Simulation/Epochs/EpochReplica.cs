@@ -78,7 +78,7 @@ internal sealed class EpochReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
 
     public void CloseJournal()
     {
-        _journal.DisposeAsync().AsTask().GetAwaiter().GetResult();
+        _journal.DisposeAsync().AsTask().GetAwaiter().GetResult(); // it has ended: a simulated disk has no threads
         _directory.Dispose();
     }
 

@@ -259,7 +259,7 @@ internal sealed class EpochRun : Observer, IDisposable
             ClusterConfiguration.BuiltInProgram
         );
         return _members.Aggregate(ClusterFile.Of(founding), (file, one) =>
-            file.WithSignature(one.Name, Statement.Founding(founding).Sign(one.Admin))
+            file.WithSignature(one.Name, SigningInput.Founding(founding).Sign(one.Admin))
         );
     }
 

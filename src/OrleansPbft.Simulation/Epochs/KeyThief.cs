@@ -81,7 +81,7 @@ internal sealed class KeyThief(EpochRun run)
         var kind = run.Report[EpochWitness.FalseCertificates] % 4; // 0: only f signatures; 3: other changes
         foreach (var (index, member) in epoch.Members.Index())
         {
-            var statement = Statement.Checkpoint(epoch.Membership.Id, new(index), fork.Read().Id);
+            var statement = SigningInput.Checkpoint(epoch.Membership.Id, new(index), fork.Read().Id);
             if (_stolen.Contains(member.VotingKey))
                 fork.Signatures[member.Name] = statement.Sign(run.Keys[member.VotingKey]);
             else if (kind == 1) // with keys of other members and epochs

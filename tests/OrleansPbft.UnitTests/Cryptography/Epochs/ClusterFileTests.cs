@@ -54,7 +54,7 @@ public sealed class ClusterFileTests : IDisposable
     {
         var content = Founded.ToContent();
         content.Signatures.Remove("c");
-        var statement = Statement.Founding(Founded.Founding);
+        var statement = SigningInput.Founding(Founded.Founding);
 
         AssertRefused("not signed by c", () => ClusterFile.Of(content));
         Assert.Equal(["c"], ClusterFile.Of(content, allowsUnsigned: true).Unsigned);
@@ -70,7 +70,7 @@ public sealed class ClusterFileTests : IDisposable
     public void An_epoch_ends_only_with_the_voting_keys_of_a_quorum()
     {
         var two = Founded.End(Wider, ["a", "b"]);
-        var statement = Statement.Checkpoint(Founded.Id, new(2), two.State.Read().Id);
+        var statement = SigningInput.Checkpoint(Founded.Id, new(2), two.State.Read().Id);
 
         AssertRefused("2 members of epoch 0 have signed", () => Founded.With(two));
         AssertRefused("not that of a member", () => With("c", two.State.Signatures["b"]));
@@ -118,7 +118,7 @@ public sealed class ClusterFileTests : IDisposable
     {
         var file = Founded.Then(NewVotingKey("c", "c/2"));
         var certificate = file.End(Wider);
-        certificate.State.Signatures["c"] = Statement
+        certificate.State.Signatures["c"] = SigningInput
             .Checkpoint(file.Current.Membership.Id, new(2), certificate.State.Read().Id)
             .Sign(Key("c/voting"));
 

@@ -86,7 +86,7 @@ internal sealed class ConfigurationUnderTest
         foreach (var (name, value) in changes.Values)
         {
             if (name.Split(':') is ["member", var holder, _] && PublicKey.TryParse(value, out var one))
-                proofs[one.Fingerprint] = Statement.Possession(holder).Sign(PairOf(one));
+                proofs[one.Fingerprint] = SigningInput.Possession(holder).Sign(PairOf(one));
         }
 
         return Propose.Of(Current, Service.RecordOf(member), changes, proofs, Key(key ?? $"{member}/admin"));

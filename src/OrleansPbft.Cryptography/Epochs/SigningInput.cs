@@ -4,25 +4,25 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Something that a member signs about the configuration. Its first word says which kind it is.</summary>
-internal readonly struct Statement
+/// <summary>What a member signs about the configuration. Its first word says which kind it is.</summary>
+internal readonly struct SigningInput
 {
     private readonly Digest _hash;
 
-    private Statement(Digest hash) => _hash = hash;
+    private SigningInput(Digest hash) => _hash = hash;
 
     /// <summary>By an administrator: we found this cluster.</summary>
-    public static Statement Founding(ClusterConfiguration founding) => Of("found", founding.Digest.ToHex());
+    public static SigningInput Founding(ClusterConfiguration founding) => Of("found", founding.Digest.ToHex());
 
     /// <summary>By a new key: it belongs to this member. So nobody can claim a key that another member is about to use.</summary>
-    public static Statement Possession(string member) => Of("possess", member);
+    public static SigningInput Possession(string member) => Of("possess", member);
 
     /// <summary>By an administrator, in one epoch: we propose and approve these changes.</summary>
-    public static Statement Proposal(ClusterConfiguration current, string id, ConfigurationChanges changes) =>
+    public static SigningInput Proposal(ClusterConfiguration current, string id, ConfigurationChanges changes) =>
         Of("propose", current.Digest.ToHex(), id, changes.Digest.ToHex());
 
     /// <summary>By a member: its answer to a proposal, whose id never comes again in this cluster.</summary>
-    public static Statement Response(
+    public static SigningInput Response(
         ClusterId cluster,
         ProposalResponse response,
         string id,
@@ -30,15 +30,15 @@ internal readonly struct Statement
     ) => Of(response.ToString(), cluster.ToString(), id, changes.Digest.ToHex());
 
     /// <summary>By an identity key: this voting key is to replace that one, which never comes again.</summary>
-    public static Statement Renewal(ClusterId cluster, PublicKey retired, PublicKey next) =>
+    public static SigningInput Renewal(ClusterId cluster, PublicKey retired, PublicKey next) =>
         Of("renew", cluster.ToString(), retired.ToString(), next.ToString());
 
     /// <summary>By an identity key, in a new cluster: our silo has this program.</summary>
-    public static Statement Program(ClusterId cluster, ConfigurationChanges program) =>
+    public static SigningInput Program(ClusterId cluster, ConfigurationChanges program) =>
         Of("run", cluster.ToString(), program.Digest.ToHex());
 
     /// <summary>What a replica signs with its CHECKPOINT.</summary>
-    public static Statement Checkpoint(ClusterId epoch, ReplicaId signer, CheckpointId id)
+    public static SigningInput Checkpoint(ClusterId epoch, ReplicaId signer, CheckpointId id)
     {
         var checkpoint = new Checkpoint(id.Sequence, id.Digest, signer);
         var signed = new byte[EnvelopeEncoding.HeaderBytes(checkpoint.Kind) + checkpoint.BodyBytes];
@@ -65,6 +65,6 @@ internal readonly struct Statement
             && verifier?.VerifyHash(hash, signature, DSASignatureFormat.IeeeP1363FixedFieldConcatenation) == true;
     }
 
-    private static Statement Of(params string[] words) =>
+    private static SigningInput Of(params string[] words) =>
         new(Digest.Of(Encoding.UTF8.GetBytes($"OrleansPbft/1 statement\0{string.Join('\0', words)}")));
 }

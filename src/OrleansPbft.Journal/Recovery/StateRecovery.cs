@@ -15,7 +15,7 @@ internal sealed record RecoverySources(string? Backup, string[] Journals, long[]
 /// Finds the newest state that a backup and surviving journals lead to, when the cluster cannot go on (ADR 0050). It
 /// trusts the journals, and refuses those that contradict each other.
 /// </summary>
-internal sealed class Salvage
+internal sealed class StateRecovery
 {
     private readonly RecoverySources _sources;
     private readonly Dictionary<long, EpochLog> _logs = [];
@@ -25,7 +25,7 @@ internal sealed class Salvage
     /// <summary>Reads all sources.</summary>
     /// <exception cref="InvalidDataException">A source is damaged, empty, or of another cluster. The message names it.</exception>
     /// <exception cref="IOException">A source cannot be read.</exception>
-    public Salvage(RecoverySources sources)
+    public StateRecovery(RecoverySources sources)
     {
         _sources = sources;
         var clusters = sources.Journals.Select(path => Read(path, () => ReadJournal(path))).ToList();

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 namespace OrleansPbft.Links;
 
 /// <summary>The parameter <c>epoch</c>, with which peers and clients open their connections.</summary>
-internal static class EpochQuery
+internal static class EpochParameter
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(1);
 

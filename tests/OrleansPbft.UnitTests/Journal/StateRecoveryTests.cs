@@ -11,7 +11,7 @@ namespace OrleansPbft.Journal.Tests;
 
 /// <summary>A recovery finds the newest state that its sources lead to, and says what is lost.</summary>
 /// <remarks>The cluster has executed 1 to 6, with a checkpoint at 4. Batch n puts the key n.</remarks>
-public sealed class SalvageTests : IDisposable
+public sealed class StateRecoveryTests : IDisposable
 {
     private static readonly ClusterFile Founded = Found(
         options: new()
@@ -22,14 +22,14 @@ public sealed class SalvageTests : IDisposable
         }
     );
 
-    private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("orleanspbft-salvage-");
+    private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("orleanspbft-recovery-");
     private readonly Dictionary<long, StateSnapshot> _states = [];
     private readonly Dictionary<long, PrePrepare> _proposals = [];
     private ReplicatedState _state = new(Founded.Current.Options, Founded.Id, ServicesOf(Founded.Current));
     private ClusterFile _file = Founded;
     private string _report = "";
 
-    public SalvageTests()
+    public StateRecoveryTests()
     {
         for (var n = 1; n <= 6; n++)
             Execute(Put(n));
@@ -256,9 +256,9 @@ public sealed class SalvageTests : IDisposable
         Func<ClusterConfiguration, IStateMachine[]>? services = null
     )
     {
-        var salvage = new Salvage(new(backup, journals, skipped ?? [], until));
-        var state = salvage.Run(services ?? ServicesOf);
-        _report = string.Join('\n', salvage.Report);
+        var recovery = new StateRecovery(new(backup, journals, skipped ?? [], until));
+        var state = recovery.Run(services ?? ServicesOf);
+        _report = string.Join('\n', recovery.Report);
         return state;
     }
 
