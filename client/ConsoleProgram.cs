@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Invocation;
+using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Prompt;
 using OrleansPbft.ClientConsole.Verbs;
 
@@ -24,6 +25,7 @@ internal sealed class ConsoleProgram
     private ConsoleProgram(ConsoleSession session, ConsoleIo io)
     {
         _io = io;
+        SiloHttp.Token = ConsoleSession.ConfiguredToken();
         var context = new VerbContext(session, io);
         _options = context.Options;
         _root = CreateRoot(context);

@@ -15,6 +15,12 @@ internal static class Failures
             PbftBusyException busy => Of(ExitCode.Busy, busy),
             PbftRefusedException { Status: 404 } missing => Of(ExitCode.NotFound, missing),
             PbftRefusedException { Status: 400 } refused => Of(ExitCode.Usage, refused),
+            PbftRefusedException { Status: 401 } refused => VerbResult.Error(
+                ExitCode.Failure,
+                refused.Code,
+                $"{refused.Message} The console takes it from the environment variable Pbft__Client__Token.",
+                ("mayHaveExecuted", false)
+            ),
             PbftOperationException { Details: { } thrown } failure => VerbResult.Error(
                 ExitCode.Failure,
                 failure.Code,

@@ -33,9 +33,7 @@ internal static class BackupFiles
     {
         using var handler = new HttpClientHandler { UseProxy = !silo.IsLoopback };
         using var http = new HttpClient(handler);
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(silo, MemberPaths.Backup));
-        if (ConsoleSession.ConfiguredToken() is { } token)
-            request.Headers.Authorization = new("Bearer", token);
+        using var request = SiloHttp.CreateRequest(HttpMethod.Post, silo, MemberPaths.Backup);
         io.ShowProgress("waiting for a checkpoint ...");
         try
         {

@@ -199,9 +199,9 @@ internal sealed class BenchRun : IAsyncDisposable
             {
                 status = await _target.FetchStatusAsync(CancellationToken.None);
             }
-            catch (PbftConnectionException unreachable)
+            catch (PbftException failure)
             {
-                return (null, unreachable.Message);
+                return (null, failure.Message);
             }
 
             var settled =

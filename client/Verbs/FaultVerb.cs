@@ -74,7 +74,7 @@ internal static class FaultVerb
                 break;
         }
 
-        return Describe(await FaultAnswer.SetAsync(endpoint, id, mode, ConsoleSession.ConfiguredToken(), cancelled));
+        return Describe(await FaultAnswer.SetAsync(endpoint, id, mode, cancelled));
     }
 
     /// <summary>Describes the faults after a change.</summary>

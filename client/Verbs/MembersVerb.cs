@@ -92,7 +92,6 @@ internal static class MembersVerb
                 member.SiloOf(parse),
                 MemberPaths.VotingKey,
                 null,
-                ConsoleSession.ConfiguredToken(),
                 cancelled
             );
             var key = Encoding.UTF8.GetString(answer);

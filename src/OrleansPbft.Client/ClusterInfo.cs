@@ -247,7 +247,7 @@ public sealed class ClusterInfo
     /// </exception>
     public static async Task<ClusterInfo> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default)
     {
-        var json = await SiloHttp.GetAsync(endpoint, Path, cancellationToken);
+        var json = await SiloHttp.GetPublicAsync(endpoint, Path, cancellationToken);
         return TryParse(json, out var cluster, out var problem)
             ? cluster
             : throw new PbftConnectionException(

@@ -48,10 +48,8 @@ internal static class EventFeed
     {
         try
         {
-            using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(endpoint, path))
-            {
-                Headers = { Accept = { new("text/event-stream") } },
-            };
+            using var request = SiloHttp.CreateRequest(HttpMethod.Get, endpoint, path);
+            request.Headers.Accept.Add(new("text/event-stream"));
             var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
             if (response.IsSuccessStatusCode && response.Content.Headers.ContentType?.MediaType == "text/event-stream")
                 return response;

@@ -94,23 +94,6 @@ public sealed record FaultAnswer
     /// <param name="mode">What it shall do wrong, as in <see cref="FaultRequest.Mode"/>; null heals it.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftRefusedException">
-    /// Faults on purpose are not enabled there (403), there is no such replica (404), or no such mode (400).
-    /// </exception>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
-    public static Task<FaultAnswer> SetAsync(
-        Uri endpoint,
-        int replica,
-        string? mode,
-        CancellationToken cancellationToken = default
-    ) => SetAsync(endpoint, replica, mode, null, cancellationToken);
-
-    /// <summary>Makes a replica faulty on purpose, or heals it, at a silo that requires a token.</summary>
-    /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
-    /// <param name="replica">i.</param>
-    /// <param name="mode">What it shall do wrong, as in <see cref="FaultRequest.Mode"/>; null heals it.</param>
-    /// <param name="token">The silo's token (<c>Pbft:Http:Token</c>); null for none.</param>
-    /// <param name="cancellationToken">Cancels the request.</param>
-    /// <exception cref="PbftRefusedException">
     /// The token is wrong (401), faults on purpose are not enabled there (403), there is no such replica (404), or no
     /// such mode (400).
     /// </exception>
@@ -119,8 +102,7 @@ public sealed record FaultAnswer
         Uri endpoint,
         int replica,
         string? mode,
-        string? token,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken = default
     )
     {
         var path = string.Create(CultureInfo.InvariantCulture, $"/v1/replicas/{replica}/fault");
@@ -132,7 +114,6 @@ public sealed record FaultAnswer
             endpoint,
             path,
             json,
-            token,
             cancellationToken
         );
         return SiloHttp.Read(answer, FaultJson.Default.FaultAnswer, endpoint, path);

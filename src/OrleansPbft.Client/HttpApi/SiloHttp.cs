@@ -11,13 +11,26 @@ internal static class SiloHttp
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>Gets a document from a silo.</summary>
+    /// <summary>
+    /// The silo's <c>Pbft:Http:Token</c>, which this process sends with every request for the operator; null for none.
+    /// </summary>
+    public static string? Token { get; set; }
+
+    /// <summary>Makes a request that only the silo's operator may send.</summary>
+    public static HttpRequestMessage CreateRequest(HttpMethod method, Uri endpoint, string path) =>
+        new(method, new Uri(endpoint, path))
+        {
+            Headers = { Authorization = Token is { } token ? new("Bearer", token) : null },
+        };
+
+    /// <summary>Gets a document that is open to everybody. The silo does not get the token.</summary>
     /// <exception cref="PbftConnectionException">
     /// Nobody answers there, or it is not a silo. The message says what to do.
     /// </exception>
-    public static async Task<byte[]> GetAsync(Uri endpoint, string path, CancellationToken cancellationToken)
+    public static async Task<byte[]> GetPublicAsync(Uri endpoint, string path, CancellationToken cancellationToken)
     {
-        using var response = await SendAsync(HttpMethod.Get, endpoint, path, null, null, cancellationToken);
+        using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(endpoint, path));
+        using var response = await SendAsync(request, endpoint, cancellationToken);
         return response.IsSuccessStatusCode
             ? await response.Content.ReadAsByteArrayAsync(cancellationToken)
             : throw new PbftConnectionException(
@@ -26,12 +39,11 @@ internal static class SiloHttp
             );
     }
 
-    /// <summary>Sends any request to a silo, and returns the body of its answer.</summary>
+    /// <summary>Sends a request as the silo's operator, and returns the body of its answer.</summary>
     /// <param name="method">The HTTP method.</param>
     /// <param name="endpoint">The silo's address.</param>
     /// <param name="path">The path and query.</param>
     /// <param name="json">The body to send; null for none.</param>
-    /// <param name="token">The silo's token, which requests that change something may need; null for none.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftRefusedException">The silo refuses. The message says why.</exception>
     /// <exception cref="PbftConnectionException">
@@ -42,11 +54,13 @@ internal static class SiloHttp
         Uri endpoint,
         string path,
         byte[]? json,
-        string? token,
         CancellationToken cancellationToken
     )
     {
-        using var response = await SendAsync(method, endpoint, path, json, token, cancellationToken);
+        using var request = CreateRequest(method, endpoint, path);
+        if (json is not null)
+            request.Content = new ByteArrayContent(json) { Headers = { ContentType = new("application/json") } };
+        using var response = await SendAsync(request, endpoint, cancellationToken);
         return response.IsSuccessStatusCode
             ? await response.Content.ReadAsByteArrayAsync(cancellationToken)
             : throw await RefusalAsync(response, endpoint, path, cancellationToken);
@@ -69,34 +83,16 @@ internal static class SiloHttp
             );
     }
 
-    /// <summary>Sends a request that needs no token to a silo, and returns the body of its answer.</summary>
-    public static Task<byte[]> AskAsync(
-        HttpMethod method,
-        Uri endpoint,
-        string path,
-        byte[]? json,
-        CancellationToken cancellationToken
-    ) => AskAsync(method, endpoint, path, json, null, cancellationToken);
-
     private static async Task<HttpResponseMessage> SendAsync(
-        HttpMethod method,
+        HttpRequestMessage request,
         Uri endpoint,
-        string path,
-        byte[]? json,
-        string? token,
         CancellationToken cancellationToken
     )
     {
-        ArgumentNullException.ThrowIfNull(endpoint);
         using var handler = new HttpClientHandler { UseProxy = !endpoint.IsLoopback };
         using var http = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxDocumentBytes };
         try
         {
-            using var request = new HttpRequestMessage(method, new Uri(endpoint, path));
-            if (token is not null)
-                request.Headers.Authorization = new("Bearer", token);
-            if (json is not null)
-                request.Content = new ByteArrayContent(json) { Headers = { ContentType = new("application/json") } };
             // This also reads the content, up to MaxDocumentBytes.
             return await http.SendAsync(request, cancellationToken);
         }

@@ -62,10 +62,11 @@ public sealed record StatusDocument
     /// <summary>Asks a silo for the status of its replicas.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
+    /// <exception cref="PbftRefusedException">The caller is not the silo's operator.</exception>
     /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not a status.</exception>
     public static async Task<StatusDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default)
     {
-        var json = await SiloHttp.GetAsync(endpoint, Path, cancellationToken);
+        var json = await SiloHttp.AskAsync(HttpMethod.Get, endpoint, Path, null, cancellationToken);
         try
         {
             return JsonSerializer.Deserialize(json, StatusJson.Default.StatusDocument)

@@ -16,6 +16,7 @@ internal static class ClusterApi
         var group = endpoints.MapGroup("").WithTags("Cluster");
         group
             .MapGet(ClusterInfo.Path, DescribeCluster)
+            .AllowAnonymous()
             .Produces<ClusterDocument>()
             .WithSummary(
                 "The replicas' keys and everything else that clients must know about the cluster. A client that trusts this answer trusts this silo."

@@ -30,33 +30,31 @@ internal static class GrainsApi
             .Produces<GrainContract[]>()
             .WithSummary("Lists the types of replicated grains of this silo, and their methods.");
 
-        // What they show is protected from clients, and the silo's key may have roles.
         var data = endpoints
             .MapGroup("/v1/grains")
             .WithTags("Replicated grains")
-            .AddEndpointFilter(RequestGuard.RequireOperatorAsync)
             .AddEndpointFilter(RequireGrainsAsync);
         data.MapGet("/calls", static (GrainMonitor monitor, long? sequence) =>
                 TypedResults.Ok(Array.FindAll(monitor.Operations, one => sequence is null || one.Sequence == sequence))
             )
             .WithSummary(
-                $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their nested calls, steps and errors. Only for the operator."
+                $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their nested calls, steps and errors."
             );
         data.MapGet("/{grain}/keys", static (HttpContext http, string grain, string? after, int limit = 100) =>
                 Inspect(http, GrainCall.ListKeys(grain, after, limit))
             )
             .Produces<KeyPage>()
-            .WithSummary("A page of the keys of a grain type, as this silo's replica has them. Only for the operator.");
+            .WithSummary("A page of the keys of a grain type, as this silo's replica has them.");
         data.MapGet("/{grain}/state", static (HttpContext http, string grain, string key) =>
                 Inspect(http, GrainCall.GetState(grain, key))
             )
             .WithSummary(
-                "The fields and states of a grain, as this silo's replica has them; null if it does not exist. Only for the operator."
+                "The fields and states of a grain, as this silo's replica has them; null if it does not exist."
             );
         data.MapGet("/{grain}/events", WatchAsync)
             .Produces<string>(contentType: "text/event-stream")
             .WithSummary(
-                "The events of a grain type or of one grain as server-sent events, each confirmed by f + 1 replicas. Only for the operator."
+                "The events of a grain type or of one grain as server-sent events, each confirmed by f + 1 replicas."
             )
             .WithDescription(
                 "The silo reads them with its own key, so the class must allow that with [AllowRead]. after or the header Last-Event-ID is the position to resume after. "

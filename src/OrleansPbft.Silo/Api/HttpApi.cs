@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
-using System.Threading.RateLimiting;
 using Microsoft.AspNetCore.Diagnostics.HealthChecks;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Http.Metadata;
@@ -95,7 +94,7 @@ internal static class HttpApi
         app.MapHealthChecks(
             LivePath,
             new HealthCheckOptions { Predicate = static _ => false, ResponseWriter = QuorumHealthCheck.WriteAsync }
-        );
+        ).AllowAnonymous();
         app.MapHealthChecks(
             ReadyPath,
             new HealthCheckOptions
@@ -103,7 +102,7 @@ internal static class HttpApi
                 Predicate = static check => check.Tags.Contains(ReadyTag),
                 ResponseWriter = QuorumHealthCheck.WriteAsync,
             }
-        );
+        ).AllowAnonymous();
         var api = app.MapGroup("").WithMetadata(new BodyLimit(app.Services.GetRequiredService<CurrentEpoch>()));
         api.MapClusterApi();
         api.MapMembersApi();
@@ -160,11 +159,7 @@ internal static class HttpApi
                 )
             );
         };
-        limiter.AddPolicy(OperationsPolicy, context =>
-            RateLimitPartition.GetConcurrencyLimiter(Caller.Of(context).IsOperator, _ =>
-                new() { PermitLimit = http.MaxOperationsInFlight }
-            )
-        );
+        limiter.AddConcurrencyLimiter(OperationsPolicy, operations => operations.PermitLimit = http.MaxOperationsInFlight);
     }
 
     /// <summary>Follows <c>MaxRequestBytes</c>, which an epoch may raise.</summary>

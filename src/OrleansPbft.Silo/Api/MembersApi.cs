@@ -20,6 +20,7 @@ internal static class MembersApi
             .MapGet(ClusterFile.EpochsPath, static (PbftCluster cluster, long from = 0) =>
                 TypedResults.Bytes(EpochCertificate.EncodePage(cluster.File?.PageFrom(from) ?? []), "application/json")
             )
+            .AllowAnonymous()
             .WithSummary(
                 $"The certificates of up to {ClusterFile.PageSize} epochs, beginning with 'from'. They prove themselves, so anybody may ask."
             );

@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Authorization;
 using OrleansPbft.Links;
 
 namespace OrleansPbft.Silo.Api;
@@ -7,7 +8,8 @@ namespace OrleansPbft.Silo.Api;
 /// caller is.
 /// </summary>
 /// <remarks>
-/// The silo signs the operations of its callers with its own client key. So only operators may submit operations.
+/// The silo reads and writes for its callers with its own client key. So every endpoint is for the operator alone,
+/// unless it is marked with <c>AllowAnonymous</c>.
 /// </remarks>
 internal static class RequestGuard
 {
@@ -28,16 +30,7 @@ internal static class RequestGuard
             );
         }
 
-        var request = context.Request;
-        var isUpgrade =
-            HttpMethods.IsConnect(request.Method)
-            || (HttpMethods.IsGet(request.Method) && request.Headers.Upgrade.Count > 0);
-        var isRead =
-            HttpMethods.IsGet(request.Method)
-            || HttpMethods.IsHead(request.Method)
-            || HttpMethods.IsOptions(request.Method);
-        var isOrdered = (!isRead && !isUpgrade) || (bool.TryParse(request.Query["ordered"], out var asked) && asked);
-        if ((isUpgrade || isOrdered) && caller.IsForeignPage)
+        if (caller.IsForeignPage && MayChangeSomething(context.Request))
         {
             return ProblemMapper.WriteAsync(
                 context,
@@ -47,26 +40,18 @@ internal static class RequestGuard
             );
         }
 
-        // Clients at the client port sign their own requests, so they need not be operators.
-        return isOrdered && !caller.IsOperator
-            ? RefuseAsync(context, caller.HasWrongToken, "change something")
-            : next(context);
+        return caller.IsOperator || context.GetEndpoint()?.Metadata.GetMetadata<IAllowAnonymous>() is not null
+            ? next(context)
+            : RefuseAsync(context, caller.HasWrongToken);
     }
 
-    /// <summary>An endpoint filter for reads that only operators may make.</summary>
-    public static async ValueTask<object?> RequireOperatorAsync(
-        EndpointFilterInvocationContext invocation,
-        EndpointFilterDelegate next
-    )
-    {
-        var caller = Caller.Of(invocation.HttpContext);
-        if (caller.IsOperator)
-            return await next(invocation);
-        await RefuseAsync(invocation.HttpContext, caller.HasWrongToken, "read grains");
-        return Results.Empty;
-    }
+    // A browser lets another site's page send any of these. It only hides the answers to plain reads.
+    private static bool MayChangeSomething(HttpRequest request) =>
+        !(HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method) || HttpMethods.IsOptions(request.Method))
+        || request.Headers.Upgrade.Count > 0
+        || (bool.TryParse(request.Query["ordered"], out var isOrdered) && isOrdered);
 
-    private static Task RefuseAsync(HttpContext context, bool hasWrongToken, string action)
+    private static Task RefuseAsync(HttpContext context, bool hasWrongToken)
     {
         if (context.RequestServices.GetRequiredService<OperatorAccess>().Token.Length == 0)
         {
@@ -74,7 +59,7 @@ internal static class RequestGuard
                 context,
                 StatusCodes.Status403Forbidden,
                 "no-token",
-                $"Only the operator may {action} at this silo. No token is set, so the operator must be on its machine. To do it from elsewhere, set Pbft:Http:Token."
+                "This is only for the silo's operator. No token is set, so the operator must be on its machine. To use it from elsewhere, set Pbft:Http:Token."
             );
         }
 
@@ -85,7 +70,7 @@ internal static class RequestGuard
             hasWrongToken ? "token-wrong" : "token-required",
             hasWrongToken
                 ? "This is not the silo's token."
-                : $"To {action} at this silo, send its token (Pbft:Http:Token) in the header: Authorization: Bearer and the token."
+                : "This needs the silo's token (Pbft:Http:Token), in the header Authorization: Bearer."
         );
     }
 }

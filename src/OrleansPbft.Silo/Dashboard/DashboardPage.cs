@@ -60,6 +60,7 @@ internal static class DashboardPage
                         return TypedResults.Bytes(content, type, entityTag: tag);
                     }
                 )
+                .AllowAnonymous()
                 .ExcludeFromDescription();
         }
     }

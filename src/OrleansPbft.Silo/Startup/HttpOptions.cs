@@ -16,10 +16,7 @@ internal sealed class HttpOptions
     /// <value>2,048 by default; 16 to 65,536.</value>
     public int MaxConnections { get; set; } = 2048;
 
-    /// <summary>
-    /// The most operations that the HTTP API has under way for the operator, and as many again for everybody else. One
-    /// more is answered with 429.
-    /// </summary>
+    /// <summary>The most operations that the HTTP API has under way. One more is answered with 429.</summary>
     /// <value>512 by default; 1 to 65,536.</value>
     public int MaxOperationsInFlight { get; set; } = 512;
 
@@ -40,10 +37,10 @@ internal sealed class HttpOptions
     public int MaxEventStreams { get; set; } = 16;
 
     /// <summary>
-    /// The token that callers must send to change something over HTTP, in the header <c>Authorization: Bearer</c>.
+    /// The token that callers must send to use the HTTP API, in the header <c>Authorization: Bearer</c>.
     /// </summary>
     /// <value>
-    /// Empty by default. Then only programs on the silo's machine can change something. Otherwise 16 to 256 visible
+    /// Empty by default. Then only programs on the silo's machine can use it. Otherwise 16 to 256 visible
     /// ASCII characters, which programs on that machine must send too.
     /// </value>
     public string Token { get; set; } = "";
@@ -53,7 +50,7 @@ internal sealed class HttpOptions
     /// names of its machine or of a proxy.
     /// </summary>
     /// <value>
-    /// Empty by default. Addresses are always allowed. Callers who use such a name need the token to change something.
+    /// Empty by default. Addresses are always allowed. Callers who use such a name need the token.
     /// </value>
     public string Hosts { get; set; } = "";
 

@@ -24,7 +24,7 @@ public static class PbftEndpoints
     private static readonly TimeSpan VisitFor = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// Serves the replicas that <c>AddPbft</c> added. The settings in <c>Pbft:Http</c> say who may change something.
+    /// Serves the replicas that <c>AddPbft</c> added. The settings in <c>Pbft:Http</c> say who may use them.
     /// </summary>
     /// <param name="builder">The silo.</param>
     /// <param name="urls">
@@ -85,7 +85,7 @@ public static class PbftEndpoints
         if (federation is not null)
             app.UseFederation();
         app.Use(RequestGuard.InvokeAsync);
-        app.MapPbftClientPort();
+        app.MapPbftClientPort().AllowAnonymous(); // clients sign their own requests
         app.MapHttpApi();
         app.MapDashboard();
         var cluster = app.Services.GetRequiredService<PbftCluster>();

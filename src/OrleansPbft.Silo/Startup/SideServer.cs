@@ -71,6 +71,9 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
     /// <summary>Where it listens, once it has started.</summary>
     public ICollection<string> Urls => _server.Urls;
 
+    /// <summary>All that it serves.</summary>
+    public IEnumerable<Endpoint> Endpoints => _server.Services.GetRequiredService<EndpointDataSource>().Endpoints;
+
     /// <summary>
     /// Takes only the section <c>Pbft</c> of the application's configuration. Its addresses and its settings for
     /// Kestrel are for its own server.

@@ -11,21 +11,18 @@ export class ApiError extends Error {
   }
 }
 
-/** Asks the user for the token, or returns null if the user cancels. app.js sets it. */
-let askForToken = async () => null;
+export function hasToken() {
+  return sessionStorage.getItem(tokenKey) !== null;
+}
 
-export function setTokenDialog(ask) {
-  askForToken = ask;
+/** Sends this token with every request, until the tab is closed. */
+export function setToken(token) {
+  sessionStorage.setItem(tokenKey, token);
 }
 
 /** Reads a document. */
 export function read(path) {
-  return exchange('GET', path, undefined, null);
-}
-
-/** Reads a document that only the operator may, with the token if this tab has one. It never asks the user. */
-export function readAsOperator(path) {
-  return exchange('GET', path, undefined, sessionStorage.getItem(tokenKey));
+  return exchange('GET', path);
 }
 
 /** Reads a document that not every silo has; null if this one does not. */
@@ -33,27 +30,34 @@ export async function readIfAny(path) {
   try {
     return await read(path);
   } catch (error) {
-    if (error instanceof ApiError && (error.status === 404 || error.status === 403)) return null;
+    if (error instanceof ApiError && error.status === 404) return null;
     throw error;
   }
 }
 
-/** Changes something. The body is an object, or JSON as text. If the silo requires a token, asks the user for it and keeps it until this tab is closed. */
-export async function change(method, path, body) {
-  for (;;) {
-    const known = sessionStorage.getItem(tokenKey);
-    let reason = null; // null the first time, because no wrong token was given yet
-    try {
-      return await exchange(method, path, body, known);
-    } catch (error) {
-      if (!(error instanceof ApiError) || error.status !== 401) throw error;
-      if (known !== null) reason = error.message;
-    }
+/** Changes something. The body is an object, or JSON as text. */
+export function change(method, path, body) {
+  return exchange(method, path, body);
+}
 
-    sessionStorage.removeItem(tokenKey);
-    const token = await askForToken(reason);
-    if (token === null) throw new ApiError(401, 'no-token', 'Nothing was changed, because the silo requires its token.');
-    sessionStorage.setItem(tokenKey, token);
+/** Opens a stream of server-sent events, and returns them as { name, data }. The browser's EventSource cannot send a token. */
+export async function openEvents(path, signal) {
+  const response = await send(path, { headers: { Accept: 'text/event-stream' }, signal });
+  return eventsOf(response.body.pipeThrough(new TextDecoderStream()).getReader());
+}
+
+/** Ends when the stream ends or breaks. The silo writes each field in one line. */
+async function* eventsOf(reader) {
+  let rest = '';
+  for (;;) {
+    const { value, done } = await reader.read().catch(() => ({ done: true }));
+    if (done) return;
+    const blocks = (rest + value).split('\n\n');
+    rest = blocks.pop();
+    for (const block of blocks) {
+      const field = (name) => block.split('\n').find((line) => line.startsWith(`${name}: `))?.slice(name.length + 2);
+      if (field('data') !== undefined) yield { name: field('event'), data: field('data') };
+    }
   }
 }
 
@@ -62,24 +66,29 @@ function keepLargeIntegers(key, value, context) {
   return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER && JSON.rawJSON ? JSON.rawJSON(context.source) : value;
 }
 
-async function exchange(method, path, body, token) {
+async function exchange(method, path, body) {
   const headers = { Accept: 'application/json' };
   if (body !== undefined) headers['Content-Type'] = 'application/json';
-  if (token !== null) headers.Authorization = `Bearer ${token}`;
+  const response = await send(path, { method, headers, body: typeof body === 'object' ? JSON.stringify(body) : body });
+  try {
+    return JSON.parse(await response.text(), keepLargeIntegers);
+  } catch {
+    throw new ApiError(response.status, 'no-json', `The silo's answer to ${path} is not JSON.`);
+  }
+}
+
+/** Sends a request with the token, if this tab has one. Returns the response only if it is a success. */
+async function send(path, request) {
+  // fetch would throw for some characters that a person can type. No token has them, so the silo says that it is wrong.
+  if (hasToken()) request.headers.Authorization = `Bearer ${sessionStorage.getItem(tokenKey).replace(/[^ -~]/g, '?')}`;
   let response;
   try {
-    response = await fetch(path, { method, headers, body: typeof body === 'object' ? JSON.stringify(body) : body, cache: 'no-store' });
+    response = await fetch(path, { ...request, cache: 'no-store' });
   } catch {
     throw new ApiError(0, 'unreachable', 'The silo does not answer.');
   }
 
-  let document = null;
-  try {
-    document = JSON.parse(await response.text(), keepLargeIntegers);
-  } catch {
-    if (response.ok) throw new ApiError(response.status, 'no-json', `The silo's answer to ${path} is not JSON.`);
-  }
-
-  if (response.ok) return document;
-  throw new ApiError(response.status, document?.code ?? 'failure', document?.detail ?? `The silo answers ${response.status} to ${method} ${path}.`);
+  if (response.ok) return response;
+  const problem = await response.json().catch(() => null);
+  throw new ApiError(response.status, problem?.code ?? 'failure', problem?.detail ?? `The silo answers ${response.status} to ${request.method ?? 'GET'} ${path}.`);
 }

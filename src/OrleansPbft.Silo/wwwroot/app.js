@@ -1,6 +1,6 @@
 // Connects the parts of the page: passes what the silo sends to the panels.
 
-import { readIfAny, setTokenDialog, ApiError } from './api.js';
+import { ApiError, hasToken, readIfAny } from './api.js';
 import { LiveView } from './charts.js';
 import { ClusterView } from './cluster.js';
 import { ask } from './dialog.js';
@@ -83,11 +83,14 @@ function showState(state) {
     polling: ['every 2 s', 'This silo already has the most event streams that Pbft:Http:MaxEventStreams allows. The page asks it every 2 s instead.'],
     off: ['every 2 s', 'This silo records nothing (Pbft:Telemetry:Recorder is false), so there are no diagrams and no rates.'],
     lost: ['reconnecting', 'The silo does not answer. Reconnecting. You see its last known state.'],
+    locked: ['no access', 'This silo shows nothing without its token. Reload the page to enter it.'],
+    forbidden: ['no access', 'This silo shows its dashboard only on its own machine. To see it from elsewhere, set Pbft:Http:Token there.'],
   }[state];
   setAttribute(document.body, 'data-connection', state);
   setText(byId('connection'), words[0]);
   setText(byId('banner'), words[1]);
   show(byId('banner'), words[1] !== '');
+  show(byId('api-links'), !hasToken()); // a link cannot send it
 }
 
 /** Ignores errors of a silo that does not answer, because the banner shows that already. */
@@ -118,7 +121,6 @@ function setUpHeader() {
 }
 
 setUpHeader();
-setTokenDialog((reason) => ask(byId('token-dialog'), reason));
 follow({
   state: showState,
   begin,
@@ -129,5 +131,6 @@ follow({
     if (notStreamed.has(event.kind)) traces.refreshSoon();
   },
   trace: (item) => traces.add(item),
+  askForToken: (reason) => ask(byId('token-dialog'), reason),
 });
 setInterval(() => ignoreSilence(() => health.refresh()), healthMs);

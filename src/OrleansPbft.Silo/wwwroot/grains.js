@@ -1,6 +1,6 @@
 // The replicated grains: their types, keys and states, a form for each method, and the latest calls.
 
-import { ApiError, change, read, readAsOperator } from './api.js';
+import { ApiError, change, read } from './api.js';
 import { byId, el, replace, setAttribute, setText, show } from './dom.js';
 import { count, timeOfDay } from './format.js';
 
@@ -22,7 +22,6 @@ export class GrainsPanel {
     this.type.addEventListener('change', () => this.#attempt(() => this.#showType()));
     this.key.addEventListener('change', () => this.#attempt(() => this.#showState()));
     byId('grain-more').addEventListener('click', () => this.#attempt(() => this.#showKeys(this.#keys.at(-1))));
-    byId('grain-sign-in').addEventListener('click', () => this.#attempt(() => change('GET', '/v1/grains/calls').then(() => this.#showType())));
   }
 
   /** Shows the panel if the cluster has grains. */
@@ -50,7 +49,7 @@ export class GrainsPanel {
     show(byId('trace-calls'), false);
     if (sequence === null) return;
     await this.#attempt(async () => {
-      const operations = await readAsOperator(`/v1/grains/calls?sequence=${sequence}`);
+      const operations = await read(`/v1/grains/calls?sequence=${sequence}`);
       if (sequence !== this.#sequence) return;
       replace(byId('trace-call-rows'), ...operations.reverse().flatMap((operation) => operation.calls.map((call) => el('tr', {}, ...cellsOf(call)))));
       show(byId('trace-calls'), operations.length > 0);
@@ -63,7 +62,6 @@ export class GrainsPanel {
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       if (error.status !== 0) setText(byId('grain-note'), error.message); // the banner shows a silo that does not answer
-      show(byId('grain-sign-in'), error.status === 401);
     }
   }
 
@@ -72,13 +70,12 @@ export class GrainsPanel {
     this.key.value = '';
     this.key.placeholder = type.keyType;
     setText(byId('grain-note'), '');
-    show(byId('grain-sign-in'), false);
     replace(byId('grain-methods'), ...type.methods.map((method) => this.#formOf(type, method)));
     await Promise.all([this.#showKeys(), this.#showState(), this.#refresh()]);
   }
 
   async #refresh() {
-    const operations = (await readAsOperator('/v1/grains/calls')).slice(0, shownOperations);
+    const operations = (await read('/v1/grains/calls')).slice(0, shownOperations);
     const newest = `${operations[0]?.sequence}.${operations[0]?.position}`;
     if (newest === this.#newest) return;
     this.#newest = newest;
@@ -93,7 +90,7 @@ export class GrainsPanel {
 
   async #showKeys(after) {
     const type = this.type.value;
-    const page = await readAsOperator(`/v1/grains/${encodeURIComponent(type)}/keys${after === undefined ? '' : `?after=${encodeURIComponent(after)}`}`);
+    const page = await read(`/v1/grains/${encodeURIComponent(type)}/keys${after === undefined ? '' : `?after=${encodeURIComponent(after)}`}`);
     if (type !== this.type.value) return;
     this.#keys = after === undefined ? page.keys : [...this.#keys, ...page.keys];
     const choose = (key) => () => {
@@ -110,7 +107,7 @@ export class GrainsPanel {
     if (key === '') return setText(byId('grain-state'), 'Choose or type a key.');
     let text;
     try {
-      const state = await readAsOperator(`/v1/grains/${encodeURIComponent(type)}/state?key=${encodeURIComponent(key)}`);
+      const state = await read(`/v1/grains/${encodeURIComponent(type)}/state?key=${encodeURIComponent(key)}`);
       text = state === null ? 'Nothing is stored for this key.' : JSON.stringify(state, null, 2);
     } catch (error) {
       if (!(error instanceof ApiError) || error.status !== 400) throw error;

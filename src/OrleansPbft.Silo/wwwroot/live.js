@@ -1,86 +1,80 @@
-// Follows the silo's server-sent events. This code reconnects, not the browser, for two reasons: a browser gives up for good after some answers,
-// and after a restart of the silo it would ask for events after a number from before the restart.
+// Follows the silo's server-sent events, and reconnects. If the silo requires its token, this is where the page learns it.
 
-import { ApiError, read, readIfAny } from './api.js';
+import { ApiError, openEvents, read, readIfAny, setToken } from './api.js';
 
 const retryFirstMs = 500;
 const retryMaxMs = 5000;
 const pollMs = 2000;
+const documents = new Set(['status', 'live', 'protocol', 'trace']);
 
 /** How long the stream may be silent before the connection counts as lost. The silo sends its rates every second. */
 const silenceMs = 20_000;
 
-/** Follows a silo until the page is closed.
-  *  on.state gets 'live', 'polling' (the silo answers, but has no stream to spare), 'off' (the silo records nothing) or 'lost'.
+/** Follows a silo until the page is closed, or until the user declines to give the token.
+  *  on.state gets 'live', 'polling' (the silo answers, but has no stream to spare), 'off' (the silo records nothing), 'lost',
+  *  'locked' (the silo requires its token) or 'forbidden' (the silo has no token, and is on another machine).
   *  on.status, on.live, on.protocol and on.trace get documents.
-  *  on.begin is called for each new connection, before its first document. Nothing waits for it. */
-export function follow(on) {
+  *  on.begin is called for each new connection, before its first document. Nothing waits for it.
+  *  on.askForToken(reason) returns what the user enters, or null. */
+export async function follow(on) {
   let retryMs = retryFirstMs;
-  connect();
-
-  function connect() {
-    const source = new EventSource('/v1/events');
-    let watchdog = 0;
-    let opened = false;
-    let ended = false;
-    const feed = () => {
-      clearTimeout(watchdog);
-      watchdog = setTimeout(lose, silenceMs);
-    };
-    const lose = async () => {
-      if (ended) return;
-      ended = true;
-      clearTimeout(watchdog);
-      source.close();
-      if (opened) await pause(retryFirstMs / 2); // it worked before, so it probably works again
-      else await waitForAnswers();
-      connect();
-    };
-    const take = (name) => source.addEventListener(name, (event) => {
-      feed();
-      const document = parse(event.data);
-      if (document !== null) on[name](document);
-    });
-
-    feed();
-    source.addEventListener('open', () => {
-      opened = true;
-      retryMs = retryFirstMs;
-      feed();
-      on.state('live');
-      on.begin();
-    });
-    source.addEventListener('error', lose);
-    for (const name of ['status', 'live', 'protocol', 'trace']) take(name);
-  }
-
-  /** Called when there is no stream. Asks the silo for its status, or waits if it does not answer. */
-  async function waitForAnswers() {
+  for (;;) {
     try {
-      const [status, live] = await Promise.all([read('/v1/status'), readIfAny('/v1/live')]);
-      on.state(live === null ? 'off' : 'polling');
-      on.status(status);
-      if (live !== null) {
-        on.begin();
-        on.live(live);
+      if (await listen(on)) {
+        retryMs = retryFirstMs;
+        await pause(retryFirstMs / 2); // it worked before, so it probably works again
+      } else {
+        await poll(on);
+        await pause(pollMs);
       }
-
-      await pause(pollMs);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      on.state('lost');
-      await pause(retryMs);
-      retryMs = Math.min(retryMs * 2, retryMaxMs);
+      on.state({ 401: 'locked', 403: 'forbidden' }[error.status] ?? 'lost');
+      if (error.status === 401) {
+        const token = await on.askForToken(error.code === 'token-wrong' ? error.message : null);
+        if (token === null) return;
+        setToken(token);
+      } else {
+        await pause(retryMs);
+        retryMs = Math.min(retryMs * 2, retryMaxMs);
+      }
     }
   }
 }
 
-function parse(text) {
+/** Passes on the events of one stream, until it ends or falls silent. Returns false if there is no stream. */
+async function listen(on) {
+  const connection = new AbortController();
+  const watch = () => setTimeout(() => connection.abort(), silenceMs);
+  let watchdog = watch();
   try {
-    return JSON.parse(text);
-  } catch {
-    return null; // half an event of a silo that is stopping; the next connection sends it again
+    const events = await openEvents('/v1/events', connection.signal);
+    on.state('live');
+    on.begin();
+    for await (const { name, data } of events) {
+      clearTimeout(watchdog);
+      watchdog = watch();
+      // In a task of its own, so that an error in one panel does not end the stream.
+      if (documents.has(name)) queueMicrotask(() => on[name](JSON.parse(data)));
+    }
+
+    return true;
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    return false; // poll finds out why
+  } finally {
+    clearTimeout(watchdog);
   }
+}
+
+/** Asks the silo for what a stream would have sent. */
+async function poll(on) {
+  const [status, live] = await Promise.all([read('/v1/status'), readIfAny('/v1/live')]);
+  on.state(live === null ? 'off' : 'polling');
+  on.status(status);
+  if (live === null) return;
+  on.begin();
+  on.live(live);
 }
 
 function pause(ms) {

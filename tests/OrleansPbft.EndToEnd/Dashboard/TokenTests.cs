@@ -7,8 +7,8 @@ using static Microsoft.Playwright.Assertions;
 namespace OrleansPbft.EndToEnd.Dashboard;
 
 /// <summary>
-/// Who may change something over HTTP: anybody on the same machine, except pages of other sites. From other machines,
-/// only those who know the token.
+/// Who may use the HTTP API: those who know the token. If there is none, anybody on the same machine, except pages of
+/// other sites.
 /// </summary>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Long")]
@@ -21,23 +21,22 @@ public sealed class TokenTests(BrowserFixture browser)
     public async Task The_page_asks_for_the_token_and_keeps_it_in_its_tab_only()
     {
         await using var silo = await SiloProcess.StartAsync(Elsewhere, $"--Pbft:Http:Token={Token}");
-        await using var page = await browser.OpenAsync(LocalAddressOf(silo));
-        var dialog = page.Page.Locator("#token-dialog");
+        await using var page = await browser.OpenAsync(silo.AddressFromElsewhere, isLive: false);
         var token = page.Page.GetByLabel("Token", new() { Exact = true });
 
-        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Put", Exact = true }).ClickAsync();
-        await Expect(dialog).ToBeVisibleAsync();
-        await token.FillAsync("not the silo's token");
+        await token.FillAsync("not the silo’s token");
         await token.PressAsync("Enter");
         await Expect(page.Page.Locator("#token-reason")).ToHaveTextAsync("This is not the silo's token.");
         await page.Page.GetByRole(AriaRole.Button, new() { Name = "Cancel" }).ClickAsync();
-        await Expect(page.Answer).ToContainTextAsync("Nothing was changed");
+        await Expect(page.Banner).ToContainTextAsync("shows nothing without its token");
+        await Expect(page.Page.Locator("#replica-rows tr")).ToHaveCountAsync(0);
 
-        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Put", Exact = true }).ClickAsync();
+        await page.Page.ReloadAsync();
         await token.FillAsync(Token);
         await token.PressAsync("Enter");
-        await Expect(page.Answer).ToContainTextAsync("greeting = hello");
-        await page.PutAsync("greeting", "again"); // the page does not ask for the token again
+        await page.WaitUntilLiveAsync(); // only the stream of events makes it live
+        await page.PutAsync("greeting", "hello");
+        await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
         await page.Page.ReloadAsync();
         await page.WaitUntilLiveAsync();
         await page.PutAsync("greeting", "after a reload");
@@ -49,8 +48,7 @@ public sealed class TokenTests(BrowserFixture browser)
             ),
             StringComparison.Ordinal
         );
-        await using var other = await browser.OpenAsync(LocalAddressOf(silo));
-        await other.Page.GetByRole(AriaRole.Button, new() { Name = "Put", Exact = true }).ClickAsync();
+        await using var other = await browser.OpenAsync(LocalAddressOf(silo), isLive: false);
         await Expect(other.Page.Locator("#token-dialog")).ToBeVisibleAsync();
     }
 
@@ -131,7 +129,7 @@ public sealed class TokenTests(BrowserFixture browser)
     }
 
     [Fact]
-    public async Task A_write_from_another_machine_needs_the_token_and_a_read_does_not()
+    public async Task Writes_and_reads_from_another_machine_need_the_token()
     {
         await using var silo = await SiloProcess.StartAsync(Elsewhere, $"--Pbft:Http:Token={Token}");
         var address = silo.AddressFromElsewhere;
@@ -140,69 +138,56 @@ public sealed class TokenTests(BrowserFixture browser)
         Assert.Equal((401, "token-wrong"), await WriteAsync(silo, address, ("Authorization", $"Bearer {Token}x")));
         Assert.Equal((401, "token-required"), await WriteAsync(silo, address, ("Authorization", $"Basic {Token}")));
         Assert.Equal((200, null), await WriteAsync(silo, address, ("Authorization", $"Bearer {Token}")));
-        Assert.Equal((200, null), await AskAsync(silo, address, "/v1/kv/token"));
-        Assert.Equal((200, null), await AskAsync(silo, address, "/v1/status"));
-        Assert.Equal((401, "token-required"), await AskAsync(silo, address, "/v1/kv/token?ordered=True"));
-        Assert.Equal(
-            (200, null),
-            await AskAsync(silo, address, "/v1/kv?ordered=true", ("Authorization", $"Bearer {Token}"))
-        );
+        Assert.Equal((401, "token-required"), await AskAsync(silo, address, "/v1/kv/token"));
+        Assert.Equal((200, null), await AskAsync(silo, address, "/v1/kv/token", ("Authorization", $"Bearer {Token}")));
     }
 
-    /// <summary>
-    /// Strangers who read slowly keep operations in flight for as long as they like. They must not use up the
-    /// operator's places.
-    /// </summary>
     [Fact]
-    public async Task Strangers_who_read_leave_room_for_the_operator()
+    public async Task The_console_needs_the_token_only_for_what_it_does_not_sign_itself()
     {
-        await using var silo = await SiloProcess.StartAsync(Elsewhere, "--Pbft:Http:MaxOperationsInFlight=1");
-        for (var i = 0; i < 16; i++)
-        {
-            using var large = new StringContent(
-                $$"""{"value":"{{new string('x', 60_000)}}"}""",
-                Encoding.UTF8,
-                "application/json"
-            );
-            using var written = await silo.Http.PutAsync(
-                new Uri(LocalAddressOf(silo), $"/v1/kv/{i}"),
-                large,
-                TestContext.Current.CancellationToken
-            );
-            Assert.Equal(HttpStatusCode.OK, written.StatusCode);
-        }
+        await using var silo = await SiloProcess.StartAsync($"--Pbft:Http:Token={Token}", "--Pbft:FaultInjection:Enabled=true");
 
-        using var slow = new System.Net.Sockets.TcpClient { ReceiveBufferSize = 4096 };
-        await slow.ConnectAsync(
-            silo.AddressFromElsewhere.Host,
-            silo.Address.Port,
-            TestContext.Current.CancellationToken
-        );
-        var ask = Encoding.ASCII.GetBytes($"GET /v1/kv HTTP/1.1\r\nHost: {silo.AddressFromElsewhere.Host}\r\n\r\n");
-        for (var i = 0; i < 64; i++)
-            await slow.GetStream().WriteAsync(ask, TestContext.Current.CancellationToken);
-        while ((await AskAsync(silo, silo.AddressFromElsewhere, "/v1/kv/0")).Status != 429)
+        Assert.Equal(0, (await RunAsync("", "put", "greeting", "hello")).ExitCode);
+        var refused = await RunAsync("", "status");
+        Assert.Equal(1, refused.ExitCode);
+        Assert.Contains("Pbft__Client__Token", refused.Errors, StringComparison.Ordinal);
+        Assert.Equal((0, ""), await RunAsync(Token, "status"));
+        Assert.Equal((0, ""), await RunAsync(Token, "trace"));
+        await using var following = Start(Token, "events", "--follow", "--limit", "0");
+        await Poll.UntilNoneAsync(async () =>
         {
-            // The slow request has not taken its place yet.
-        }
+            Assert.Equal((0, ""), await RunAsync(Token, "fault", "3", "silent"));
+            Assert.Equal((0, ""), await RunAsync(Token, "fault", "3", "heal"));
+            return following.Output.Contains("silent", StringComparison.Ordinal) ? null : following.Errors;
+        });
 
-        Assert.Equal((200, null), await WriteAsync(silo));
+        ProgramProcess Start(string token, params string[] arguments) =>
+            ProgramProcess.Start("Client", [.. arguments, "--endpoint", $"{silo.Address}"], ("Pbft__Client__Token", token));
+
+        async Task<(int ExitCode, string Errors)> RunAsync(string token, params string[] arguments)
+        {
+            await using var console = Start(token, arguments);
+            return (await console.ExitAsync(), console.Errors);
+        }
     }
 
     /// <summary>A request from another machine counts as such, whatever its headers claim.</summary>
     [Fact]
-    public async Task Without_a_token_other_machines_cannot_write_and_the_silo_says_so_at_its_start()
+    public async Task Without_a_token_other_machines_are_refused_and_the_silo_says_so_at_its_start()
     {
         await using var silo = await SiloProcess.StartAsync(Elsewhere);
 
         Assert.Equal((403, "no-token"), await WriteAsync(silo, silo.AddressFromElsewhere));
         Assert.Equal((403, "no-token"), await WriteAsync(silo, silo.AddressFromElsewhere, ("Host", "localhost")));
         Assert.Equal((200, null), await WriteAsync(silo));
+        Assert.Equal((403, "no-token"), await AskAsync(silo, silo.AddressFromElsewhere, "/v1/kv/token"));
         Assert.Contains(
             "only from this machine, because Pbft:Http:Token is not set",
             silo.Process.Output,
             StringComparison.Ordinal
         );
+        await using var page = await browser.OpenAsync(silo.AddressFromElsewhere, isLive: false);
+        await Expect(page.Banner).ToContainTextAsync("only on its own machine");
     }
 
     /// <summary>
@@ -226,7 +211,7 @@ public sealed class TokenTests(BrowserFixture browser)
         );
         Assert.Equal(
             (200, null),
-            await AskAsync(silo, silo.AddressFromElsewhere, "/v1/status", ("Host", "silo.example"))
+            await AskAsync(silo, silo.AddressFromElsewhere, "/v1/cluster", ("Host", "silo.example"))
         );
     }
 
@@ -296,7 +281,7 @@ public sealed class TokenTests(BrowserFixture browser)
             (200, null),
             await WriteAsync(silo, ("Host", "dashboard.example"), ("Authorization", $"Bearer {Token}"))
         );
-        Assert.Equal((200, null), await AskAsync(silo, silo.Address, "/v1/status", ("Host", "dashboard.example")));
+        Assert.Equal((401, "token-required"), await AskAsync(silo, silo.Address, "/v1/status"));
     }
 
     [Theory]

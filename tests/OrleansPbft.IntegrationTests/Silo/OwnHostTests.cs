@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Http.Json;
 using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Configuration.Memory;
 using Microsoft.Extensions.DependencyInjection;
@@ -11,6 +12,7 @@ using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Links.Tests;
+using OrleansPbft.Silo.Tests.Support;
 using OrleansPbft.Tests;
 using static OrleansPbft.Silo.Tests.OwnServiceTests;
 
@@ -67,6 +69,46 @@ public sealed class OwnHostTests : IAsyncDisposable
         );
     }
 
+    /// <summary>Asks every endpoint with each of its methods, so a new one is tested as soon as it exists.</summary>
+    [Theory]
+    [InlineData(false, Token, "token-required")]
+    [InlineData(false, "", "no-token")]
+    [InlineData(true, Token, "token-required")]
+    public async Task Others_than_the_operator_get_only_what_clients_probes_and_browsers_need(bool isFederation, string token, string refusal)
+    {
+        using var folders = new MemberFolders(LinkedCluster.FreeAddresses(4));
+        var app = await StartAsync(
+            silo => _ = isFederation
+                ? silo.UseOneProcess().AddPbftFederation(folders[0], "http://127.0.0.1:0")
+                : silo.UseOneProcess().AddPbft().AddPbftEndpoints("http://127.0.0.1:0"),
+            token
+        );
+        if (token.Length == 0)
+            _http.DefaultRequestHeaders.Add("X-Forwarded-For", "192.0.2.1"); // from another machine
+        var open = new SortedSet<string>(StringComparer.Ordinal);
+        var refused = new List<string>();
+
+        foreach (var endpoint in ServerOf(app).Endpoints.OfType<RouteEndpoint>())
+        {
+            var route = endpoint.RoutePattern.RawText!;
+            var path = string.Join('/', route.Split('/').Select(static part => part.StartsWith('{') ? "0" : part));
+            foreach (var method in endpoint.Metadata.GetMetadata<IHttpMethodMetadata>()?.HttpMethods ?? ["GET"])
+            {
+                using var request = new HttpRequestMessage(new(method), Ours(app) + path);
+                using var answer = await _http.SendAsync(request, Cancelled);
+                if ((await answer.Content.ReadAsStringAsync(Cancelled)).Contains($"\"code\":\"{refusal}\"", StringComparison.Ordinal))
+                    refused.Add($"{method} {route}");
+                else
+                    open.Add(Path.GetExtension(route) is ".js" or ".css" or ".svg" ? "/" : route);
+            }
+        }
+
+        await app.StopAsync(Cancelled); // before its folder is deleted
+        Assert.Equal(["/", "/health/live", "/health/ready", "/pbft/v1/client", "/v1/cluster", "/v1/epochs"], open);
+        Assert.Contains("GET /v1/kv/{key}", refused);
+        Assert.Equal(isFederation, refused.Contains("GET /v1/links"));
+    }
+
     /// <summary>Fails if an endpoint needs a service that <see cref="SideServer"/> does not share.</summary>
     [Fact]
     public async Task No_path_of_the_api_lacks_a_service()
@@ -76,13 +118,13 @@ public sealed class OwnHostTests : IAsyncDisposable
                 .AddPbft(static options => options.FaultInjection.Enabled = true)
                 .AddPbftEndpoints("http://127.0.0.1:0")
         );
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
         var paths = (await _http.GetFromJsonAsync<JsonElement>($"{Ours(app)}/openapi/v1.json", Cancelled))
             .GetProperty("paths")
             .EnumerateObject()
             .Select(static path => path.Name);
 
         Assert.Contains("/v1/status", paths);
-        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
         foreach (var path in paths.Append("/health/ready"))
         {
             using var answer = await _http.GetAsync(
@@ -150,23 +192,26 @@ public sealed class OwnHostTests : IAsyncDisposable
         _folder.Delete(recursive: true);
     }
 
-    private static string Ours(WebApplication app) =>
-        app.Services.GetServices<IHostedService>().OfType<SideServer>().Single().Urls.First();
+    private static SideServer ServerOf(WebApplication app) =>
+        app.Services.GetServices<IHostedService>().OfType<SideServer>().Single();
 
-    private static async Task AssertNamedAsync(WebApplication app, string text)
+    private static string Ours(WebApplication app) => ServerOf(app).Urls.First();
+
+    private async Task AssertNamedAsync(WebApplication app, string text)
     {
-        var events = await EventListDocument.FetchAsync(new(Ours(app)), EventListDocument.LimitDefault, Cancelled);
-        Assert.Contains(events.Items, what =>
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
+        var events = await _http.GetFromJsonAsync(Ours(app) + EventListDocument.Path, TraceJson.Default.EventListDocument, Cancelled);
+        Assert.Contains(events!.Items, what =>
             what.Kind == "AnsweredDifferently" && what.Text.Contains(text, StringComparison.Ordinal)
         );
     }
 
-    private async Task<WebApplication> StartAsync(Action<ISiloBuilder> configure)
+    private async Task<WebApplication> StartAsync(Action<ISiloBuilder> configure, string token = Token)
     {
         // Without the console's appsettings.json.
         var builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = _folder.FullName });
         builder.Configuration.AddInMemoryCollection([
-            new("Pbft:Http:Token", Token),
+            new("Pbft:Http:Token", token),
             new("Pbft:ClientTimeout", $"{SafetyNet.Limit}"),
         ]);
         builder.Configuration.Sources.Insert(

@@ -76,10 +76,12 @@ public sealed class BrowserFixture : IAsyncLifetime
     /// <param name="silo">The silo's address.</param>
     /// <param name="window">The options of the window.</param>
     /// <param name="before">A script that runs before the scripts of the page; null for none.</param>
+    /// <param name="isLive">False if the page will show no data, so that there is nothing to wait for.</param>
     internal async Task<DashboardPage> OpenAsync(
         Uri silo,
         BrowserNewContextOptions? window = null,
-        string? before = null
+        string? before = null,
+        bool isLive = true
     )
     {
         Assert.SkipWhen(_browser is null, Missing);
@@ -91,6 +93,8 @@ public sealed class BrowserFixture : IAsyncLifetime
             await context.AddInitScriptAsync(before);
         var page = new DashboardPage(context, silo);
         await page.OpenAsync();
+        if (isLive)
+            await page.WaitUntilLiveAsync();
         return page;
     }
 

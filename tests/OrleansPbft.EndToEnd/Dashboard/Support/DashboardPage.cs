@@ -41,7 +41,7 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
 
     public ILocator Caption => Page.Locator("#caption");
 
-    /// <summary>Loads the page, and waits until it is live.</summary>
+    /// <summary>Loads the page.</summary>
     public async Task OpenAsync()
     {
         Page = await window.NewPageAsync();
@@ -54,7 +54,6 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
         };
         Page.Request += (_, request) => _requests.Enqueue(request.Url);
         await Page.GotoAsync(silo.ToString());
-        await WaitUntilLiveAsync();
     }
 
     /// <summary>Waits until the page follows the silo and has loaded everything that it shows.</summary>

@@ -9,10 +9,10 @@ internal sealed class MemberFolders : IDisposable
 {
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("orleanspbft-members-");
 
-    public MemberFolders() =>
+    public MemberFolders(IEnumerable<ReplicaAddress>? addresses = null) =>
         FederationGenerator.MakeAll(
             _root,
-            [.. Enumerable.Range(7000, 4).Select(static port => new ReplicaAddress("127.0.0.1", port))],
+            [.. addresses ?? Enumerable.Range(7000, 4).Select(static port => new ReplicaAddress("127.0.0.1", port))],
             httpPort: 5080,
             "client",
             static (members, _) =>
