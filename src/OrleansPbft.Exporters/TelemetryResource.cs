@@ -20,6 +20,9 @@ internal sealed record TelemetryResource(string ServiceName)
     /// <summary>The attribute that names the cluster.</summary>
     public const string ClusterAttribute = "pbft.cluster";
 
+    /// <summary>The attribute that names the silo's member.</summary>
+    public const string MemberAttribute = "pbft.member";
+
     /// <summary>The attribute <c>service.instance.id</c>. By default each process gets a new random one.</summary>
     public string InstanceId { get; init; } = Guid.NewGuid().ToString();
 
@@ -31,17 +34,17 @@ internal sealed record TelemetryResource(string ServiceName)
     /// <summary>The cluster's id; null if every start makes a new one.</summary>
     public string? Cluster { get; init; }
 
-    /// <summary>The resource of a silo in a federation. It stays the same after a restart.</summary>
-    public static TelemetryResource OfMember(int replica, string cluster)
-    {
-        ArgumentNullException.ThrowIfNull(cluster);
-        return new(Silo)
+    /// <summary>The name of this silo's member, which is the same in all epochs; null in a local cluster.</summary>
+    public string? Member { get; init; }
+
+    /// <summary>The resource of a silo. It stays the same after a restart, and in a new epoch.</summary>
+    public static TelemetryResource OfSilo(string cluster, string? member) =>
+        new(Silo)
         {
-            InstanceId = $"{cluster}/replica-{replica}",
-            Replica = replica,
+            InstanceId = member is null ? cluster : $"{cluster}/{member}",
             Cluster = cluster,
+            Member = member,
         };
-    }
 
     /// <summary>The resource for the spans of one replica of this process, for example <c>replica-2</c>.</summary>
     public TelemetryResource OfReplica(int replica) =>
@@ -69,6 +72,8 @@ internal sealed record TelemetryResource(string ServiceName)
             resource.AddAttributes([new(PbftTelemetry.Replica, (long)replica)]);
         if (Cluster is { } cluster)
             resource.AddAttributes([new(ClusterAttribute, cluster)]);
+        if (Member is { } member)
+            resource.AddAttributes([new(MemberAttribute, member)]);
         resource.AddEnvironmentVariableDetector();
         if (ServiceName == $"replica-{Replica}")
             resource.AddAttributes([new("service.name", ServiceName)]);

@@ -146,9 +146,10 @@ internal sealed class ReplicaMetrics : IDisposable
                         1,
                         ReplicaTags[replica.Replica],
                         new("pbft.state", replica.State)
-                    )),
+                    ))
+                    .DefaultIfEmpty(new(1, new KeyValuePair<string, object?>("pbft.state", ReplicaStatusDocument.Inactive))),
             "{replica}",
-            "1 for the state that a replica is in: Normal, Behind, ViewChanging, Diverged, OutOfSpace, Halted."
+            "1 for the state that a replica is in: Normal, Behind, ViewChanging, Diverged, OutOfSpace, Halted. Inactive if the silo runs none."
         );
         Meter.CreateObservableGauge(
             "pbft.peer.lag",

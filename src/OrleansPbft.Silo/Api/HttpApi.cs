@@ -22,7 +22,8 @@ internal static class HttpApi
     /// <summary>The rate-limiting policy for everything that submits operations.</summary>
     public const string OperationsPolicy = "operations";
 
-    private const string ReadyTag = "ready";
+    /// <summary>Marks the health checks of <see cref="ReadyPath"/>.</summary>
+    public const string ReadyTag = "ready";
 
     /// <summary>
     /// The longest refused body that the server still reads to its end. A longer one closes the connection.
@@ -38,16 +39,8 @@ internal static class HttpApi
     public static void AddHttpApi(this WebApplicationBuilder builder, HttpOptions http, bool isFederation)
     {
         var services = builder.Services;
-        builder.WebHost.ConfigureKestrel(kestrel =>
-        {
-            kestrel.AddServerHeader = false;
-            // A federation sets up each endpoint itself.
-            if (!isFederation)
-                kestrel.ConfigureEndpointDefaults(endpoint => endpoint.UsePbftPlaces(http.MaxConnections));
-            kestrel.Limits.RequestHeadersTimeout = http.HeadersTimeout;
-            kestrel.Limits.KeepAliveTimeout = http.KeepAliveTimeout;
-        });
-        services.Configure<SocketTransportOptions>(static sockets => sockets.MaxReadBufferSize = MaxReadAheadBytes);
+        // A federation sets up each endpoint itself.
+        builder.LimitConnections(http, withPlaces: !isFederation);
         services.ConfigureHttpJsonOptions(static json =>
         {
             json.SerializerOptions.TypeInfoResolverChain.Insert(0, ApiJson.Default);
@@ -76,9 +69,8 @@ internal static class HttpApi
                     return Task.CompletedTask;
                 }
             ));
-        services.AddHealthChecks().AddCheck<QuorumHealthCheck>("quorum", tags: [ReadyTag]);
+        services.AddHealthApi();
         services.AddRateLimiter(limiter => Limit(limiter, http));
-        services.AddSingleton<ClusterStatus>();
         services.AddTransient<OtherSilos>();
         services.AddTransient<ReplicaFaults>();
         services.AddSingleton<EventStreams>();
@@ -91,18 +83,7 @@ internal static class HttpApi
         app.Use(RefuseTooLargeAsync);
         app.UseRateLimiter();
         app.MapOpenApi("/openapi/{documentName}.json");
-        app.MapHealthChecks(
-            LivePath,
-            new HealthCheckOptions { Predicate = static _ => false, ResponseWriter = QuorumHealthCheck.WriteAsync }
-        ).AllowAnonymous();
-        app.MapHealthChecks(
-            ReadyPath,
-            new HealthCheckOptions
-            {
-                Predicate = static check => check.Tags.Contains(ReadyTag),
-                ResponseWriter = QuorumHealthCheck.WriteAsync,
-            }
-        ).AllowAnonymous();
+        app.MapHealthApi();
         var api = app.MapGroup("").WithMetadata(new BodyLimit(app.Services.GetRequiredService<CurrentEpoch>()));
         api.MapClusterApi();
         api.MapMembersApi();
@@ -113,6 +94,42 @@ internal static class HttpApi
         api.MapOperationsApi();
         api.MapKeyValueApi();
         api.MapGrainsApi();
+    }
+
+    /// <summary>Limits what the connections of strangers can cost a server.</summary>
+    public static void LimitConnections(this WebApplicationBuilder builder, HttpOptions http, bool withPlaces)
+    {
+        builder.WebHost.ConfigureKestrel(kestrel =>
+        {
+            kestrel.AddServerHeader = false;
+            if (withPlaces)
+                kestrel.ConfigureEndpointDefaults(endpoint => endpoint.UsePbftPlaces(http.MaxConnections));
+            kestrel.Limits.RequestHeadersTimeout = http.HeadersTimeout;
+            kestrel.Limits.KeepAliveTimeout = http.KeepAliveTimeout;
+        });
+        builder.Services.Configure<SocketTransportOptions>(static sockets => sockets.MaxReadBufferSize = MaxReadAheadBytes);
+    }
+
+    /// <summary>Adds the checks behind <see cref="LivePath"/> and <see cref="ReadyPath"/>.</summary>
+    public static IHealthChecksBuilder AddHealthApi(this IServiceCollection services) =>
+        services.AddSingleton<ClusterStatus>().AddHealthChecks().AddCheck<QuorumHealthCheck>("quorum", tags: [ReadyTag]);
+
+    /// <summary>Serves <see cref="LivePath"/> and <see cref="ReadyPath"/> to anybody.</summary>
+    public static void MapHealthApi(this IEndpointRouteBuilder endpoints)
+    {
+        var health = endpoints.MapGroup("").AllowAnonymous();
+        health.MapHealthChecks(
+            LivePath,
+            new HealthCheckOptions { Predicate = static _ => false, ResponseWriter = QuorumHealthCheck.WriteAsync }
+        );
+        health.MapHealthChecks(
+            ReadyPath,
+            new HealthCheckOptions
+            {
+                Predicate = static check => check.Tags.Contains(ReadyTag),
+                ResponseWriter = QuorumHealthCheck.WriteAsync,
+            }
+        );
     }
 
     /// <summary>

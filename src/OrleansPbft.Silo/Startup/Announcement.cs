@@ -67,6 +67,14 @@ internal static class Announcement
                 );
         }
 
+        foreach (var address in services.GetServices<IHostedService>().OfType<MonitoringServer>().Single().Urls)
+        {
+            text.Append(
+                CultureInfo.InvariantCulture,
+                $"  monitoring   {address}{MonitoringServer.MetricsPath}  {address}{HttpApi.LivePath}  {address}{HttpApi.ReadyPath}\n"
+            );
+        }
+
         if (settings.Http.Token.Length == 0 && settings.Urls.Exists(static url => !url.IsLoopback))
         {
             text.AppendLine("  access       to the HTTP API only from this machine, because Pbft:Http:Token is not set");

@@ -78,6 +78,9 @@ public sealed class PbftOptions
     /// <summary>Traces and metrics.</summary>
     public TelemetryOptions Telemetry { get; set; } = new();
 
+    /// <summary>The address for probes and for Prometheus.</summary>
+    public MonitoringOptions Monitoring { get; set; } = new();
+
     /// <summary>Faults on purpose.</summary>
     public FaultInjectionOptions FaultInjection { get; set; } = new();
 
@@ -108,6 +111,16 @@ public sealed class TelemetryOptions
     /// </summary>
     /// <value>True by default. It takes about 1 MB for each replica at n = 4, and 3 MB at n = 64.</value>
     public bool Recorder { get; set; } = true;
+}
+
+/// <summary>The section <c>Pbft:Monitoring</c>.</summary>
+public sealed class MonitoringOptions
+{
+    /// <summary>
+    /// Where the silo serves <c>/health/live</c>, <c>/health/ready</c> and <c>/metrics</c> to anybody, and nothing else.
+    /// </summary>
+    /// <value>Empty by default, for nowhere. An address such as http://0.0.0.0:9464, or several with ';'.</value>
+    public string Urls { get; set; } = "";
 }
 
 /// <summary>The section <c>Pbft:FaultInjection</c>.</summary>

@@ -38,6 +38,7 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
             options.Telemetry.SampleRatio is >= 0 and <= 1,
             $"Telemetry:SampleRatio ({options.Telemetry.SampleRatio}) must be 0 to 1."
         );
+        ListenUrls.Parse("Monitoring:Urls", options.Monitoring.Urls, MonitoringServer.ExampleUrl, problems);
         var offset = options.FaultInjection.ClockOffset;
         Require(
             offset >= -FaultInjectionOptions.MaxClockOffset && offset <= FaultInjectionOptions.MaxClockOffset,

@@ -180,6 +180,7 @@ public static class PbftSiloBuilderExtensions
         )
             services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OfflineTaskRunner>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, PbftStarter>());
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, MonitoringServer>());
         return builder;
     }
 

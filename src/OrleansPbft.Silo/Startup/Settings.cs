@@ -1,4 +1,3 @@
-using System.Net;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Links;
 
@@ -30,7 +29,15 @@ internal sealed class Settings
         Problems.AddRange(problems);
         CheckArguments(arguments);
         CheckLogLevels(configuration.GetSection("Logging"));
-        ReadUrls(configuration[UrlsKey]);
+        var urls = configuration[UrlsKey] ?? "";
+        Urls = ListenUrls.Parse(UrlsKey, urls, PbftEndpoints.DefaultUrls, Problems);
+        if (urls.Split(';').All(string.IsNullOrWhiteSpace))
+        {
+            Problems.Add(
+                $"{UrlsKey} is empty. It must have the address where the silo listens, such as {PbftEndpoints.DefaultUrls}."
+            );
+        }
+
         if (configuration.GetSection("Kestrel:Endpoints").Exists())
         {
             Problems.Add(
@@ -64,7 +71,7 @@ internal sealed class Settings
     public List<string> Problems { get; } = [];
 
     /// <summary>The addresses where the silo listens.</summary>
-    public List<Uri> Urls { get; } = [];
+    public List<Uri> Urls { get; }
 
     /// <summary>
     /// The address where the silo of a federation listens for peers and clients; null for its address in the cluster
@@ -138,41 +145,6 @@ internal sealed class Settings
                 // Otherwise the logger would throw before the other problems are found.
                 child.Value = nameof(LogLevel.Information);
             }
-        }
-    }
-
-    private void ReadUrls(string? text)
-    {
-        var urls = (text ?? "").Split(';', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-        if (urls.Length == 0)
-            Problems.Add(
-                $"{UrlsKey} is empty. It must have the address where the silo listens, such as http://127.0.0.1:5080."
-            );
-        foreach (var url in urls)
-        {
-            var isAddress =
-                Uri.TryCreate(url, UriKind.Absolute, out var uri)
-                && uri.Scheme == Uri.UriSchemeHttp
-                && uri.AbsolutePath == "/"
-                && uri.Query.Length == 0;
-            if (
-                isAddress
-                && BindingAddress.Parse(url).Host is var host
-                && !IPAddress.TryParse(host, out _)
-                && !host.Equals("localhost", StringComparison.OrdinalIgnoreCase)
-            )
-            {
-                Problems.Add(
-                    $"{UrlsKey} ('{url}') must have an IP address or localhost. "
-                        + $"With another name the silo would listen on all addresses. If you want that, write http://0.0.0.0:{uri!.Port}."
-                );
-            }
-            else if (isAddress)
-                Urls.Add(uri!);
-            else
-                Problems.Add(
-                    $"{UrlsKey} ('{url}') must be an address such as http://127.0.0.1:5080, or several separated by ';'."
-                );
         }
     }
 }

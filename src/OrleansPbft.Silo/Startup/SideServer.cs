@@ -36,25 +36,12 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         var folder = application.GetService<ReplicaFolder>();
         var links = application.GetService<ReplicaLinks>();
         var federation = links is null ? null : folder;
-        var builder = WebApplication.CreateEmptyBuilder(
-            new() { ContentRootPath = AppContext.BaseDirectory, EnvironmentName = Environments.Production }
-        );
-        builder.Configuration.AddConfiguration(
-            Configuration(
-                application.GetRequiredService<IConfiguration>(),
-                urls ?? folder?.Urls ?? PbftEndpoints.DefaultUrls
-            )
-        );
+        var builder = CreateBuilder(application, urls ?? folder?.Urls ?? PbftEndpoints.DefaultUrls);
         var settings = new Settings(builder.Configuration, [], []);
         if (settings.Problems.Count > 0)
             throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), settings.Problems);
 
-        builder.WebHost.UseKestrel();
-        var services = builder.Services.AddRouting().AddSingleton<IHostLifetime, NoSignals>();
-        // As instances, so that only the application disposes them.
-        foreach (var type in Shared)
-            services.AddSingleton(type, application.GetRequiredService(type));
-        services.AddCurrentEpoch();
+        var services = builder.Services;
         if (application.GetService<MemberAgent>() is { } agent)
             services.AddSingleton(agent);
         services.AddSingleton<IClientGateway>(ActivatorUtilities.CreateInstance<ClientGateway>(application));
@@ -62,7 +49,7 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         services.AddSingleton(_ => application.GetRequiredService<GrainClient>());
         services.AddSingleton(_ => new OrderingClients(application, settings.Http.Sessions));
         if (links is not null)
-            services.AddSingleton(links).AddSingleton<IStartupFilter, HandshakeLog.Filter>();
+            services.AddSingleton<IStartupFilter, HandshakeLog.Filter>();
         builder.AddEndpoints(settings, federation);
         _server = builder.Build();
         _server.MapEndpoints(federation);
@@ -73,6 +60,24 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
 
     /// <summary>All that it serves.</summary>
     public IEnumerable<Endpoint> Endpoints => _server.Services.GetRequiredService<EndpointDataSource>().Endpoints;
+
+    /// <summary>Begins a web server that shares the replicas, the clock and the log with an application, and no settings but ours.</summary>
+    public static WebApplicationBuilder CreateBuilder(IServiceProvider application, string urls)
+    {
+        var builder = WebApplication.CreateEmptyBuilder(
+            new() { ContentRootPath = AppContext.BaseDirectory, EnvironmentName = Environments.Production }
+        );
+        builder.Configuration.AddConfiguration(Configuration(application.GetRequiredService<IConfiguration>(), urls));
+        builder.WebHost.UseKestrel();
+        var services = builder.Services.AddRouting().AddSingleton<IHostLifetime, NoSignals>();
+        // As instances, so that only the application disposes them.
+        foreach (var type in Shared)
+            services.AddSingleton(type, application.GetRequiredService(type));
+        if (application.GetService<ReplicaLinks>() is { } links)
+            services.AddSingleton(links);
+        services.AddCurrentEpoch();
+        return builder;
+    }
 
     /// <summary>
     /// Takes only the section <c>Pbft</c> of the application's configuration. Its addresses and its settings for

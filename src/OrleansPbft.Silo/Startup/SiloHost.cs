@@ -120,6 +120,7 @@ internal static class SiloHost
               --Pbft:Service=Counter                run only this service, or several with commas
               --Urls=http://127.0.0.1:5081          the address to listen on
               --Pbft:Durability=Sync                keep the state on disk, in --Pbft:JournalDirectory=FOLDER (default in a federation)
+              --Pbft:Monitoring:Urls=URL            serve health and Prometheus metrics there, such as {MonitoringServer.ExampleUrl}
               --Pbft:Telemetry:Console=true         print each traced span (in Development)
               --Pbft:Telemetry:SampleRatio=1        trace every request
 
@@ -153,10 +154,10 @@ internal static class SiloHost
             otlp,
             folder is null
                 ? new(TelemetryResource.Silo)
-                : TelemetryResource.OfMember(
-                    folder.File.Current.ReplicaOf(folder.Member)?.Index ?? folder.File.Current.Members.Length,
-                    folder.File.Id.ToString()
-                )
+                : TelemetryResource.OfSilo($"{folder.File.Id}", folder.Member) with
+                {
+                    Replica = folder.File.Current.ReplicaOf(folder.Member)?.Index ?? folder.File.Current.Members.Length,
+                }
         );
         var isFederation = folder is not null && settings.Silos.File.Length == 0;
         if (folder is null && settings.Silos.File.Length > 0)

@@ -49,7 +49,7 @@ public sealed class TelemetryExportTests : IDisposable
         for (var i = 0; i < 10 && !received.IsCompleted; i++)
         {
             var (export, log) = Export(
-                TelemetryResource.OfMember(2, "cafe"),
+                TelemetryResource.OfSilo("cafe", "alice"),
                 Variables.Of(
                     OtlpSettings.Endpoint,
                     address,
@@ -74,7 +74,7 @@ public sealed class TelemetryExportTests : IDisposable
         Assert.All(bodies.Values, static body =>
         {
             Assert.Contains("named-by-the-environment", body, StringComparison.Ordinal);
-            Assert.Contains("cafe/replica-2", body, StringComparison.Ordinal);
+            Assert.Contains("cafe/alice", body, StringComparison.Ordinal);
         });
     }
 
