@@ -1,23 +1,26 @@
 using System.Diagnostics.Metrics;
-using System.Text.Json;
 using System.Text.RegularExpressions;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Instrumentation.Metrics;
 using OrleansPbft.Journal;
 using OrleansPbft.Links;
+using OrleansPbft.Silo;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Exporters.Tests;
 
-/// <summary>Checks what docs/reference/telemetry.md and the dashboard say about spans and metrics.</summary>
+/// <summary>Checks what docs/reference/telemetry.md, the alerts and the Grafana dashboard say about spans and metrics.</summary>
 public sealed partial class TelemetryPageTests
 {
-    // Labels that no table lists. Prometheus makes them from histogram buckets and from the resource.
-    private static readonly HashSet<string> OtherLabels = ["le", "instance", "job"];
+    // Labels that no table lists. They come from histogram buckets, from Prometheus and from the resource.
+    private static readonly string[] OtherLabels = ["le", "instance", "job", "pbft_cluster", "pbft_member", "pbft_replica"];
 
-    private static readonly string Root = FindRoot();
-    private static readonly string[] Page = File.ReadAllLines(Path.Combine(Root, "docs", "reference", "telemetry.md"));
+    private static readonly string[] Page = File.ReadAllLines(Path.Combine(Repository.Root, "docs/reference/telemetry.md"));
+    private static readonly string Alerts = Read("deploy/prometheus/alerts.yml");
 
     [Fact]
     public void The_page_lists_exactly_the_instruments_that_exist()
@@ -56,75 +59,82 @@ public sealed partial class TelemetryPageTests
     }
 
     [Fact]
-    public void The_dashboard_and_the_alerts_query_only_existing_metrics_and_labels()
+    public async Task The_dashboard_and_the_alerts_query_only_what_the_exporter_serves()
     {
-        var names = Instruments().SelectMany(NamesInPrometheus).ToHashSet(StringComparer.Ordinal);
-        var labels = Rows("metric")
-            .SelectMany(static cells => CodeSpan().Matches(cells[3]).Select(static match => match.Groups[1].Value))
-            .Append(PbftTelemetry.Replica)
-            .Select(Underscored)
-            .Concat(OtherLabels)
-            .ToHashSet(StringComparer.Ordinal);
-        var dashboard = JsonDocument
-            .Parse(File.ReadAllText(Path.Combine(Root, "docs", "grafana", "orleanspbft.json")))
-            .RootElement;
-        var queries = dashboard
-            .GetProperty("panels")
-            .EnumerateArray()
-            .Where(static panel => panel.TryGetProperty("targets", out _))
-            .SelectMany(static panel => panel.GetProperty("targets").EnumerateArray())
-            .Select(static target => target.GetProperty("expr").GetString()!)
-            .Concat(
-                Rows("when")
-                    .SelectMany(static cells =>
-                        CodeSpan().Matches(cells[0].Replace("\\|", "|", StringComparison.Ordinal))
-                    )
-                    .Select(static match => match.Groups[1].Value)
-            )
-            .ToArray();
+        var served = await ScrapeAllAsync();
+        string[] labels =
+        [
+            .. Rows("metric")
+                .SelectMany(static cells => Captures(CodeSpan(), cells[3]))
+                .Select(static label => label.Replace('.', '_')),
+            .. OtherLabels,
+        ];
+        var dashboard = Read("deploy/grafana/orleanspbft.json").Replace("\\\"", "\"", StringComparison.Ordinal);
 
-        foreach (var query in queries)
+        foreach (var file in (string[])[Alerts, dashboard])
         {
-            var used = LabelLists()
-                .Matches(query)
-                .SelectMany(static match => LabelName().Matches(match.Value))
-                .Select(static match => match.Groups[1].Value);
-            Assert.All(used, label => Assert.True(labels.Contains(label), $"There is no label {label}: {query}"));
-            var metrics = MetricName()
-                .Matches(LabelLists().Replace(query, ""))
-                .Select(static match => match.Value)
-                .ToArray();
-            Assert.NotEmpty(metrics);
-            Assert.All(metrics, metric => Assert.True(names.Contains(metric), $"There is no metric {metric}: {query}"));
+            var metrics = Captures(MetricName(), LabelLists().Replace(file, ""));
+            Assert.All(metrics, metric => Assert.Contains(metric, served));
+            Assert.True(metrics.Length > 15);
+            var used = LabelLists().Matches(file).SelectMany(static list => Captures(LabelName(), list.Value));
+            Assert.All(used, label => Assert.Contains(label, labels));
+            Assert.All(Captures(LabelValues(), file).SelectMany(static values => values.Split('|')), static value =>
+                Assert.Matches($@"\b{value}\b", string.Join('\n', Page))
+            );
+        }
+    }
+
+    [Fact]
+    public void Every_alert_has_a_summary_a_remedy_a_test_and_a_row_in_the_guide()
+    {
+        var rules = Alerts.Split("- alert: ")[1..];
+        var guide = Read("docs/guides/monitoring.md");
+        var tests = Read("deploy/prometheus/alerts.test.yml");
+
+        Assert.Equal(rules.Length, guide.Split("| `Pbft").Length - 1);
+        foreach (var rule in rules)
+        {
+            var name = rule.Split('\n')[0];
+            var severity = Assert.Single(Captures(CompleteRule(), rule));
+            Assert.Contains($"| `{name}` | {severity} |", guide, StringComparison.Ordinal);
+            Assert.Contains($"alertname=\"{name}\"", tests, StringComparison.Ordinal);
+        }
+    }
+
+    /// <summary>
+    /// The names that the exporter gives all instruments. It leaves out those without a measurement, and no test can
+    /// cause every event. So this measures once with a copy of each instrument.
+    /// </summary>
+    private static async Task<string[]> ScrapeAllAsync()
+    {
+        using var copies = new Meter(nameof(TelemetryPageTests));
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrel().UseUrls("http://127.0.0.1:0");
+        builder.Services.AddRouting().AddOpenTelemetry().WithMetrics(metrics => MonitoringServer.Export(metrics.AddMeter(copies.Name)));
+        await using var server = builder.Build();
+        server.MapPrometheusScrapingEndpoint();
+        await server.StartAsync(TestContext.Current.CancellationToken);
+        foreach (var one in Instruments())
+        {
+            Action<long> measure = KindOf(one) switch
+            {
+                "counter" => copies.CreateCounter<long>(one.Name, one.Unit).Add,
+                "up-down counter" => copies.CreateUpDownCounter<long>(one.Name, one.Unit).Add,
+                "histogram" => copies.CreateHistogram<long>(one.Name, one.Unit).Record,
+                _ => copies.CreateGauge<long>(one.Name, one.Unit).Record,
+            };
+            measure(1);
         }
 
-        Assert.True(queries.Length > 40);
-        Assert.Contains("pbft_journal_written_bytes_total", names);
-        Assert.Contains("pbft_phase_duration_seconds_bucket", names);
+        using var http = new HttpClient();
+        var text = await http.GetStringAsync(server.Urls.Single() + MonitoringServer.MetricsPath, TestContext.Current.CancellationToken);
+        return [.. text.Split('\n').Select(static line => line.Split('{', ' ')[0])];
     }
 
-    /// <summary>The names that OpenTelemetry's specification for Prometheus gives.</summary>
-    private static IEnumerable<string> NamesInPrometheus(Instrument instrument)
-    {
-        var unit = instrument.Unit switch
-        {
-            "s" => "_seconds",
-            "By" => "_bytes",
-            ['{', ..] => "",
-            var other => throw new InvalidOperationException(
-                $"{instrument.Name} has the unit '{other}', whose suffix is not known here."
-            ),
-        };
-        var name = Underscored(instrument.Name) + unit;
-        return KindOf(instrument) switch
-        {
-            "counter" => [$"{name}_total"],
-            "histogram" => [$"{name}_bucket", $"{name}_sum", $"{name}_count"],
-            _ => [name],
-        };
-    }
+    private static string Read(string path) => File.ReadAllText(Path.Combine(Repository.Root, path));
 
-    private static string Underscored(string name) => name.Replace('.', '_');
+    private static string[] Captures(Regex pattern, string text) =>
+        [.. pattern.Matches(text).Select(static match => match.Groups[1].Value)];
 
     private static string KindOf(Instrument instrument) =>
         instrument.GetType().Name switch
@@ -178,26 +188,25 @@ public sealed partial class TelemetryPageTests
 
     private static string Code(string cell) => cell.Trim('`');
 
-    private static string FindRoot()
-    {
-        var folder = new DirectoryInfo(AppContext.BaseDirectory);
-        while (folder is not null && !File.Exists(Path.Combine(folder.FullName, "OrleansPbft.sln")))
-            folder = folder.Parent;
-        return folder!.FullName;
-    }
-
     [GeneratedRegex(@"(?<!\\)\|")]
     private static partial Regex Column();
 
     [GeneratedRegex("`([^`]+)`")]
     private static partial Regex CodeSpan();
 
-    [GeneratedRegex(@"\{[^}]*\}|\bby \([^)]*\)")]
+    // Selectors, groupings, and the templates of annotations and legends.
+    [GeneratedRegex(@"(?<=\w)\{[^}\n]*\}|\b(?:by|ignoring) \([^)]*\)|\{\{.*?\}\}")]
     private static partial Regex LabelLists();
 
-    [GeneratedRegex(@"\b([a-z_]+)\b(?=\s*(?:=|,|\)))")]
+    [GeneratedRegex(@"(?:[{(,] ?|\$labels\.)([a-z_]+)\b")]
     private static partial Regex LabelName();
 
-    [GeneratedRegex(@"\bpbft_[a-z_]+")]
+    [GeneratedRegex(@"\bpbft_[a-z_]+[=!~]+""([^""]+)""")]
+    private static partial Regex LabelValues();
+
+    [GeneratedRegex(@"\b(pbft_[a-z_]+)")]
     private static partial Regex MetricName();
+
+    [GeneratedRegex(@"severity: (warning|critical)\s+annotations:\s+summary: .+\s+remedy: .+")]
+    private static partial Regex CompleteRule();
 }

@@ -1,0 +1,246 @@
+# Alert rules for Prometheus. docs/guides/monitoring.md explains how to use them.
+# After a change: promtool test rules deploy/prometheus/alerts.test.yml
+groups:
+  - name: orleanspbft-availability
+    rules:
+      - alert: PbftSiloDown
+        expr: up{job=~".*orleanspbft.*"} == 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The silo at {{ $labels.instance }} does not answer.
+          remedy: Start it, and read in its log why it ended. If it runs, check Pbft:Monitoring:Urls and the network.
+
+      # Then no other alert can fire. "absent" is for targets that service discovery has dropped.
+      - alert: PbftAllSilosDown
+        expr: max by (job) (up{job=~".*orleanspbft.*"}) == 0 or absent(up{job=~".*orleanspbft.*"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus reaches no silo.
+          remedy: Start the silos. If they run, check the network, and that the name of their job contains "orleanspbft".
+
+      - alert: PbftSiloInactive
+        expr: pbft_replica_state{pbft_state="Inactive"} == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The silo of {{ $labels.pbft_member }} at {{ $labels.instance }} runs no replica.
+          remedy: Log entry 1302 and "pbft status" say why, and what to do.
+
+      - alert: PbftReplicaNotReady
+        expr: pbft_replica_ready == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} is not ready.
+          remedy: Run "pbft doctor".
+
+      # A cluster can have a quorum and still execute nothing.
+      - alert: PbftNoReplicaReady
+        expr: |
+          max by (job, pbft_cluster) (pbft_replica_ready) == 0
+          unless max by (job, pbft_cluster) (pbft_fault_tolerance) < 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Cluster {{ $labels.pbft_cluster }} has a quorum, but no scraped replica is ready.
+          remedy: Run "pbft doctor". Look for view changes that do not end, and for slow disks.
+
+      # This also finds the replicas of other organisations, which you may not scrape.
+      - alert: PbftReplicaUnavailable
+        expr: max by (job, pbft_cluster, pbft_peer) (pbft_peer_available) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Replica {{ $labels.pbft_peer }} of cluster {{ $labels.pbft_cluster }} is down, cut off or far behind.
+          remedy: '"pbft status" names its member. Ask that organisation to run "pbft doctor".'
+
+      # "max", because a replica that is cut off sees no others. Its own alerts say so.
+      - alert: PbftNoFaultTolerance
+        expr: max by (job, pbft_cluster) (pbft_fault_tolerance) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.pbft_cluster }} stops if one more replica fails.
+          remedy: Stop no silo. "pbft doctor" names the replicas that are missing.
+
+      - alert: PbftNoQuorum
+        expr: max by (job, pbft_cluster) (pbft_fault_tolerance) < 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Cluster {{ $labels.pbft_cluster }} has no quorum, so it executes nothing.
+          remedy: Start the silos that are down, or repair the network. "pbft doctor" names them. The cluster then continues by itself.
+
+  - name: orleanspbft-faults
+    rules:
+      - alert: PbftReplicaHalted
+        expr: pbft_replica_state{pbft_state="Halted"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} has halted.
+          remedy: Its log says why. Repair that, and restart the silo. docs/guides/journals.md explains the errors of journals.
+
+      # The replica repairs its state by itself, but the cause remains.
+      - alert: PbftReplicaDiverged
+        expr: max_over_time(pbft_replica_state{pbft_state="Diverged"}[1h]) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} computed another state than the quorum, within the last hour.
+          remedy: '"pbft doctor" names the grains that differ. Look there for code that is not deterministic. Otherwise test the memory of that machine.'
+
+      # A counter's series begins with its first event, which increase() does not see.
+      - alert: PbftAccusation
+        expr: |
+          increase(pbft_accusations_total[1h]) > 0
+          or (pbft_accusations_total unless last_over_time(pbft_accusations_total[1h] offset 1h))
+        labels:
+          severity: critical
+        annotations:
+          summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} has evidence that a peer is faulty ({{ $labels.pbft_evidence }}).
+          remedy: The evidence in /v1/replicas/{id} names the peer. Replace its keys, or the member (docs/guides/members.md).
+
+      # Views change all the time under load, and a silo resigns when it is shut down. Neither is a fault.
+      - alert: PbftPrimariesFailing
+        expr: |
+          sum by (job, pbft_cluster) (rate(pbft_suspicions_total{pbft_cause!~"TermEnded|PrimaryResigned"}[10m])) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Primaries of cluster {{ $labels.pbft_cluster }} keep failing.
+          remedy: Look at the causes of view changes and at the phases of each replica, in Grafana. A replica is down, faulty or too slow.
+
+      - alert: PbftEnvelopesRejected
+        expr: rate(pbft_envelopes_rejected_total[5m]) > 10
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} rejects many messages ({{ $labels.pbft_reason }}).
+          remedy: NoRoom means overload. Other reasons mean garbage or forgeries, and docs/reference/errors.md explains each.
+
+      - alert: PbftClientReceiverFailing
+        expr: |
+          increase(pbft_client_receiver_failures_total[1h]) > 0
+          or (pbft_client_receiver_failures_total unless last_over_time(pbft_client_receiver_failures_total[1h] offset 1h))
+        labels:
+          severity: warning
+        annotations:
+          summary: A client in {{ $labels.instance }} threw {{ $labels.error_type }} while it handled a message.
+          remedy: This is a defect. The exception is inside the PbftTimeoutException of the client's calls.
+
+  - name: orleanspbft-clocks
+    rules:
+      # Beyond MaxTimestampSkew, 30 s by default, the replica no longer votes.
+      - alert: PbftClockOffset
+        expr: abs(pbft_clock_offset_seconds) > 5
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off.
+          remedy: Synchronize it with NTP.
+
+      - alert: PbftAgreedTimeAhead
+        expr: min by (job, pbft_cluster) (pbft_agreed_time_offset_seconds) > 30
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The agreed time of cluster {{ $labels.pbft_cluster }} is {{ $value | humanizeDuration }} ahead.
+          remedy: Clocks were ahead and have been set back, or they are behind now. Check them. Time stands still for grains until the clocks catch up.
+
+  - name: orleanspbft-disks
+    rules:
+      - alert: PbftDiskSlow
+        expr: histogram_quantile(0.99, rate(pbft_journal_flush_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of replica {{ $labels.pbft_replica }} at {{ $labels.instance }} takes up to {{ $value | humanizeDuration }} to flush.
+          remedy: Every vote waits for it. Give the journal a faster disk, or one of its own.
+
+      # The histogram has only flushes that have ended.
+      - alert: PbftDiskHung
+        expr: pbft_journal_flush_wait_seconds > 5
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: The disk of replica {{ $labels.pbft_replica }} at {{ $labels.instance }} has not finished a flush for {{ $value | humanizeDuration }}.
+          remedy: The replica cannot vote. Check the disk and the kernel's log.
+
+      - alert: PbftDiskFillingUp
+        expr: |
+          pbft_journal_disk_available_bytes / pbft_journal_disk_capacity_bytes < 0.1
+          or (
+            pbft_journal_disk_available_bytes / pbft_journal_disk_capacity_bytes < 0.4
+            and predict_linear(pbft_journal_disk_available_bytes[1h], 4 * 3600) < 0
+          )
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of replica {{ $labels.pbft_replica }} at {{ $labels.instance }} is filling up. {{ $value | humanizePercentage }} are left.
+          remedy: Enlarge it, or delete other files. Never delete files of the journal.
+
+      - alert: PbftDiskFull
+        expr: pbft_replica_state{pbft_state="OutOfSpace"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: The disk of replica {{ $labels.pbft_replica }} at {{ $labels.instance }} is full, so it does not vote.
+          remedy: Enlarge it, or delete other files. Never delete files of the journal. The replica then continues by itself.
+
+  - name: orleanspbft-traffic
+    rules:
+      - alert: PbftOverloaded
+        expr: rate(pbft_requests_refused_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} refuses requests as busy.
+          remedy: Read docs/guides/overload.md.
+
+      - alert: PbftLinkDown
+        expr: rate(pbft_link_dials_total{pbft_outcome="Failed"}[2m]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} cannot connect to replica {{ $labels.pbft_peer }}.'
+          remedy: '"pbft doctor" says why. Check that peer, its address and the firewalls.'
+
+      - alert: PbftLinkFlapping
+        expr: increase(pbft_link_dials_total{pbft_outcome="Opened"}[1h]) > 10
+        labels:
+          severity: warning
+        annotations:
+          summary: The link from {{ $labels.instance }} to replica {{ $labels.pbft_peer }} breaks again and again.
+          remedy: Check the network, and whether that peer restarts or runs twice (log entry 3208).
+
+      # A link that is down also drops messages, and has an alert of its own.
+      - alert: PbftLinkCongested
+        expr: |
+          (pbft_link_queue_bytes > 8e6 or rate(pbft_link_envelopes_dropped_total[2m]) > 0)
+          unless ignoring (pbft_outcome) rate(pbft_link_dials_total{pbft_outcome="Failed"}[2m]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The link from {{ $labels.instance }} to replica {{ $labels.pbft_peer }} is too slow for its traffic.
+          remedy: Check the bandwidth to that peer, and its load.
