@@ -17,6 +17,9 @@ internal enum LinkEnd
     /// <summary>The silo is stopping.</summary>
     Shutdown,
 
+    /// <summary>The silo has left the link's epoch.</summary>
+    EpochEnded,
+
     /// <summary>A message was too long.</summary>
     MessageTooLarge,
 

@@ -17,6 +17,10 @@ internal sealed class ReplicaLink
     // gone.
     private const int FirstDialsSooner = 16;
 
+    // How long to wait for a peer in another epoch. Each attempt costs both sides a TLS handshake, during a handover for
+    // which all clients wait. Whoever is behind connects as soon as it has followed.
+    private static readonly TimeSpan OtherEpochWait = TimeSpan.FromSeconds(2);
+
     private readonly LinkIdentity _self;
     private readonly ReplicaId _peer;
     private readonly ReplicaLinkOptions _options;
@@ -59,6 +63,8 @@ internal sealed class ReplicaLink
         _tls = new(self.Membership.Identities[peer.Index], _peerName, self.Certificate);
         _pump = new(options.MaxQueueBytes, options.PackedBytes);
     }
+
+    public ReplicaId Peer => _peer;
 
     public bool IsOpen => _isOpen;
 
@@ -131,6 +137,9 @@ internal sealed class ReplicaLink
                     if (_time.GetElapsedTime(began) > 5 * _options.ReconnectAfter)
                         wait = _options.ReconnectAfter / FirstDialsSooner;
                 }
+
+                if (wait < OtherEpochWait && IsInOtherEpoch(socket))
+                    wait = OtherEpochWait;
             }
 
             // Waits differ at random, by a factor of 0.5 to 1.5, so that peers that lost each other do not all
@@ -197,15 +206,19 @@ internal sealed class ReplicaLink
         return false;
     }
 
+    private static string? RefusalOf(ClientWebSocket socket) =>
+        socket.HttpResponseHeaders?.TryGetValue(ReplicaProtocol.RefusedHeader, out var values) == true
+            ? values.FirstOrDefault()
+            : null;
+
+    private static bool IsInOtherEpoch(ClientWebSocket socket) =>
+        socket.CloseStatusDescription == nameof(LinkEnd.EpochEnded) || RefusalOf(socket) == nameof(LinkRefusal.Epoch);
+
     private string? DescribeRefusal(ClientWebSocket socket)
     {
         if (socket.HttpStatusCode == 0)
             return null; // nobody answered
-        var reason =
-            socket.HttpResponseHeaders?.TryGetValue(ReplicaProtocol.RefusedHeader, out var values) == true
-                ? values.FirstOrDefault()
-                : null;
-        return LinkRefusals.Describe(reason, _peerName, $"replica {_self.Replica.Index}")
+        return LinkRefusals.Describe(RefusalOf(socket), _peerName, $"replica {_self.Replica.Index}")
             ?? $"{_peerName} answers {(int)socket.HttpStatusCode} to GET {ReplicaProtocol.Path}: it is not an OrleansPbft silo, or has another version.";
     }
 
@@ -257,12 +270,15 @@ internal sealed class ReplicaLink
             var received = await socket.ReceiveAsync(buffer.AsMemory(), lost);
             if (received.MessageType != WebSocketMessageType.Close)
                 return $"{_peerName} answered on a link that has one direction. No correct silo does that.";
-            var isKnown = Enum.TryParse<LinkEnd>(socket.CloseStatusDescription, out var end);
-            if (isKnown && end == LinkEnd.Replaced)
-                return $"{_peerName} closed the link, because another process has connected with this silo's identity key. Stop one of the two.";
-            return isKnown && end.IsMisconduct()
-                ? $"{_peerName} closed the link because of what this silo sent ({end})."
-                : $"{_peerName} closed the link{(end is LinkEnd.Shutdown ? ": it is stopping" : "")}.";
+            return (Enum.TryParse<LinkEnd>(socket.CloseStatusDescription, out var end) ? end : LinkEnd.ByPeer) switch
+            {
+                LinkEnd.Replaced =>
+                    $"{_peerName} closed the link, because another process has connected with this silo's identity key. Stop one of the two.",
+                LinkEnd.Shutdown => $"{_peerName} closed the link: it is stopping.",
+                LinkEnd.EpochEnded => $"{_peerName} closed the link: it has left this epoch.",
+                _ when end.IsMisconduct() => $"{_peerName} closed the link because of what this silo sent ({end}).",
+                _ => $"{_peerName} closed the link.",
+            };
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException)
         {

@@ -52,7 +52,11 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     public LinkIdentity? Identity => _current?.Self;
 
     /// <summary>How many peers this replica can send to now.</summary>
-    public int Open => Links.Count(static link => link.IsOpen);
+    public int Open => Linked.Count;
+
+    /// <summary>The peers that this replica can send to now.</summary>
+    public ReplicaSet Linked =>
+        Links.Where(static link => link.IsOpen).Aggregate(ReplicaSet.Empty, static (all, link) => all.With(link.Peer));
 
     private IEnumerable<ReplicaLink> Links => _current?.Links.OfType<ReplicaLink>() ?? [];
 
@@ -101,13 +105,10 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     {
         lock (_gate)
         {
-            _current?.Close();
+            _current?.Close(LinkEnd.EpochEnded);
             _current = null;
         }
     }
-
-    /// <summary>True if this replica can send to a peer now.</summary>
-    public bool IsOpen(ReplicaId peer) => _current?.Links.ElementAtOrDefault(peer.Index)?.IsOpen == true;
 
     /// <summary>
     /// Sends an envelope to a peer. Never waits. If there is no room, the oldest waiting envelopes are dropped.
@@ -224,7 +225,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         lock (_gate)
         {
             _isStopping = true;
-            _current?.Close();
+            _current?.Close(LinkEnd.Shutdown);
             return _running;
         }
     }
@@ -237,9 +238,9 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         /// <summary>Completes when the links of a later epoch are in its place.</summary>
         public TaskCompletionSource Replaced { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        public void Close()
+        public void Close(LinkEnd reason)
         {
-            Port.Stop();
+            Port.Stop(reason);
             foreach (var link in Links)
                 link?.BeginClose();
             // Ends links whose peer does not answer the close message, and attempts to connect.

@@ -87,13 +87,13 @@ internal sealed class ReplicaPort
     }
 
     /// <summary>Accepts no more links, and closes all that are open.</summary>
-    public void Stop()
+    public void Stop(LinkEnd reason)
     {
         _isStopping = true;
         lock (_gate)
         {
             foreach (var peer in _peers)
-                peer.Link?.BeginClose(LinkEnd.Shutdown);
+                peer.Link?.BeginClose(reason);
         }
     }
 

@@ -8,7 +8,10 @@ using OrleansPbft.Silo.Silos;
 namespace OrleansPbft.Silo.Epochs;
 
 /// <summary>Asks the other members whether there is a later epoch, for a silo whose replica has not seen its own end.</summary>
-/// <remarks>A peer with an open link is in this silo's epoch, and is not asked. Each peer is asked by itself, so none delays another.</remarks>
+/// <remarks>
+/// A peer with an open link is in this silo's epoch, and is not asked. Neither is one whose link has only just closed,
+/// as all do during a handover. Each peer is asked by itself, so none delays another.
+/// </remarks>
 internal sealed class EpochWatcher(
     MemberHost host,
     CurrentEpoch epochs,
@@ -25,15 +28,19 @@ internal sealed class EpochWatcher(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         Dictionary<string, Task> asking = [];
+        (PbftCluster? Cluster, ReplicaSet Unlinked) before = default;
         using var timer = new PeriodicTimer(Interval, time);
         do
         {
             var cluster = epochs.Cluster;
+            var unlinked = cluster.Options.Cluster.All.Except(_links?.Linked ?? default);
+            var hasNoLinks = _links?.Identity is null;
             foreach (var (index, member) in cluster.Configuration!.Members.Index())
             {
                 if (
                     member.Name != folder.Member
-                    && _links?.IsOpen(new(index)) != true
+                    && unlinked.Contains(new(index))
+                    && (hasNoLinks || (before.Cluster == cluster && before.Unlinked.Contains(new(index))))
                     && asking.GetValueOrDefault(member.Name)?.IsCompleted != false
                 )
                     asking[member.Name] = AskAsync(
@@ -42,6 +49,8 @@ internal sealed class EpochWatcher(
                         stoppingToken
                     );
             }
+
+            before = (cluster, unlinked);
         } while (await timer.WaitForNextTickAsync(stoppingToken));
     }
 

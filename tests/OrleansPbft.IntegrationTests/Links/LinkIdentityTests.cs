@@ -112,6 +112,19 @@ public sealed class LinkIdentityTests : IDisposable
     }
 
     [Fact]
+    public async Task A_silo_that_leaves_an_epoch_tells_its_peers_that_it_is_not_stopping()
+    {
+        await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
+        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
+        one.Links.Send(new(0), new byte[] { 1 });
+        await zero.NextAsync();
+
+        zero.Links.Connect(_cluster.IdentityOf(0, membership: _cluster.File.After(1).Current.Membership), zero);
+
+        await one.Log.LineAsync("closed the link: it has left this epoch");
+    }
+
+    [Fact]
     public async Task A_removed_member_gets_no_link_in_the_next_epoch()
     {
         var next = _cluster.File.Then(_cluster.File.Current.ToMembers("a", "e", "c", "d")).Current.Membership;
