@@ -27,7 +27,9 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
                 one => configuration.Members[one.Sender.Index].Name,
                 one =>
                     one.Envelope.IsEmpty
-                        ? SigningInput.Checkpoint(configuration.Membership.Id, one.Sender, certificate.Id).Sign(votingKey)
+                        ? SigningInput
+                            .Checkpoint(configuration.Membership.Id, one.Sender, certificate.Id)
+                            .Sign(votingKey)
                         : one.Envelope[^EnvelopeEncoding.SignatureBytes..].ToArray()
             )
         );

@@ -36,7 +36,9 @@ internal sealed class MemberAgent(
 
     /// <summary>The open proposals, as this silo's replica has them.</summary>
     public Proposal[] Proposals =>
-        machines.TryInspect(static (ConfigurationService service) => service.HasEnded ? [] : service.Proposals.ToArray()) ?? [];
+        machines.TryInspect(
+            static (ConfigurationService service) => service.HasEnded ? [] : service.Proposals.ToArray()
+        ) ?? [];
 
     /// <summary>Has an epoch install a new voting key, and erase the old one.</summary>
     /// <returns>The new key.</returns>
@@ -134,7 +136,10 @@ internal sealed class MemberAgent(
         {
             var program = ConfigurationChanges.Of(host.OwnProgram);
             if (
-                machines.TryInspect((ConfigurationService service) => service.HasEnded ? null : service.RecordOf(Member)) is { } record
+                machines.TryInspect(
+                    (ConfigurationService service) => service.HasEnded ? null : service.RecordOf(Member)
+                )
+                    is { } record
                 && record.Program != program.Digest.ToHex()
             )
                 await _client.Value.SubmitAsync(DeclareProgram.Of(current, Member, program, folder.Identity), stop);
