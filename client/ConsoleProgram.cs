@@ -51,6 +51,7 @@ internal sealed class ConsoleProgram
         root.Add(RolesVerb.Create(context));
         root.Add(SubmitVerb.Create(context));
         root.Add(StatusVerb.Create(context));
+        root.Add(DoctorVerb.Create(context));
         root.Add(TraceVerb.Create(context));
         root.Add(EventsVerb.Create(context));
         root.Add(PhasesVerb.Create(context));

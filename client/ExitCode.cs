@@ -26,4 +26,7 @@ internal static class ExitCode
 
     /// <summary>The cluster was too busy until the time-out.</summary>
     public const int Busy = 6;
+
+    /// <summary>The cluster works, but <c>doctor</c> has found something that needs attention.</summary>
+    public const int Degraded = 7;
 }

@@ -17,7 +17,7 @@ internal static class StatusView
     public static VerbResult Describe(StatusDocument status, ConsoleIo io)
     {
         var json = JsonSerializer.SerializeToNode(status, StatusJson.Default.StatusDocument)!.AsObject();
-        var contradiction = FindContradiction(status);
+        var contradiction = status.FindContradiction();
         if (contradiction is not null)
             json["error"] = new JsonObject { ["code"] = "diverged", ["message"] = contradiction };
         return VerbResult.Drawn(io, Parts(status, io), json) with
@@ -33,10 +33,31 @@ internal static class StatusView
             $"cluster {status.ClusterId}{(status.Epoch > 0 ? $", epoch {status.Epoch}" : "")}: n = {status.N}, f = {status.F}, quorum = {status.Quorum}; {status.Service}; view {status.View}, primary {status.Primary}"
         );
         yield return TableOf(status, io);
+        yield return Screen.Cell(Summarize(status), status.FaultTolerance > 0 ? null : Screen.Doubtful);
         foreach (var note in status.Replicas.SelectMany(NotesOf))
             yield return Screen.Cell(note, Screen.Doubtful);
-        if (FindContradiction(status) is { } contradiction)
+        if (status.FindContradiction() is { } contradiction)
             yield return Screen.Cell(contradiction, Screen.Bad);
+    }
+
+    /// <summary>Says how many more replicas may fail, and which silos are safe to stop.</summary>
+    public static string Summarize(StatusDocument status)
+    {
+        var tolerance = status.FaultTolerance switch
+        {
+            null => "This silo runs no replica, so it knows nothing of the others.",
+            < 0 => "There is no quorum.",
+            0 => "No more replica may fail.",
+            1 => "1 more replica may fail.",
+            var more => $"{more} more replicas may fail.",
+        };
+        // The replicas of a local cluster stop together.
+        if (status.FaultTolerance is null || status.Replicas.All(static one => one.Member is null))
+            return tolerance;
+        return status.Replicas.Length < status.N
+            ? $"{tolerance} This one is {(status.SafeToStop.Count > 0 ? "" : "not ")}safe to stop."
+            : status.SafeToStop.Count == 0 ? $"{tolerance} None is safe to stop."
+            : $"{tolerance} Safe to stop, one at a time: {string.Join(", ", status.SafeToStop)}.";
     }
 
     private static Table TableOf(StatusDocument status, ConsoleIo io)
@@ -81,6 +102,7 @@ internal static class StatusView
         replica switch
         {
             { Fault: not null } => Screen.Bad,
+            { State: "Normal", Health.IsReady: false } => Screen.Doubtful,
             { State: "Normal" } => Screen.Good,
             { State: "ViewChanging" or "Behind" or ReplicaStatusDocument.Inactive } => Screen.Doubtful,
             _ => Screen.Bad,
@@ -91,25 +113,15 @@ internal static class StatusView
         var how = replica.State switch
         {
             ReplicaStatusDocument.OutOfSpace => "sends nothing",
+            ReplicaStatusDocument.Halted => "stopped for good",
             ReplicaStatusDocument.Inactive => "does not vote",
-            _ => "stopped for good",
+            _ => "does not answer",
         };
         if (replica.HaltedBecause is { } cause)
             yield return $"replica {replica.Id} {how}: {cause}";
+        else if (replica.Health is { IsReady: false } health)
+            yield return health.Detail;
         foreach (var evidence in replica.Evidence.Distinct(StringComparer.Ordinal))
             yield return $"replica {replica.Id} accuses: {evidence}";
-    }
-
-    private static string? FindContradiction(StatusDocument status)
-    {
-        var diverged = status
-            .Replicas.Where(static replica => replica.StateDigest.Length > 0)
-            .GroupBy(static replica => replica.LastExecuted)
-            .FirstOrDefault(static group =>
-                group.Select(static replica => replica.StateDigest).Distinct(StringComparer.Ordinal).Count() > 1
-            );
-        return diverged is null
-            ? null
-            : $"Replicas {string.Join(", ", diverged.Select(static replica => replica.Id))} have executed up to {diverged.Key}, but have different states.";
     }
 }

@@ -72,6 +72,9 @@ internal enum InputKind : byte
 
     /// <summary>The host lost its connection to a peer, and nobody listens at that peer's address now.</summary>
     Gone,
+
+    /// <summary>A HEALTH arrived: for the host only.</summary>
+    Health,
 }
 
 /// <summary>One input of a step. The host has authenticated it, so the sender it names is proven.</summary>
@@ -136,6 +139,9 @@ internal readonly struct Input
     /// <summary>The status; only of kind <see cref="InputKind.Status"/>.</summary>
     public Status Status => (Status)_subject!;
 
+    /// <summary>The peer's health; only of kind <see cref="InputKind.Health"/>.</summary>
+    public PeerHealth Health => (PeerHealth)_subject!;
+
     /// <summary>The suspicion; only of kind <see cref="InputKind.Suspect"/>.</summary>
     public Suspect Suspect => (Suspect)_subject!;
 
@@ -195,6 +201,9 @@ internal readonly struct Input
 
     /// <summary>A status.</summary>
     public static Input Of(Status status) => new(InputKind.Status, status);
+
+    /// <summary>A peer's health.</summary>
+    public static Input Of(PeerHealth health) => new(InputKind.Health, health);
 
     /// <summary>A suspicion.</summary>
     public static Input Of(Suspect suspect) => new(InputKind.Suspect, suspect);

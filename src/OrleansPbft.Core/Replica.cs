@@ -93,6 +93,9 @@ internal sealed class Replica : IReplicaState
 
     public int Sessions => _executor.Sessions;
 
+    /// <inheritdoc cref="ReplicaSnapshot.AgreedTime"/>
+    public Instant AgreedTime => _executor.AgreedTime;
+
     public ReplicaCondition Condition =>
         _checkpointer.IsDiverged ? ReplicaCondition.Diverged
         : !IsActive ? ReplicaCondition.ViewChanging
@@ -303,6 +306,8 @@ internal sealed class Replica : IReplicaState
             case InputKind.Tick:
                 _context.Clock.OnWoken();
                 break;
+            case InputKind.Health:
+                break; // the host has read it
             default:
                 _context.Ignore(IgnoreReason.WrongRole, default);
                 break;

@@ -1,6 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>How a replica is doing, in one word for people.</summary>
+/// <remarks>The numbers are on the wire, in a HEALTH.</remarks>
 internal enum ReplicaCondition
 {
     /// <summary>It takes part.</summary>

@@ -27,7 +27,7 @@ internal abstract class MachineLoop
     private volatile string? _silent;
     private bool _isStarted;
     private bool _isStepped; // a drain is under way: its effects are not performed yet
-    private bool _mustFlush;
+    private volatile bool _mustFlush;
     private long? _wallAhead; // as the machine was last told
     private Instant _flushBegan;
     private Instant _wakeAt = Instant.Never;
@@ -52,6 +52,10 @@ internal abstract class MachineLoop
 
     /// <summary>Why the machine says nothing until the disk has room again; null while it works.</summary>
     public string? Silent => _silent;
+
+    /// <summary>How long the machine has waited for the flush that is under way; zero if there is none.</summary>
+    public TimeSpan FlushWait =>
+        _mustFlush && _halted is null && _flushBegan is var began ? _context.Clock.Now.Since(began) : TimeSpan.Zero;
 
     /// <summary>Held while the machine is stepped. Whoever else reads the machine must hold it too.</summary>
     public Lock Stepping { get; } = new();
@@ -95,8 +99,9 @@ internal abstract class MachineLoop
                 if (!Drain(isFenced))
                     return WaitReason.Input;
                 _isStepped = true;
-                _mustFlush = _leaving.Append();
+                var mustFlush = _leaving.Append();
                 _flushBegan = _context.Clock.Now;
+                _mustFlush = mustFlush; // last, for FlushWait
             }
 
             if (_mustFlush)

@@ -227,4 +227,16 @@ internal static partial class Log
         "The cluster reaches no checkpoint, so the backup has an older one. {Reason}"
     )]
     public static partial void BackupIsOlder(this ILogger log, string reason);
+
+    [LoggerMessage(1401, LogLevel.Warning, "This silo is not ready. {Reason} For the cause, run 'pbft doctor'")]
+    public static partial void Unready(this ILogger log, string reason);
+
+    [LoggerMessage(1402, LogLevel.Information, "{Detail}")]
+    public static partial void Ready(this ILogger log, string detail);
+
+    [LoggerMessage(1403, LogLevel.Warning, "{Cause} {Remedy}")]
+    public static partial void NeedsAttention(this ILogger log, string cause, string remedy);
+
+    [LoggerMessage(1404, LogLevel.Critical, "This silo ends with exit code {ExitCode}, because its replica has halted. Start it again")]
+    public static partial void StopsAfterHalt(this ILogger log, int exitCode);
 }

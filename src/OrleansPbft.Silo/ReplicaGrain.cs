@@ -5,6 +5,7 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Faults;
+using OrleansPbft.Silo.Epochs;
 using OrleansPbft.Silo.Hosts;
 using OrleansPbft.Silo.Silos;
 
@@ -22,7 +23,7 @@ namespace OrleansPbft.Silo;
 [Immovable]
 [OnItsSilo]
 [GrainDirectory(ReplicaDirectory.Name)]
-internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs) : Grain, IReplicaGrain
+internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, MemberHost? member = null) : Grain, IReplicaGrain
 {
     private long? _key;
 
@@ -91,6 +92,7 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs) :
         {
             Epoch = cluster.Info.Epoch,
             Member = cluster.ReplicaOf(Key) is { } id ? cluster.NameOf(id) : null,
+            Program = member?.ProgramDigest,
         };
     }
 

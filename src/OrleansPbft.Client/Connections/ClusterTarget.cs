@@ -67,9 +67,13 @@ internal sealed record ClusterTarget
 
     /// <summary>Gets the status that the replicas report.</summary>
     public Task<StatusDocument> FetchStatusAsync(CancellationToken cancellationToken) =>
+        FetchStatusAsync(keys: null, cancellationToken);
+
+    /// <summary>The same, and proves <paramref name="keys"/> to the replicas of a federation, which tell members more.</summary>
+    public Task<StatusDocument> FetchStatusAsync(KeyPair? keys, CancellationToken cancellationToken) =>
         Endpoint is not null
             ? AskAnyAsync(StatusDocument.FetchAsync, cancellationToken)
-            : FetchNewestStatusAsync(cancellationToken);
+            : FetchNewestStatusAsync(keys, cancellationToken);
 
     /// <summary>
     /// Gets the client's key: the one in <see cref="KeyPath"/>, else the one in the folder, else a new one.
@@ -109,16 +113,16 @@ internal sealed record ClusterTarget
     }
 
     /// <summary>Asks the members in the file, and meanwhile whether there are others by now.</summary>
-    private async Task<StatusDocument> FetchNewestStatusAsync(CancellationToken cancellationToken)
+    private async Task<StatusDocument> FetchNewestStatusAsync(KeyPair? keys, CancellationToken cancellationToken)
     {
         var file = LoadFile();
-        var status = StatusDocument.FetchAsync(file.Current, cancellationToken);
+        var status = FederationStatus.FetchAsync(file.Current, keys, cancellationToken);
         var newest = await EpochSources.FollowMembersAsync(file, cancellationToken);
         if (newest == file)
             return await status;
         await ((Task)status).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         newest.TryUpdate(ClusterPath); // if the folder is read-only, each start follows again
-        return await StatusDocument.FetchAsync(newest.Current, cancellationToken);
+        return await FederationStatus.FetchAsync(newest.Current, keys, cancellationToken);
     }
 
     private string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);

@@ -1,3 +1,4 @@
+using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
@@ -14,14 +15,17 @@ internal static class FederationStatus
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
+    /// <summary>Asks all. With <paramref name="keys"/> of a member's client, the answers also have what only members may know.</summary>
     public static async Task<StatusDocument> FetchAsync(
         ClusterConfiguration configuration,
+        KeyPair? keys,
         CancellationToken cancellationToken
     )
     {
         var size = configuration.Membership.Cluster;
+        using var certificate = keys is null ? null : TlsCertificate.Create(keys);
         var answers = await Task.WhenAll(
-            Enumerable.Range(0, size.Replicas).Select(i => AskAsync(configuration, new(i), cancellationToken))
+            Enumerable.Range(0, size.Replicas).Select(i => AskAsync(configuration, new(i), certificate, cancellationToken))
         );
         if (answers.All(static answer => answer.Status is null))
         {
@@ -53,7 +57,7 @@ internal static class FederationStatus
             [
                 .. answers.Select(
                     (answer, i) =>
-                        (answer.Status ?? ReplicaStatusDocument.Without(i, Unreachable)) with
+                        (answer.Status ?? ReplicaStatusDocument.Without(i, Unreachable) with { HaltedBecause = answer.Problem }) with
                         {
                             Member = configuration.Members[i].Name,
                         }
@@ -65,12 +69,13 @@ internal static class FederationStatus
     private static async Task<(ReplicaStatusDocument? Status, string? Problem)> AskAsync(
         ClusterConfiguration configuration,
         ReplicaId replica,
+        X509Certificate2? certificate,
         CancellationToken cancellationToken
     )
     {
         var member = configuration.Members[replica.Index];
         var name = $"replica {replica.Index} at {member.Address}";
-        var tls = new PinnedTls(member.IdentityKey, name);
+        var tls = new PinnedTls(member.IdentityKey, name, certificate);
         using var handler = tls.CreateHandler(Timeout);
         using var http = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxDocumentBytes };
         try
@@ -80,7 +85,7 @@ internal static class FederationStatus
                 cancellationToken
             );
             var status = JsonSerializer.Deserialize(json, StatusJson.Default.ReplicaStatusDocument);
-            return status is not null && status.Id == replica.Index && status.View is >= 0 and <= WireLimits.MaxNumber
+            return status is not null && status.Id == replica.Index && status.View is >= 0 and <= WireLimits.MaxNumber && status.Health?.Peers.Contains(null) != true
                 ? (status, null)
                 : (null, $"{name} answers for another replica.");
         }

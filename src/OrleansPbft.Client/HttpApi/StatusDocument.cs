@@ -59,6 +59,27 @@ public sealed record StatusDocument
     /// <summary>The replicas in the order of their ids.</summary>
     public required ReplicaStatusDocument[] Replicas { get; init; }
 
+    /// <summary>
+    /// How many more replicas may fail, as far as they tell the truth. Negative without a quorum. If only one replica of
+    /// a federation was asked, this is what it has heard, and null if it does not run.
+    /// </summary>
+    public int? FaultTolerance =>
+        Replicas.Length == N
+            ? Replicas.Count(static one => one.Health?.IsReady == true) - Quorum
+            : Replicas.FirstOrDefault()?.Health?.FaultTolerance;
+
+    /// <summary>The ids of the replicas here without which a quorum goes on. Stop only one of them, and then ask again.</summary>
+    public IReadOnlyList<int> SafeToStop =>
+        [
+            .. Replicas
+                .Where(one =>
+                    Replicas.Length < N ? one.Health?.IsSafeToStop == true
+                    : one.Health is { IsReady: true } health ? health.IsSafeToStop && FaultTolerance > 0
+                    : FaultTolerance >= 0
+                )
+                .Select(static one => one.Id),
+        ];
+
     /// <summary>Asks a silo for the status of its replicas.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
@@ -91,7 +112,20 @@ public sealed record StatusDocument
     )
     {
         ArgumentNullException.ThrowIfNull(configuration);
-        return FederationStatus.FetchAsync(configuration, cancellationToken);
+        return FederationStatus.FetchAsync(configuration, keys: null, cancellationToken);
+    }
+
+    /// <summary>Names replicas that have different states after the same operations; null if there are none.</summary>
+    internal string? FindContradiction()
+    {
+        var diverged = Replicas.Where(static replica => replica.StateDigest.Length > 0)
+            .GroupBy(static replica => replica.LastExecuted)
+            .FirstOrDefault(static group =>
+                group.Select(static replica => replica.StateDigest).Distinct(StringComparer.Ordinal).Count() > 1
+            );
+        return diverged is null
+            ? null
+            : $"Replicas {string.Join(", ", diverged.Select(static replica => replica.Id))} have executed up to {diverged.Key}, but have different states.";
     }
 }
 
@@ -184,11 +218,17 @@ public sealed record ReplicaStatusDocument
     /// <summary>The newest evidence, as sentences.</summary>
     public IReadOnlyList<string> Evidence { get; init; } = [];
 
-    /// <summary>Why it stopped, if the state is Halted or OutOfSpace. Null while it works.</summary>
+    /// <summary>Why it does not vote, if the state is Halted, OutOfSpace, Inactive or Unreachable. Otherwise null.</summary>
     public string? HaltedBecause { get; init; }
 
     /// <summary>What it does wrong on purpose, such as <c>lie</c>; null if nothing.</summary>
     public string? Fault { get; init; }
+
+    /// <summary>Its health, and what it has heard of its peers; null if it does not run or did not answer.</summary>
+    public ReplicaHealthDocument? Health { get; init; }
+
+    /// <summary>The digest of the program in its silo, in 64 hexadecimal digits; null in a local cluster.</summary>
+    public string? Program { get; init; }
 }
 
 /// <summary>Reads and writes the JSON of statuses.</summary>

@@ -119,6 +119,7 @@ internal static class EnvelopeEncoding
             is MessageKind.Prepare
                 or MessageKind.Commit
                 or MessageKind.Status
+                or MessageKind.Health
                 or MessageKind.Reply
                 or MessageKind.ReadReply
                 or MessageKind.FetchBatch

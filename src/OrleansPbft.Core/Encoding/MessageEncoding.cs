@@ -21,6 +21,9 @@ internal static class MessageEncoding
     /// </summary>
     public const int StatusBodyBytes = (5 * sizeof(long)) + sizeof(byte);
 
+    /// <summary>Bytes of a HEALTH body: view ‖ last executed ‖ time ‖ heard peers ‖ condition ‖ stalled.</summary>
+    public const int HealthBodyBytes = (4 * sizeof(long)) + (2 * sizeof(byte));
+
     /// <summary>Bytes of a SUSPECT body: view ‖ time.</summary>
     public const int SuspectBodyBytes = (2 * sizeof(long)) + sizeof(byte);
 
@@ -59,6 +62,7 @@ internal static class MessageEncoding
             MessageKind.Checkpoint => CheckpointBodyBytes,
             MessageKind.Reply => MinReplyBodyBytes + limits.MaxResultsBytes + Digest.Bytes,
             MessageKind.Status => StatusBodyBytes,
+            MessageKind.Health => HealthBodyBytes,
             MessageKind.Suspect => SuspectBodyBytes,
             MessageKind.StableCheckpoint => limits.MaxCertificateBytes,
             MessageKind.ViewChange => limits.MaxViewChangeBodyBytes,
@@ -126,6 +130,8 @@ internal static class MessageEncoding
                 return TryReadCheckpoint(frame, out input);
             case MessageKind.Status:
                 return TryReadStatus(frame, out input);
+            case MessageKind.Health:
+                return TryReadHealth(frame, out input);
             case MessageKind.Suspect:
                 return TryReadSuspect(frame, out input);
             case MessageKind.FetchBatch:
@@ -335,6 +341,34 @@ internal static class MessageEncoding
 
         var status = new Status(new(view), active == 1, new(stableCheckpoint), new(lastExecuted), frame.Replica);
         input = Input.Of(status with { ViewsGivenUp = givenUp, HighestOpen = new(open) });
+        return RejectReason.None;
+    }
+
+    private static RejectReason TryReadHealth(in EnvelopeFrame frame, out Input input)
+    {
+        input = default;
+        var reader = new WireReader(frame.Body);
+        if (
+            !reader.TryReadNumber(min: 0, out var view)
+            || !reader.TryReadNumber(min: 0, out var lastExecuted)
+            || !reader.TryReadNumber(min: 0, out var at)
+            || !reader.TryReadInt64(out var hears)
+            || !reader.TryReadByte(out var condition)
+            || !Enum.IsDefined((ReplicaCondition)condition)
+            || !reader.TryReadByte(out var stalled)
+            || stalled > 1
+            || reader.Remaining > 0
+        )
+            return RejectReason.Malformed;
+        input = Input.Of(
+            new PeerHealth(new(view), new(lastExecuted), frame.Replica)
+            {
+                At = new(at),
+                Hears = new((ulong)hears),
+                Condition = (ReplicaCondition)condition,
+                IsStalled = stalled == 1,
+            }
+        );
         return RejectReason.None;
     }
 

@@ -65,4 +65,7 @@ internal enum MessageKind : byte
 
     /// <summary>⟨STABLE-CHECKPOINT, C, i⟩: the certificate of a stable checkpoint, for a peer that is behind.</summary>
     StableCheckpoint = 19,
+
+    /// <summary>⟨HEALTH, v, e, t, H, i⟩: how a replica is, for the health checks of its peers.</summary>
+    Health = 20,
 }

@@ -48,8 +48,32 @@ internal static class ClusterApi
         int id,
         PbftCluster cluster,
         ClusterStatus status,
-        CancellationToken cancelled
-    ) => FindMissing(id, cluster) ?? TypedResults.Ok(await status.ReadAsync(cluster, new(id), cancelled));
+        HttpContext context
+    )
+    {
+        if (FindMissing(id, cluster) is { } missing)
+            return missing;
+        var replica = await status.ReadAsync(cluster, new(id), context.RequestAborted);
+        var caller = Caller.Of(context);
+        // The clients that the configuration lists under the name of a member are that member's silo and console.
+        var isMember =
+            cluster.Configuration is { } current
+            && current.Clients.Any(one => one.Key.ClientId == caller.Client && current.Find(one.Name) is not null);
+        return TypedResults.Ok(caller.IsOperator || isMember ? replica : WithoutPrivate(replica));
+    }
+
+    /// <summary>Leaves out the names of grains and the addresses of machines. Anybody may ask a federation's replica.</summary>
+    private static ReplicaStatusDocument WithoutPrivate(ReplicaStatusDocument replica) =>
+        replica.Health is not { } health
+            ? replica
+            : replica with
+            {
+                Health = health with
+                {
+                    Divergence = health.Divergence is { } found ? found with { Names = null } : null,
+                    Peers = [.. health.Peers.Select(static peer => peer with { LinkProblem = null })],
+                },
+            };
 
     /// <summary>Makes the answer for a replica that this silo does not have; null if it has it.</summary>
     public static IResult? FindMissing(int id, PbftCluster cluster)

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Links;
 
 namespace OrleansPbft.Silo.Api;
 
@@ -10,7 +11,8 @@ internal sealed class ClusterStatus(
     CurrentEpoch epochs,
     IGrainFactory grains,
     IOptions<PbftOptions> options,
-    TimeProvider time
+    TimeProvider time,
+    ReplicaLinks? links = null
 )
 {
     /// <summary>The state of a replica that does not answer.</summary>
@@ -59,8 +61,9 @@ internal sealed class ClusterStatus(
         PbftCluster cluster,
         ReplicaId id,
         CancellationToken cancellationToken
-    ) =>
-        await grains.AskAsync<ReplicaStatusDocument>(
+    )
+    {
+        var status = await grains.AskAsync<ReplicaStatusDocument>(
             cluster,
             id,
             async replica => await replica.GetStatus(),
@@ -68,6 +71,17 @@ internal sealed class ClusterStatus(
             time,
             cancellationToken
         ) ?? ReplicaStatusDocument.Without(id.Index, Silent) with { Member = cluster.NameOf(id) };
+        if (links is null || status.Health is not { } health)
+            return status;
+        var problems = links.GetStatus().ToDictionary(static link => link.Peer, static link => link.Refusal ?? link.Problem);
+        return status with
+        {
+            Health = health with
+            {
+                Peers = [.. health.Peers.Select(peer => peer with { LinkProblem = problems.GetValueOrDefault(peer.Id) })],
+            },
+        };
+    }
 }
 
 /// <summary>Asks replicas that may not answer.</summary>

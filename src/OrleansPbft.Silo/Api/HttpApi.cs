@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
 using System.Threading.RateLimiting;
-using Microsoft.AspNetCore.Diagnostics.HealthChecks;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Http.Metadata;
 using Microsoft.AspNetCore.RateLimiting;
@@ -22,8 +21,6 @@ internal static class HttpApi
 
     /// <summary>The rate-limiting policy for everything that submits operations.</summary>
     public const string OperationsPolicy = "operations";
-
-    private const string ReadyTag = "ready";
 
     /// <summary>
     /// The longest refused body that the server still reads to its end. A longer one closes the connection.
@@ -77,7 +74,7 @@ internal static class HttpApi
                     return Task.CompletedTask;
                 }
             ));
-        services.AddHealthChecks().AddCheck<QuorumHealthCheck>("quorum", tags: [ReadyTag]);
+        services.AddHealthChecks().AddPbft();
         services.AddRateLimiter(limiter => Limit(limiter, http));
         services.AddSingleton<ClusterStatus>();
         services.AddTransient<OtherSilos>();
@@ -92,18 +89,7 @@ internal static class HttpApi
         app.Use(RefuseTooLargeAsync);
         app.UseRateLimiter();
         app.MapOpenApi("/openapi/{documentName}.json");
-        app.MapHealthChecks(
-            LivePath,
-            new HealthCheckOptions { Predicate = static _ => false, ResponseWriter = QuorumHealthCheck.WriteAsync }
-        );
-        app.MapHealthChecks(
-            ReadyPath,
-            new HealthCheckOptions
-            {
-                Predicate = static check => check.Tags.Contains(ReadyTag),
-                ResponseWriter = QuorumHealthCheck.WriteAsync,
-            }
-        );
+        app.MapHealthApi();
         var api = app.MapGroup("").WithMetadata(new BodyLimit(app.Services.GetRequiredService<CurrentEpoch>()));
         api.MapClusterApi();
         api.MapMembersApi();

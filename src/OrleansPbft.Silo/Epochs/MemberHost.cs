@@ -58,6 +58,9 @@ internal sealed class MemberHost(
     /// <summary>The settings that name <see cref="Program"/>.</summary>
     public IReadOnlyDictionary<string, string> OwnProgram => field ??= Program.Identify().ToSettings();
 
+    /// <summary>The digest of <see cref="OwnProgram"/>, in hexadecimal digits.</summary>
+    public string ProgramDigest => field ??= ConfigurationChanges.Of(OwnProgram).Digest.ToHex();
+
     public MemberStanding Standing { get; private set; }
 
     /// <summary>The cluster as far as this silo has heard of it. It may not have entered that epoch yet.</summary>

@@ -159,12 +159,12 @@ internal abstract class MachineHost : ILoopObserver
         _halting.Cancel(); // ends a wait for the disk, for queue space or for the end of a fault
     }
 
-    public void OnStepping(in Arrival arrival) => _observer.OnStepping(arrival);
+    public virtual void OnStepping(in Arrival arrival) => _observer.OnStepping(arrival);
 
     public void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects) =>
         _observer.OnStepped(now, arrival, effects);
 
-    public void OnFlushed(Instant began, Instant ended) => _observer.OnFlushed(began, ended);
+    public virtual void OnFlushed(Instant began, Instant ended) => _observer.OnFlushed(began, ended);
 
     public virtual string? OnPerforming(Instant now, in Effect effect) => _observer.OnPerforming(now, effect);
 
@@ -176,7 +176,7 @@ internal abstract class MachineHost : ILoopObserver
     public virtual void OnDrained() => _observer.OnDrained();
 
     /// <summary>Sets the timer of the activation that drives the machine.</summary>
-    protected void WakeAt(Instant at) => _driving?.WakeIn(at.Since(Clock.Now));
+    protected virtual void WakeAt(Instant at) => _driving?.WakeIn(at.Since(Clock.Now));
 
     /// <summary>Makes what the loop needs from a silo.</summary>
     protected LoopContext MakeContext(

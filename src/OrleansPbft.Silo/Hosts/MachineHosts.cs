@@ -47,6 +47,7 @@ internal sealed class MachineHosts : IDisposable
             () => _running.Machines.Select(static one => one.Replica.Gauges),
             () => _running.Machines.Select(static one => (one.Leader.Id.Index, one.Leader.GetStatus().Queued))
         );
+        metrics.ObserveHealth(() => _running.Machines.Select(static one => (one.Replica.Id.Index, one.Replica.GetHealth())));
         if (!cluster.IsLocal)
             return;
         var clock = new HostClock(time);
@@ -61,6 +62,9 @@ internal sealed class MachineHosts : IDisposable
 
     /// <summary>The epoch of the machines that run.</summary>
     public PbftCluster Cluster => _running.Cluster;
+
+    /// <summary>The machines that run.</summary>
+    public ImmutableArray<Machines> All => _running.Machines;
 
     /// <summary>The replica of a member's silo; null while it runs none.</summary>
     public ReplicaHost? Own => _running.Machines is [var only] ? only.Replica : null;
@@ -214,6 +218,7 @@ internal sealed class MachineHosts : IDisposable
         )
         {
             OnEnded = onEnded,
+            Disk = _options.Durability == Durability.None ? null : new(_options.JournalDirectory),
         };
         return new(replica, leader, services, sessions);
     }

@@ -5,6 +5,7 @@ using OrleansPbft.Cryptography;
 using OrleansPbft.EventLoop;
 using OrleansPbft.Faults;
 using OrleansPbft.Instrumentation;
+using OrleansPbft.Instrumentation.Health;
 using OrleansPbft.Instrumentation.Metrics;
 using OrleansPbft.Journal;
 using OrleansPbft.Silo.Network;
@@ -24,6 +25,7 @@ internal sealed class ReplicaHost : MachineHost
     private readonly IFaultSigner _faultSigner;
     private readonly IPeers _peers;
     private readonly ReplicaObserver _observer;
+    private readonly HealthTracker _health;
     private readonly long[] _ignored = new long[IgnoreNames.Length];
 
     // Replaced, never changed, because others read it while the loop runs.
@@ -37,6 +39,7 @@ internal sealed class ReplicaHost : MachineHost
     private int _inFlight;
     private int _sessionsOpen;
     private ReplicaCondition _condition;
+    private volatile DivergenceDocument? _divergence;
     private volatile bool _hasStarted;
 
     public ReplicaHost(
@@ -60,6 +63,7 @@ internal sealed class ReplicaHost : MachineHost
         _faultSigner = keys.FaultSigner;
         _peers = peers;
         _observer = observer;
+        _health = new(Id, options, clock);
         Rejects = new(metrics, Id.Index);
         _loop = new(machine, MakeContext(options, journal, keys, verifier, peers), keys.Sessions, leader);
         keys.Sessions?.Attach(new PeerSink(Id, peers));
@@ -88,9 +92,27 @@ internal sealed class ReplicaHost : MachineHost
 
     protected override MachineLoop Loop => _loop;
 
+    /// <summary>The disk of its journal; null if it keeps none.</summary>
+    public DiskMonitor? Disk { get; init; }
+
+    /// <summary>Its health, without the disk's. This never waits for the loop or the file system.</summary>
+    public ReplicaHealthDocument Readiness =>
+        _health.Describe(
+            Halted is { } halted ? $"has halted: {halted.TrimEnd('.')}"
+            : Silent is not null ? "has a full disk"
+            : _loop.FlushWait is var wait && wait > HealthTracker.Timeout
+                ? $"has waited for its disk for {wait.TotalSeconds:0} s"
+            : _hasStarted ? null
+            : "is executing its journal"
+        );
+
+    public ReplicaHealthDocument GetHealth() =>
+        Readiness with { Disk = Disk?.Describe(_loop.FlushWait), Divergence = _divergence };
+
     /// <summary>Gets the status of this replica.</summary>
     public ReplicaStatusDocument GetStatus()
     {
+        var health = GetHealth();
         lock (_loop.Stepping)
         {
             // A halted machine may be inconsistent, so this shows its last known numbers.
@@ -115,6 +137,7 @@ internal sealed class ReplicaHost : MachineHost
                 RefusedBusy = _refusedBusy,
                 HaltedBecause = Halted ?? Silent,
                 Fault = Faults?.Current?.Fault?.ToString(),
+                Health = health,
                 AgreedTime = snapshot is { AgreedTime.Microseconds: > 0 }
                     ? snapshot.AgreedTime.ToDateTimeOffset()
                     : null,
@@ -158,7 +181,11 @@ internal sealed class ReplicaHost : MachineHost
     public void Resign() => _loop.Resign();
 
     /// <inheritdoc cref="ReplicaLoop.OnGone"/>
-    public void OnGone(ReplicaId peer) => _loop.OnGone(peer);
+    public void OnGone(ReplicaId peer)
+    {
+        _health.OnGone(peer);
+        _loop.OnGone(peer);
+    }
 
     /// <summary>Gets the fault that the replica has on purpose.</summary>
     public FaultDocument GetFault()
@@ -194,6 +221,19 @@ internal sealed class ReplicaHost : MachineHost
             _peers.OnRejected(Id, new(origin), reason);
     }
 
+    public override void OnStepping(in Arrival arrival)
+    {
+        if (arrival.Input.Kind == InputKind.Health)
+            _health.OnHeard(arrival.Input.Health, _machine.View, _machine.LastExecuted);
+        base.OnStepping(arrival);
+    }
+
+    public override void OnFlushed(Instant began, Instant ended)
+    {
+        Disk?.OnFlushed(ended.Since(began));
+        base.OnFlushed(began, ended);
+    }
+
     public override string? OnPerforming(Instant now, in Effect effect)
     {
         if (effect.Kind == EffectKind.Accuse)
@@ -212,11 +252,17 @@ internal sealed class ReplicaHost : MachineHost
         Volatile.Write(ref _inFlight, _machine.InFlight);
         Volatile.Write(ref _sessionsOpen, _machine.Sessions);
         _condition = _machine.Condition;
+        // It leaves with the votes, so whatever holds those up also silences this.
+        var progress = new ReplicaProgress(_condition, _machine.View, _machine.LastExecuted, _machine.Pending > 0, _machine.AgreedTime);
+        if (_health.OnProgress(progress) is { } health)
+            _loop.Outbound.Add(Effect.Broadcast(health));
         _hasStarted = true;
         if (_machine.HasEnded && _machine.StableCheckpoint == _machine.LastExecuted)
             OnEnded?.Invoke();
         base.OnDrained();
     }
+
+    protected override void WakeAt(Instant at) => base.WakeAt(Instant.Min(at, _health.SendAt));
 
     // The replica's id is the seed. So a fault does the same again if the messages are the same.
     private BehaviourContext MakeFaultContext() =>
@@ -239,6 +285,10 @@ internal sealed class ReplicaHost : MachineHost
             _ignored[(int)what.Amount]++;
         else if (what.Kind == ProtocolEventKind.RefusedBusy)
             _refusedBusy++;
+        else if (what.Kind == ProtocolEventKind.StateDiverged)
+            _divergence = new() { Sequence = what.Sequence.Value };
+        else if (what.Kind == ProtocolEventKind.DifferenceFound)
+            _divergence = new() { Sequence = what.Sequence.Value, Names = what.Detail };
     }
 
     private ImmutableDictionary<string, long> IgnoredByReason()

@@ -14,6 +14,7 @@ using OrleansPbft.Instrumentation.Metrics;
 using OrleansPbft.Silo;
 using OrleansPbft.Silo.Clients;
 using OrleansPbft.Silo.Epochs;
+using OrleansPbft.Silo.Health;
 using OrleansPbft.Silo.Hosts;
 using OrleansPbft.Silo.Network;
 using OrleansPbft.Silo.Programs;
@@ -180,6 +181,8 @@ public static class PbftSiloBuilderExtensions
         )
             services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OfflineTaskRunner>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, PbftStarter>());
+        services.TryAddSingleton<HealthMonitor>();
+        services.AddHostedService(static provider => provider.GetRequiredService<HealthMonitor>());
         return builder;
     }
 

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Links;
@@ -10,13 +11,16 @@ namespace OrleansPbft.Silo;
 /// </summary>
 internal sealed class Settings
 {
+    /// <summary>The setting of .NET for the time that a host may take to stop.</summary>
+    public const string ShutdownTimeoutKey = "ShutdownTimeoutSeconds";
+
     private const string UrlsKey = "Urls";
     private const string LogLevelKey = "LogLevel";
     private const string ClientPortSection = "ClientPort";
     private const string LinksSection = "Links";
 
     /// <summary>The names that arguments can begin with, after the dashes.</summary>
-    private static readonly string[] KnownRoots = [PbftOptions.Section, UrlsKey, "Logging", "Environment"];
+    private static readonly string[] KnownRoots = [PbftOptions.Section, UrlsKey, ShutdownTimeoutKey, "Logging", "Environment"];
 
     private readonly IConfiguration _configuration;
 
@@ -31,6 +35,8 @@ internal sealed class Settings
         CheckArguments(arguments);
         CheckLogLevels(configuration.GetSection("Logging"));
         ReadUrls(configuration[UrlsKey]);
+        if (configuration[ShutdownTimeoutKey] is { } timeout && !(int.TryParse(timeout, NumberStyles.None, CultureInfo.InvariantCulture, out var seconds) && seconds is >= 1 and <= 86_400))
+            Problems.Add($"{ShutdownTimeoutKey} ('{timeout}') must be a number from 1 to 86400.");
         if (configuration.GetSection("Kestrel:Endpoints").Exists())
         {
             Problems.Add(

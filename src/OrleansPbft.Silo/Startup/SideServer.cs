@@ -4,6 +4,7 @@ using OrleansPbft.Links;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Silo.Api;
 using OrleansPbft.Silo.Epochs;
+using OrleansPbft.Silo.Health;
 using OrleansPbft.Silo.Replicated;
 using OrleansPbft.Silo.Silos;
 
@@ -24,6 +25,7 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         typeof(ClusterJournals),
         typeof(GrainClasses),
         typeof(GrainMonitor),
+        typeof(HealthMonitor),
         typeof(TimeProvider),
         typeof(ILoggerFactory),
     ];

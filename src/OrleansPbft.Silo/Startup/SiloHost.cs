@@ -12,6 +12,7 @@ using OrleansPbft.Links;
 using OrleansPbft.Silo.Api;
 using OrleansPbft.Silo.Epochs;
 using OrleansPbft.Silo.Federation;
+using OrleansPbft.Silo.Health;
 using OrleansPbft.Silo.Silos;
 
 namespace OrleansPbft.Silo;
@@ -23,7 +24,8 @@ internal static class SiloHost
     public const int Done = 0;
 
     /// <summary>
-    /// The exit code if the silo could not run for another reason than the configuration, such as a port in use.
+    /// The exit code if the silo could not run for another reason than the configuration, such as a port in use or a
+    /// replica that has halted.
     /// </summary>
     public const int Failure = 1;
 
@@ -47,12 +49,23 @@ internal static class SiloHost
 
         try
         {
+            using var watchdog = new ShutdownWatchdog(); // it also covers the disposal of the application
             await using var app = Build(arguments, configure);
+            watchdog.Watch(app, errors);
             await StartAsync(app);
+            var hasHalted = false;
+            var health = app.Services.GetRequiredService<HealthMonitor>();
+            health.OnHalted = () =>
+            {
+                hasHalted = true;
+                app.Logger.StopsAfterHalt(Failure);
+                app.Lifetime.StopApplication();
+            };
+            await health.WaitForLocalClusterAsync();
             await output.WriteAsync(Announcement.Of(app.Services, AddressesOf(app)));
             await output.FlushAsync();
             await app.WaitForShutdownAsync();
-            return Environment.ExitCode == MemberHost.UpgradeExitCode ? MemberHost.UpgradeExitCode : Done;
+            return Environment.ExitCode == MemberHost.UpgradeExitCode ? MemberHost.UpgradeExitCode : hasHalted ? Failure : Done;
         }
         catch (OptionsValidationException refused)
         {
@@ -89,6 +102,8 @@ internal static class SiloHost
     private static readonly Dictionary<string, string?> Defaults = new()
     {
         ["Urls"] = PbftEndpoints.DefaultUrls,
+        [Settings.ShutdownTimeoutKey] = "20", // Kubernetes kills after 30 s
+        ["Logging:LogLevel:Microsoft.Extensions.Diagnostics.HealthChecks"] = "None", // else an error for each probe that fails
         ["Logging:LogLevel:Microsoft.AspNetCore"] = "Warning",
         ["Logging:LogLevel:Microsoft.AspNetCore.Server.Kestrel.Connections"] = "Error",
         ["Logging:LogLevel:Microsoft.Hosting.Lifetime"] = "Warning",
@@ -123,7 +138,7 @@ internal static class SiloHost
               --Pbft:Telemetry:Console=true         print each traced span (in Development)
               --Pbft:Telemetry:SampleRatio=1        trace every request
 
-            exit codes: 0 stopped on request, 1 could not run, 2 wrong configuration, {MemberHost.UpgradeExitCode} the cluster has switched to another program
+            exit codes: 0 stopped on request, 1 could not run or has halted, 2 wrong configuration, {MemberHost.UpgradeExitCode} the cluster has switched to another program
 
             """;
 

@@ -37,11 +37,8 @@ const traces = new TraceStrip((trace) => {
 });
 const members = new MembersPanel();
 const events = new EventLog();
-const health = new HealthView(() => {
-  if (lastStatus !== null) cluster.update(lastStatus, health.links);
-});
+const health = new HealthView();
 const store = new StoreForm({ begin: () => traces.follow(true), written: (sequence) => traces.pick(`n${sequence}`) });
-let lastStatus = null;
 let boot = null; // the run of the silo that the page shows
 
 /** Loads everything that the stream does not send. If that fails, the next connection tries again. */
@@ -67,8 +64,7 @@ function showStatus(status) {
   setText(byId('service'), list(status.service.split(',')));
   setText(byId('cluster-id'), status.clusterId.slice(0, 8));
   setAttribute(byId('cluster-id'), 'title', status.clusterId);
-  lastStatus = status;
-  cluster.update(status, health.links);
+  cluster.update(status);
   protocol.update(status);
   replicas.update(status);
   health.update(status);

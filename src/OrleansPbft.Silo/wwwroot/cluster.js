@@ -16,24 +16,20 @@ const signs = {
   Unreachable: '○',
 };
 
-/** The states in which a replica takes part: it votes, or will vote as soon as the view has changed. */
-const working = new Set(['Normal', 'ViewChanging', 'Behind']);
-
 /** True if a replica counts for the quorum. One that is faulty on purpose does not, even if it reports that it is fine. */
 export function works(replica) {
-  return working.has(replica.state) && !replica.fault;
+  return Boolean(replica.health?.isReady) && !replica.fault;
 }
 
-/** Describes all n replicas, in their order. Those of other organisations are known only by their links. */
-export function seats(status, links) {
+/** Describes all n replicas, in their order. Those of other organisations are known by what this silo's replica hears of them. */
+export function seats(status) {
   const known = new Map(status.replicas.map((replica) => [replica.id, replica]));
-  const linked = new Map((links ?? []).map((link) => [link.peer, link]));
+  const heard = new Map((status.replicas[0]?.health?.peers ?? []).map((peer) => [peer.id, peer.state]));
   return Array.from({ length: status.n }, (_, id) => {
     const replica = known.get(id);
-    if (replica) return { id, replica, working: works(replica), word: replica.fault ? `${replica.state}, made ${replica.fault}` : replica.state };
-    const link = linked.get(id);
-    const open = Boolean(link?.isSending && link?.isReceiving);
-    return { id, link, working: open, word: open ? 'linked' : 'no link' };
+    if (!replica) return { id, working: heard.get(id) === 'Available', word: heard.get(id) ?? 'unknown' };
+    const word = replica.fault ? `${replica.state}, made ${replica.fault}` : works(replica) ? replica.state : `${replica.state}, not ready`;
+    return { id, working: works(replica), word };
   });
 }
 
@@ -58,9 +54,8 @@ export class ClusterView {
   #shape = '';
 
   /** Shows a new status. */
-  update(status, links) {
-    // In a federation the quorum is unknown until the links are known.
-    if (links !== null || status.replicas.length === status.n) this.#showQuorum(status, seats(status, links));
+  update(status) {
+    this.#showQuorum(status, seats(status));
     this.#showView(status);
     this.#showTable(status);
   }
@@ -72,7 +67,12 @@ export class ClusterView {
     setText(byId('quorum-left-unit'), spare >= 0 ? 'more may fail' : 'quorum');
     setText(byId('quorum-detail'), spare >= 0
       ? `${up} of ${status.n} replicas work, ${status.quorum} are a quorum`
-      : `${up} of ${status.n} replicas work, but a quorum is ${status.quorum}. The cluster may stop or give wrong answers`);
+      : `Fewer than ${status.quorum} of ${status.n} replicas work together. The cluster may stop or give wrong answers`);
+    const members = status.replicas.filter((replica) => replica.member);
+    const safe = members.filter((replica) => status.safeToStop.includes(replica.id)).map((replica) => replica.member);
+    setText(byId('quorum-stop'), members.length === 0 ? ''
+      : members.length === 1 ? `This silo is ${safe.length > 0 ? '' : 'not '}safe to stop`
+        : safe.length > 0 ? `Safe to stop, one at a time: ${list(safe)}` : 'No silo is safe to stop');
     setAttribute(byId('quorum'), 'data-level', spare < 0 ? 'bad' : spare === 0 && status.f > 0 ? 'warn' : 'good');
 
     const pips = byId('pips');
@@ -182,6 +182,7 @@ class ReplicaRow {
       return entries.length === 0 ? [] : [`${title}: ${list(entries.map(([reason, number]) => `${reason} ${count(number)}`))}.`];
     };
     const lines = [
+      ...(replica.health ? [replica.health.detail] : []),
       `${plural(replica.pending, 'request')} waiting, ${count(replica.inFlight)} in flight, ${plural(replica.sessions, 'session')} open, `
         + `${count(replica.refusedBusy)} refused as busy.`,
       replica.stateDigest ? `State digest ${replica.stateDigest}.` : 'State digest not known.',

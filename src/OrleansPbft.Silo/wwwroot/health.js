@@ -5,21 +5,11 @@ import { byId, el, replace, setText, show } from './dom.js';
 import { bytes, count, duration } from './format.js';
 
 export class HealthView {
-  /** The last known links of a federation; null in a local cluster. */
-  links = null;
-
   #isFederation = false;
-
-  /** onLinks() is called when the links may have changed. */
-  constructor(onLinks) {
-    this.onLinks = onLinks;
-  }
 
   /** Asks for the journals, and in a federation for the links. */
   async refresh() {
     const [journals, links] = await Promise.all([readIfAny('/v1/journal'), this.#isFederation ? readIfAny('/v1/links') : null]);
-    this.links = links;
-    if (links !== null) this.onLinks();
     showJournals(journals);
     showLinks(links);
   }

@@ -33,8 +33,8 @@ public sealed class StatusViewTests
             .Describe(Status(Replica(0, 5, new('a', 64)), Replica(1, 5, new('a', 64))), Elsewhere)
             .Text.Split('\n');
 
-        Assert.Equal(4, lines.Length); // the cluster, the headings, and two replicas
-        Assert.All(lines[2..], static line => Assert.Matches(@"^ *[01].* Normal +0 +5 +0 +a{16} +0 +0 +0$", line));
+        Assert.Equal(5, lines.Length); // the cluster, the headings, two replicas, and the summary
+        Assert.All(lines[2..4], static line => Assert.Matches(@"^ *[01].* Normal +0 +5 +0 +a{16} +0 +0 +0$", line));
     }
 
     [Fact]
@@ -47,7 +47,7 @@ public sealed class StatusViewTests
             .Text;
 
         Assert.Matches(@"\n replica +state +view +executed +stable +state digest +pending\n", text);
-        Assert.Matches(@"\n 1 +Normal, silent +0 +1000000 +0 +a{16} +0$", text);
+        Assert.Matches(@"\n 1 +Normal, silent +0 +1000000 +0 +a{16} +0\n", text);
     }
 
     [Fact]
@@ -87,7 +87,7 @@ public sealed class StatusViewTests
     [Fact]
     public void The_accusations_of_a_replica_are_shown_with_escaped_control_characters()
     {
-        var accusing = Replica(1, 5, "aa") with { Evidence = ["two votes \u001b[31m"], HaltedBecause = "broken" };
+        var accusing = Replica(1, 5, "aa") with { Evidence = ["two votes \u001b[31m"], State = "Halted", HaltedBecause = "broken" };
 
         var text = StatusView.Describe(Status(Replica(0, 5, "aa"), accusing), Elsewhere).Text;
 

@@ -152,6 +152,7 @@ public sealed partial class TelemetryPageTests
         var factory = provider.GetRequiredService<IMeterFactory>();
         using var replicas = new ReplicaMetrics();
         replicas.Observe(static () => [], static () => []);
+        replicas.ObserveHealth(static () => []);
         new ReplicaLinkMetrics(factory).Observe(static () => []);
         _ = new ClientPortMetrics(factory);
         ClientMetrics.OnRetransmitted();

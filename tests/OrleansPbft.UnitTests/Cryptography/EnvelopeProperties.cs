@@ -232,6 +232,7 @@ public sealed class EnvelopeProperties : IDisposable
             InputKind.Checkpoint => input.Checkpoint,
             InputKind.StableCheckpoint => input.StableCheckpoint,
             InputKind.Status => input.Status,
+            InputKind.Health => input.Health,
             InputKind.Suspect => input.Suspect,
             InputKind.ViewChange => input.ViewChange,
             InputKind.NewView => input.NewView,

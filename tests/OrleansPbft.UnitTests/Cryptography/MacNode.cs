@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Cryptography.Tests;
 

@@ -1,6 +1,4 @@
-using OrleansPbft.Tests;
-
-namespace OrleansPbft.Cryptography.Tests;
+namespace OrleansPbft.Tests;
 
 /// <summary>A clock that shows the wrong time of day. Its monotonic time is right.</summary>
 internal sealed class SkewedTime(ManualTime time) : TimeProvider

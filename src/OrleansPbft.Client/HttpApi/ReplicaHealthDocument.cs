@@ -1,0 +1,103 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace OrleansPbft.Client;
+
+/// <summary>What one replica knows of its own health and of its peers' (docs/guides/health.md).</summary>
+[Experimental("PBFT902")]
+public sealed record ReplicaHealthDocument
+{
+    /// <summary>True if it can vote, and a quorum that includes it is available.</summary>
+    public required bool IsReady { get; init; }
+
+    /// <summary>Says in a sentence why it is ready, or why not.</summary>
+    public required string Detail { get; init; }
+
+    /// <summary>
+    /// How many more replicas may fail: the available ones, less a quorum. Negative if it knows of no quorum.
+    /// </summary>
+    public required int FaultTolerance { get; init; }
+
+    /// <summary>True if a quorum of its peers is available, and they hear each other.</summary>
+    public required bool IsSafeToStop { get; init; }
+
+    /// <summary>How many seconds its clock is ahead of the median of all clocks that it knows. Negative if it is behind.</summary>
+    public double ClockOffsetSeconds { get; init; }
+
+    /// <summary>By how many seconds two clocks may differ, before one replica refuses the other's proposals.</summary>
+    public double MaxClockSkewSeconds { get; init; }
+
+    /// <summary>How many seconds the agreed time is ahead of its clock; 0 if it is not.</summary>
+    public double AgreedTimeOffsetSeconds { get; init; }
+
+    /// <summary>The other replicas, in the order of their ids.</summary>
+    public IReadOnlyList<PeerHealthDocument> Peers { get; init; } = [];
+
+    /// <summary>The disk of its journal; null if it keeps none.</summary>
+    public DiskHealthDocument? Disk { get; init; }
+
+    /// <summary>The last time in this epoch and process that its state differed from the others'; null for never.</summary>
+    public DivergenceDocument? Divergence { get; init; }
+}
+
+/// <summary>What a replica knows of one peer.</summary>
+[Experimental("PBFT902")]
+public sealed record PeerHealthDocument
+{
+    /// <summary>The <see cref="State"/> of a peer that counts for a quorum.</summary>
+    public const string Available = "Available";
+
+    /// <summary>The <see cref="State"/> of a peer from which nothing has come lately.</summary>
+    public const string Silent = "Silent";
+
+    /// <summary>The <see cref="State"/> of a peer that is heard, but does not hear this replica.</summary>
+    public const string OneWay = "OneWay";
+
+    /// <summary>The <see cref="State"/> of a peer whose clock is too far from this replica's.</summary>
+    public const string ClockSkew = "ClockSkew";
+
+    /// <summary>The <see cref="State"/> of a peer that is in another view, or far ahead or behind.</summary>
+    public const string OutOfSync = "OutOfSync";
+
+    /// <summary>The peer's id.</summary>
+    public required int Id { get; init; }
+
+    /// <summary>Available, Silent, OneWay, ClockSkew or OutOfSync. Or Behind or Diverged, if it says so itself.</summary>
+    public required string State { get; init; }
+
+    /// <summary>How many seconds its clock is ahead of the median; null if it is silent.</summary>
+    public double? ClockOffsetSeconds { get; init; }
+
+    /// <summary>What is wrong with the links to it, in a federation; else null. Only members are told.</summary>
+    public string? LinkProblem { get; init; }
+}
+
+/// <summary>The disk that has a replica's journal.</summary>
+[Experimental("PBFT902")]
+public sealed record DiskHealthDocument
+{
+    /// <summary>The bytes that the silo can still write; null if the system does not say.</summary>
+    public long? AvailableBytes { get; init; }
+
+    /// <summary>Its size in bytes; null if the system does not say.</summary>
+    public long? CapacityBytes { get; init; }
+
+    /// <summary>The median of the last nine flushes, in seconds, however long ago they were; 0 before the first.</summary>
+    public double FlushSeconds { get; init; }
+
+    /// <summary>How many seconds the flush under way has lasted; 0 if there is none.</summary>
+    public double FlushWaitSeconds { get; init; }
+}
+
+/// <summary>A checkpoint at which a replica had another state than a quorum.</summary>
+[Experimental("PBFT902")]
+public sealed record DivergenceDocument
+{
+    /// <summary>The checkpoint's sequence number.</summary>
+    public required long Sequence { get; init; }
+
+    /// <summary>
+    /// The first grains or keys that differed, with commas. Null until the replica has fetched the right state. Only
+    /// members are told.
+    /// </summary>
+    public string? Names { get; init; }
+}

@@ -1,0 +1,44 @@
+namespace OrleansPbft.Core;
+
+/// <summary>⟨HEALTH, v, e, t, H, i⟩: how replica i is, for the health checks of its peers (ADR 0051).</summary>
+/// <remarks>Hosts send and read it. No rule of the protocol depends on it.</remarks>
+/// <param name="View">The view that it is in or changes to.</param>
+/// <param name="LastExecuted">e, the last sequence number it executed.</param>
+/// <param name="Sender">i.</param>
+internal sealed record PeerHealth(View View, SequenceNumber LastExecuted, ReplicaId Sender) : IPeerMessage
+{
+    /// <summary>t, by the wall clock of i.</summary>
+    public Instant At { get; init; }
+
+    /// <summary>H: the peers whose HEALTH it has received lately.</summary>
+    public ReplicaSet Hears { get; init; }
+
+    public ReplicaCondition Condition { get; init; }
+
+    /// <summary>True if requests have waited for a long time, and it has executed nothing meanwhile.</summary>
+    public bool IsStalled { get; init; }
+
+    /// <inheritdoc/>
+    public MessageKind Kind => MessageKind.Health;
+
+    /// <inheritdoc/>
+    public int BodyBytes => MessageEncoding.HealthBodyBytes;
+
+    /// <inheritdoc/>
+    public Input AsInput() => Input.Of(this);
+
+    /// <inheritdoc/>
+    public void WriteBody(ref WireWriter writer)
+    {
+        writer.WriteInt64(View.Number);
+        writer.WriteInt64(LastExecuted.Value);
+        writer.WriteInt64(At.Microseconds);
+        writer.WriteInt64((long)Hears.Bits);
+        writer.WriteByte((byte)Condition);
+        writer.WriteByte(IsStalled ? (byte)1 : (byte)0);
+    }
+
+    /// <inheritdoc/>
+    public override string ToString() =>
+        $"HEALTH {View} {Condition}{(IsStalled ? " stalled" : "")} e:{LastExecuted} hears {Hears} from {Sender}";
+}

@@ -1,0 +1,200 @@
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.EventLoop;
+
+namespace OrleansPbft.Instrumentation.Health;
+
+/// <summary>Where a replica stands after a turn of its loop.</summary>
+internal readonly record struct ReplicaProgress(
+    ReplicaCondition Condition,
+    View View,
+    SequenceNumber LastExecuted,
+    bool HasPendingRequests,
+    Instant AgreedTime
+);
+
+/// <summary>Judges the health of one replica by the HEALTH messages that it exchanges with its peers (ADR 0051).</summary>
+/// <remarks>
+/// Promise: while a quorum of correct replicas works, each of them is ready, whatever the others say. That holds because
+/// a peer can only add itself to the available ones, and cannot take another away. Thread-safe.
+/// </remarks>
+internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, HostClock clock)
+{
+    /// <summary>How often a replica sends its HEALTH.</summary>
+    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    /// <summary>How long a peer's HEALTH counts. It also covers view changes and short lags.</summary>
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>How long requests may wait while nothing is executed.</summary>
+    public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly ClusterSize _cluster = options.Cluster;
+    private readonly Lock _gate = new(); // guards everything below
+    private readonly Heard?[] _peers = new Heard?[options.Cluster.Replicas];
+    private ReplicaProgress _own;
+    private Instant _progressAt = clock.Now; // when it last executed something, or had nothing to execute
+    private Instant _sendAt = clock.Now;
+
+    /// <summary>When the next HEALTH is due.</summary>
+    public Instant SendAt
+    {
+        get
+        {
+            lock (_gate)
+                return _cluster.Replicas == 1 ? Instant.Never : _sendAt;
+        }
+    }
+
+    /// <summary>Takes note of a turn of the replica's loop.</summary>
+    /// <returns>The HEALTH to send to all peers; null if none is due.</returns>
+    public PeerHealth? OnProgress(in ReplicaProgress own)
+    {
+        var now = clock.Now;
+        lock (_gate)
+        {
+            if (!_own.HasPendingRequests || own.LastExecuted != _own.LastExecuted)
+                _progressAt = now;
+            _own = own;
+            if (now < SendAt)
+                return null;
+            _sendAt = now.Plus(Interval);
+            return new(own.View, own.LastExecuted, self)
+            {
+                At = Instant.Max(default, clock.WallNow),
+                Hears = Select(peer => Recent(peer, now) is not null),
+                Condition = own.Condition,
+                IsStalled = IsStalled(now),
+            };
+        }
+    }
+
+    /// <summary>Takes a peer's HEALTH, and compares it with where this replica stands as it arrives.</summary>
+    public void OnHeard(PeerHealth health, View view, SequenceNumber lastExecuted)
+    {
+        var (now, peer) = (clock.Now, health.Sender);
+        if (peer == self || !_cluster.Contains(peer))
+            return;
+        lock (_gate)
+        {
+            var before = Recent(peer, now);
+            if (before is null)
+                _sendAt = now; // it waits to learn that it is heard
+            var isInSync =
+                health.View == view
+                && (health.Condition, _own.Condition) is (ReplicaCondition.Normal, ReplicaCondition.Normal)
+                && Math.Abs(health.LastExecuted.Value - lastExecuted.Value) <= options.CheckpointInterval;
+            _peers[peer.Index] = new(
+                health,
+                now,
+                isInSync ? now : before?.InSyncAt,
+                SecondsBetween(clock.WallNow, health.At)
+            );
+        }
+    }
+
+    /// <summary>Forgets a peer whose process has ended.</summary>
+    public void OnGone(ReplicaId peer)
+    {
+        lock (_gate)
+            _peers[peer.Index] = null;
+    }
+
+    /// <summary>Judges the replica now.</summary>
+    /// <param name="obstacle">Why its host cannot let it vote, as the rest of a sentence; null if it can.</param>
+    public ReplicaHealthDocument Describe(string? obstacle)
+    {
+        var now = clock.Now;
+        lock (_gate)
+        {
+            obstacle ??= _own.Condition switch
+            {
+                ReplicaCondition.Diverged => "had another state than its peers, and is fetching theirs",
+                ReplicaCondition.Behind => "is far behind, and is fetching the state",
+                _ => null,
+            };
+            var peers = Select(peer => StateOf(peer, now) == PeerHealthDocument.Available);
+            var available = peers.Count + (obstacle is null ? 1 : 0);
+            var stalled = Select(peer => Recent(peer, now)?.Health.IsStalled == true).Count + (IsStalled(now) ? 1 : 0);
+            obstacle ??=
+                available < _cluster.Quorum ? $"has no quorum: {Count(available, now)}"
+                : stalled >= _cluster.Quorum
+                    ? $"and its peers have executed nothing for {StallTimeout.TotalSeconds:0} s, although requests wait"
+                : null;
+            var median = MedianClock(now);
+            return new()
+            {
+                IsReady = obstacle is null,
+                Detail = $"Replica {self.Index} {obstacle ?? $"is ready: {Count(available, now)}"}.",
+                FaultTolerance = available - _cluster.Quorum,
+                IsSafeToStop = Select(peer => peers.Contains(peer) && HearsQuorumOf(peers, peer)).Count >= _cluster.Quorum,
+                ClockOffsetSeconds = 0 - median,
+                MaxClockSkewSeconds = options.MaxTimestampSkew.TotalSeconds,
+                AgreedTimeOffsetSeconds = Math.Max(0, SecondsBetween(clock.WallNow, _own.AgreedTime)),
+                Peers =
+                [
+                    .. Others.Select(peer => new PeerHealthDocument
+                    {
+                        Id = peer.Index,
+                        State = StateOf(peer, now),
+                        ClockOffsetSeconds = Recent(peer, now)?.ClockAhead - median,
+                    }),
+                ],
+            };
+        }
+    }
+
+    private IEnumerable<ReplicaId> Others =>
+        _cluster.All.Without(self).ToIndexes().Select(static index => new ReplicaId(index));
+
+    // Not a TimeSpan, which a liar's time would overflow.
+    private static double SecondsBetween(Instant from, Instant to) => ((double)to.Microseconds - from.Microseconds) / 1e6;
+
+    private ReplicaSet Select(Func<ReplicaId, bool> isMeant) =>
+        Others.Where(isMeant).Aggregate(ReplicaSet.Empty, static (all, peer) => all.With(peer));
+
+    private Heard? Recent(ReplicaId peer, Instant now) =>
+        _peers[peer.Index] is { } heard && now.Since(heard.At) <= Timeout ? heard : null;
+
+    private bool IsStalled(Instant now) => _own.HasPendingRequests && now.Since(_progressAt) > StallTimeout;
+
+    private bool HearsQuorumOf(ReplicaSet peers, ReplicaId peer) =>
+        peers.Count - peers.Except(_peers[peer.Index]!.Health.Hears.With(peer)).Count >= _cluster.Quorum;
+
+    private string StateOf(ReplicaId peer, Instant now) =>
+        Recent(peer, now) switch
+        {
+            null => PeerHealthDocument.Silent,
+            { Health.Hears: var hears } when !hears.Contains(self) => PeerHealthDocument.OneWay,
+            { Health.Condition: ReplicaCondition.Behind or ReplicaCondition.Diverged } heard =>
+                heard.Health.Condition.ToString(),
+            { ClockAhead: var ahead } when Math.Abs(ahead) > options.MaxTimestampSkew.TotalSeconds =>
+                PeerHealthDocument.ClockSkew,
+            { InSyncAt: { } at } when now.Since(at) <= Timeout => PeerHealthDocument.Available,
+            _ => PeerHealthDocument.OutOfSync,
+        };
+
+    private string Count(int available, Instant now)
+    {
+        var others =
+            from peer in Others
+            group peer.Index by StateOf(peer, now) into same
+            where same.Key != PeerHealthDocument.Available
+            select $"; {same.Key}: {string.Join(", ", same)}";
+        return $"{available} of {_cluster.Replicas} replicas are available, and {_cluster.Quorum} are needed{string.Concat(others)}";
+    }
+
+    /// <summary>How many seconds the median of the known clocks, with this one, is ahead of this one.</summary>
+    private double MedianClock(Instant now)
+    {
+        double[] clocks = [.. Others.Select(peer => Recent(peer, now)?.ClockAhead).OfType<double>().Append(0).Order()];
+        return (clocks[(clocks.Length - 1) / 2] + clocks[clocks.Length / 2]) / 2;
+    }
+
+    /// <summary>A peer's last HEALTH.</summary>
+    /// <param name="Health">What it said.</param>
+    /// <param name="At">When that arrived.</param>
+    /// <param name="InSyncAt">When it was last in this replica's view, and near it; null for not since it is heard.</param>
+    /// <param name="ClockAhead">How many seconds its clock was ahead of this one.</param>
+    private sealed record Heard(PeerHealth Health, Instant At, Instant? InSyncAt, double ClockAhead);
+}

@@ -1,0 +1,128 @@
+using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Verbs;
+using static OrleansPbft.ClientConsole.Tests.StatusDocuments;
+
+namespace OrleansPbft.ClientConsole.Tests;
+
+public sealed class DoctorTests
+{
+    private const long GiB = 1L << 30;
+
+    [Fact]
+    public void A_healthy_cluster_needs_no_attention()
+    {
+        var result = Examine(static one => one);
+
+        Assert.Equal(ExitCode.Done, result.ExitCode);
+        Assert.Equal("Nothing needs attention.\n1 more replica may fail. Safe to stop, one at a time: 0, 1, 2, 3.", result.Text);
+        Assert.Equal("""{"status":"healthy","faultTolerance":1,"safeToStop":[0,1,2,3],"findings":[]}""", result.Json.ToJsonString());
+    }
+
+    [Theory]
+    [InlineData(5, null)]
+    [InlineData(6, "6 s ahead of")]
+    [InlineData(-300, "5 min behind")]
+    public void A_clock_is_reported_from_a_sixth_of_the_tolerated_skew(double offset, string? cause) =>
+        AssertWarning(ExamineHealth(health => health with { ClockOffsetSeconds = offset }), "clock", cause);
+
+    [Fact]
+    public void An_agreed_time_in_the_future_is_reported_unless_the_clock_is_behind()
+    {
+        AssertWarning(ExamineHealth(static health => health with { AgreedTimeOffsetSeconds = 365 * 86_400 }), "agreed-time", "365 days ahead");
+        AssertWarning(ExamineHealth(static health => health with { AgreedTimeOffsetSeconds = 300, ClockOffsetSeconds = -300 }), "clock", "behind");
+    }
+
+    [Theory]
+    [InlineData(0.1, 5, null)]
+    [InlineData(0.3, 0, "takes 300 ms")]
+    [InlineData(0.001, 60, "has waited for its disk for 60 s")]
+    public void A_slow_disk_is_reported(double flush, double wait, string? cause) =>
+        AssertWarning(ExamineHealth(health => health with { Disk = new() { FlushSeconds = flush, FlushWaitSeconds = wait } }), "disk-slow", cause);
+
+    [Theory]
+    [InlineData(2 * GiB, 20 * GiB, null)]
+    [InlineData(GiB, 20 * GiB, "only 1,024 MiB left")]
+    [InlineData(10 * GiB, 1000 * GiB, null)]
+    [InlineData(200 << 20, GiB, "only 200 MiB left")]
+    public void A_disk_is_reported_before_it_is_full(long free, long size, string? cause) =>
+        AssertWarning(ExamineHealth(health => health with { Disk = new() { AvailableBytes = free, CapacityBytes = size } }), "disk-space", cause);
+
+    [Fact]
+    public void A_broken_link_is_reported_although_all_are_ready()
+    {
+        PeerHealthDocument peer = new() { Id = 1, State = PeerHealthDocument.Silent, LinkProblem = "No route to host." };
+
+        AssertWarning(ExamineHealth(health => health with { Peers = [peer] }), "link", "Replica 3 hears nothing from replica 1. No route to host.");
+    }
+
+    [Fact]
+    public void Another_program_is_reported_once_with_what_differs() =>
+        AssertWarning(
+            Examine(static one => one with { State = ReplicaStatusDocument.Inactive, Health = null, Program = "b", HaltedBecause = "Purses has changed." }),
+            "program",
+            "Replica 3 has another program than its peers. Purses has changed."
+        );
+
+    [Fact]
+    public void A_diverged_state_is_reported_with_the_names_of_the_grains() =>
+        AssertWarning(ExamineHealth(static health => health with { Divergence = new() { Sequence = 128, Names = "Account/alice" } }), "diverged", "128, probably in Account/alice.");
+
+    [Fact]
+    public void Only_a_replica_that_is_down_is_then_safe_to_stop()
+    {
+        var result = Examine(static _ => Replica(3, 0, "", "Unreachable"));
+
+        AssertWarning(result, "unreachable", "No more replica may fail. Safe to stop, one at a time: 3.");
+    }
+
+    [Fact]
+    public void Without_a_quorum_the_error_comes_before_its_causes()
+    {
+        var unready = Healthy(0).Health! with { IsReady = false, Detail = "It has no quorum." };
+
+        var result = DoctorVerb.Describe(
+            Status(Healthy(0) with { Health = unready }, Healthy(1) with { Health = unready }, Replica(2, 0, "", "Unreachable"), Replica(3, 0, "", "Halted"))
+        );
+
+        Assert.Equal(ExitCode.Failure, result.ExitCode);
+        Assert.Equal(["unavailable", "unreachable", "halted"], CodesOf(result));
+        Assert.EndsWith("There is no quorum. None is safe to stop.", result.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void One_silo_of_a_federation_reports_what_it_hears_of_the_others()
+    {
+        PeerHealthDocument peer = new() { Id = 2, State = PeerHealthDocument.ClockSkew, ClockOffsetSeconds = 300 };
+        var own = Healthy(0).Health! with { FaultTolerance = 0, IsSafeToStop = false, Peers = [peer] };
+
+        var result = DoctorVerb.Describe(Status(Healthy(0) with { Health = own }));
+
+        AssertWarning(result, "clock", "The clock of replica 2 is 5 min ahead");
+        Assert.EndsWith("This one is not safe to stop.", result.Text, StringComparison.Ordinal);
+    }
+
+    private static ReplicaStatusDocument Healthy(int id) =>
+        Replica(id, 5, "aa") with
+        {
+            Member = $"replica-{id}",
+            Program = "a",
+            Health = new() { IsReady = true, Detail = "", FaultTolerance = 1, IsSafeToStop = true, MaxClockSkewSeconds = 30 },
+        };
+
+    private static VerbResult Examine(Func<ReplicaStatusDocument, ReplicaStatusDocument> changeLast) =>
+        DoctorVerb.Describe(Status(Healthy(0), Healthy(1), Healthy(2), changeLast(Healthy(3))));
+
+    private static VerbResult ExamineHealth(Func<ReplicaHealthDocument, ReplicaHealthDocument> changeLast) =>
+        Examine(one => one with { Health = changeLast(one.Health!) });
+
+    private static string[] CodesOf(VerbResult result) =>
+        [.. result.Json["findings"]!.AsArray().Select(static one => (string)one!["code"]!)];
+
+    /// <summary>Asserts that there is exactly this warning, or none if <paramref name="cause"/> is null.</summary>
+    private static void AssertWarning(VerbResult result, string code, string? cause)
+    {
+        Assert.Equal(cause is null ? [] : [code], CodesOf(result));
+        Assert.Equal(cause is null ? ExitCode.Done : ExitCode.Degraded, result.ExitCode);
+        Assert.Contains(cause ?? "Nothing needs attention.", result.Text, StringComparison.Ordinal);
+    }
+}
