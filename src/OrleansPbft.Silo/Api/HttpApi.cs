@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
-using Microsoft.AspNetCore.Diagnostics.HealthChecks;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Http.Metadata;
 using Microsoft.AspNetCore.RateLimiting;
@@ -21,9 +20,6 @@ internal static class HttpApi
 
     /// <summary>The rate-limiting policy for everything that submits operations.</summary>
     public const string OperationsPolicy = "operations";
-
-    /// <summary>Marks the health checks of <see cref="ReadyPath"/>.</summary>
-    public const string ReadyTag = "ready";
 
     /// <summary>
     /// The longest refused body that the server still reads to its end. A longer one closes the connection.
@@ -69,8 +65,9 @@ internal static class HttpApi
                     return Task.CompletedTask;
                 }
             ));
-        services.AddHealthApi();
+        services.AddHealthChecks().AddPbft();
         services.AddRateLimiter(limiter => Limit(limiter, http));
+        services.AddSingleton<ClusterStatus>();
         services.AddTransient<OtherSilos>();
         services.AddTransient<ReplicaFaults>();
         services.AddSingleton<EventStreams>();
@@ -108,28 +105,6 @@ internal static class HttpApi
             kestrel.Limits.KeepAliveTimeout = http.KeepAliveTimeout;
         });
         builder.Services.Configure<SocketTransportOptions>(static sockets => sockets.MaxReadBufferSize = MaxReadAheadBytes);
-    }
-
-    /// <summary>Adds the checks behind <see cref="LivePath"/> and <see cref="ReadyPath"/>.</summary>
-    public static IHealthChecksBuilder AddHealthApi(this IServiceCollection services) =>
-        services.AddSingleton<ClusterStatus>().AddHealthChecks().AddCheck<QuorumHealthCheck>("quorum", tags: [ReadyTag]);
-
-    /// <summary>Serves <see cref="LivePath"/> and <see cref="ReadyPath"/> to anybody.</summary>
-    public static void MapHealthApi(this IEndpointRouteBuilder endpoints)
-    {
-        var health = endpoints.MapGroup("").AllowAnonymous();
-        health.MapHealthChecks(
-            LivePath,
-            new HealthCheckOptions { Predicate = static _ => false, ResponseWriter = QuorumHealthCheck.WriteAsync }
-        );
-        health.MapHealthChecks(
-            ReadyPath,
-            new HealthCheckOptions
-            {
-                Predicate = static check => check.Tags.Contains(ReadyTag),
-                ResponseWriter = QuorumHealthCheck.WriteAsync,
-            }
-        );
     }
 
     /// <summary>

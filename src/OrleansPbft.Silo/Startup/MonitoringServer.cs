@@ -36,7 +36,7 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
         var resource = TelemetryResource.OfSilo($"{epochs.Cluster.Id}", application.GetService<ReplicaFolder>()?.Member);
         var builder = SideServer.CreateBuilder(application, urls);
         builder.LimitConnections(new() { MaxConnections = MaxConnections }, withPlaces: true);
-        builder.Services.AddHealthApi().AddCheck("host", () => CheckHost(lifetime), [HttpApi.ReadyTag]);
+        builder.Services.AddHealthChecks().AddPbft().AddCheck("host", () => CheckHost(lifetime), [PbftHealthChecksBuilderExtensions.ReadyTag]);
         builder
             .Services.AddOpenTelemetry()
             .ConfigureResource(resource.Describe)
@@ -83,7 +83,7 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
 
     // This server starts before the ports that clients use.
     private static HealthCheckResult CheckHost(IHostApplicationLifetime lifetime) =>
-        lifetime.ApplicationStopping.IsCancellationRequested ? HealthCheckResult.Unhealthy("the silo is stopping")
-        : lifetime.ApplicationStarted.IsCancellationRequested ? HealthCheckResult.Healthy("the silo has started")
-        : HealthCheckResult.Unhealthy("the silo is starting");
+        lifetime.ApplicationStopping.IsCancellationRequested ? HealthCheckResult.Unhealthy("The silo is stopping.")
+        : lifetime.ApplicationStarted.IsCancellationRequested ? HealthCheckResult.Healthy("The silo has started.")
+        : HealthCheckResult.Unhealthy("The silo is starting.");
 }

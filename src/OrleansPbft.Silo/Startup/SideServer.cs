@@ -4,6 +4,7 @@ using OrleansPbft.Links;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Silo.Api;
 using OrleansPbft.Silo.Epochs;
+using OrleansPbft.Silo.Health;
 using OrleansPbft.Silo.Replicated;
 using OrleansPbft.Silo.Silos;
 
@@ -24,6 +25,7 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         typeof(ClusterJournals),
         typeof(GrainClasses),
         typeof(GrainMonitor),
+        typeof(HealthMonitor),
         typeof(TimeProvider),
         typeof(ILoggerFactory),
     ];
@@ -49,7 +51,7 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         services.AddSingleton(_ => application.GetRequiredService<GrainClient>());
         services.AddSingleton(_ => new OrderingClients(application, settings.Http.Sessions));
         if (links is not null)
-            services.AddSingleton<IStartupFilter, HandshakeLog.Filter>();
+            services.AddSingleton(links).AddSingleton<IStartupFilter, HandshakeLog.Filter>();
         builder.AddEndpoints(settings, federation);
         _server = builder.Build();
         _server.MapEndpoints(federation);
@@ -73,8 +75,6 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         // As instances, so that only the application disposes them.
         foreach (var type in Shared)
             services.AddSingleton(type, application.GetRequiredService(type));
-        if (application.GetService<ReplicaLinks>() is { } links)
-            services.AddSingleton(links);
         services.AddCurrentEpoch();
         return builder;
     }

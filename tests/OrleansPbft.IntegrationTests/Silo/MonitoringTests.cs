@@ -76,7 +76,7 @@ public sealed class MonitoringTests : IAsyncDisposable
 
         using var answer = await _http.GetAsync("/health/ready", Cancelled);
         Assert.Equal(HttpStatusCode.ServiceUnavailable, answer.StatusCode);
-        Assert.Contains("the silo is stopping", await answer.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
+        Assert.Contains("The silo is stopping.", await answer.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
     }
 
     [Theory]
