@@ -69,7 +69,8 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         var builder = WebApplication.CreateEmptyBuilder(
             new() { ContentRootPath = AppContext.BaseDirectory, EnvironmentName = Environments.Production }
         );
-        builder.Configuration.AddConfiguration(Configuration(application.GetRequiredService<IConfiguration>(), urls));
+        // Not AddConfiguration, which would turn an empty value into a missing one.
+        builder.Configuration.AddInMemoryCollection(Configuration(application.GetRequiredService<IConfiguration>(), urls).AsEnumerable());
         builder.WebHost.UseKestrel();
         var services = builder.Services.AddRouting().AddSingleton<IHostLifetime, NoSignals>();
         // As instances, so that only the application disposes them.

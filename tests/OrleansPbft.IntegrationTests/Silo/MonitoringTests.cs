@@ -1,8 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
+using OpenTelemetry.Exporter;
 using OrleansPbft.Client;
 using OrleansPbft.Exporters.Tests;
 using OrleansPbft.Links.Tests;
@@ -103,6 +107,19 @@ public sealed class MonitoringTests : IAsyncDisposable
         Assert.Contains("give Pbft:Monitoring:Urls another port", refused.Message, StringComparison.Ordinal);
     }
 
+    /// <summary>The exporter has other versions than the SDK, and uses its internals. Compiling fails if one is gone.</summary>
+    [Fact]
+    public void All_code_of_the_exporter_fits_the_version_of_the_sdk()
+    {
+        var methods = typeof(PrometheusAspNetCoreOptions)
+            .Assembly.DefinedTypes.SelectMany(static type => type.DeclaredMethods.Concat<MethodBase>(type.DeclaredConstructors))
+            .Where(static method => !method.ContainsGenericParameters && method.GetMethodBody() is not null)
+            .ToArray();
+
+        Assert.NotEmpty(methods);
+        Assert.All(methods, static method => RuntimeHelpers.PrepareMethod(method.MethodHandle));
+    }
+
     public async ValueTask DisposeAsync()
     {
         if (_http.BaseAddress is not null)
@@ -115,10 +132,12 @@ public sealed class MonitoringTests : IAsyncDisposable
     private async Task StartAsync(string urls, Action<ISiloBuilder> configure)
     {
         var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
-        builder.Configuration["Pbft:Monitoring:Urls"] = urls;
-        builder.Configuration["Pbft:Http:Token"] = Token;
-        builder.Configuration["Pbft:ClientTimeout"] = $"{SafetyNet.Limit}";
-        builder.Configuration["OTEL_SDK_DISABLED"] = "true"; // this is for the application's own telemetry
+        builder.Configuration.AddInMemoryCollection([
+            new("Pbft:Monitoring:Urls", urls),
+            new("Pbft:Http:Token", Token),
+            new("Pbft:ClientTimeout", $"{SafetyNet.Limit}"),
+            new("OTEL_SDK_DISABLED", "true"), // this is for the application's own telemetry
+        ]);
         builder.UseOrleans(silo => configure(silo.UseOneProcess()));
         _host = builder.Build();
         await _host.StartAsync(Cancelled);
