@@ -20,7 +20,9 @@ public sealed class AlertTests
         await prometheus.ReadyAsync();
 
         // Healthy. Rates need two scrapes, and the disk of this machine may really be nearly full.
-        await prometheus.SeesAsync("count(pbft_fault_tolerance == 1) == 4 and count(rate(pbft_batch_size_count[1m])) == 4");
+        await prometheus.SeesAsync(
+            "count(pbft_fault_tolerance == 1) == 4 and count(rate(pbft_batch_size_count[1m])) == 4"
+        );
         await prometheus.EvaluatesAsync();
         await prometheus.SeesAsync("""absent(ALERTS{alertname!="PbftDiskFillingUp"})""");
 
@@ -52,6 +54,9 @@ public sealed class AlertTests
         await prometheus.EvaluatesAsync();
 
         Task StartAsync(int replica, params string[] settings) =>
-            federation.StartAsync(replica, [$"--Pbft:Monitoring:Urls=http://127.0.0.1:{monitoring + replica}", .. settings]);
+            federation.StartAsync(
+                replica,
+                [$"--Pbft:Monitoring:Urls=http://127.0.0.1:{monitoring + replica}", .. settings]
+            );
     }
 }

@@ -30,10 +30,7 @@ internal static class GrainsApi
             .Produces<GrainContract[]>()
             .WithSummary("Lists the types of replicated grains of this silo, and their methods.");
 
-        var data = endpoints
-            .MapGroup("/v1/grains")
-            .WithTags("Replicated grains")
-            .AddEndpointFilter(RequireGrainsAsync);
+        var data = endpoints.MapGroup("/v1/grains").WithTags("Replicated grains").AddEndpointFilter(RequireGrainsAsync);
         data.MapGet("/calls", static (GrainMonitor monitor, long? sequence) =>
                 TypedResults.Ok(Array.FindAll(monitor.Operations, one => sequence is null || one.Sequence == sequence))
             )

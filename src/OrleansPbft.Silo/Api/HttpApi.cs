@@ -104,7 +104,9 @@ internal static class HttpApi
             kestrel.Limits.RequestHeadersTimeout = http.HeadersTimeout;
             kestrel.Limits.KeepAliveTimeout = http.KeepAliveTimeout;
         });
-        builder.Services.Configure<SocketTransportOptions>(static sockets => sockets.MaxReadBufferSize = MaxReadAheadBytes);
+        builder.Services.Configure<SocketTransportOptions>(static sockets =>
+            sockets.MaxReadBufferSize = MaxReadAheadBytes
+        );
     }
 
     /// <summary>
@@ -151,7 +153,9 @@ internal static class HttpApi
                 )
             );
         };
-        limiter.AddConcurrencyLimiter(OperationsPolicy, operations => operations.PermitLimit = http.MaxOperationsInFlight);
+        limiter.AddConcurrencyLimiter(OperationsPolicy, operations =>
+            operations.PermitLimit = http.MaxOperationsInFlight
+        );
     }
 
     /// <summary>Follows <c>MaxRequestBytes</c>, which an epoch may raise.</summary>

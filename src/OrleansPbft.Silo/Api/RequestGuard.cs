@@ -47,7 +47,11 @@ internal static class RequestGuard
 
     // A browser lets another site's page send any of these. It only hides the answers to plain reads.
     private static bool MayChangeSomething(HttpRequest request) =>
-        !(HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method) || HttpMethods.IsOptions(request.Method))
+        !(
+            HttpMethods.IsGet(request.Method)
+            || HttpMethods.IsHead(request.Method)
+            || HttpMethods.IsOptions(request.Method)
+        )
         || request.Headers.Upgrade.Count > 0
         || (bool.TryParse(request.Query["ordered"], out var isOrdered) && isOrdered);
 

@@ -77,7 +77,9 @@ internal static class Announcement
 
         if (settings.Http.Token.Length == 0 && settings.Urls.Exists(static url => !url.IsLoopback))
         {
-            text.AppendLine("  access       to the HTTP API only from this machine, because Pbft:Http:Token is not set");
+            text.AppendLine(
+                "  access       to the HTTP API only from this machine, because Pbft:Http:Token is not set"
+            );
         }
 
         // The console tries port 5080 by itself.

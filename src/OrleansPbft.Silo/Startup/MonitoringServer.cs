@@ -33,10 +33,16 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
         var urls = options.Value.Monitoring.Urls;
         if (urls.Split(';').All(string.IsNullOrWhiteSpace))
             return; // without an address, Kestrel would choose one
-        var resource = TelemetryResource.OfSilo($"{epochs.Cluster.Id}", application.GetService<ReplicaFolder>()?.Member);
+        var resource = TelemetryResource.OfSilo(
+            $"{epochs.Cluster.Id}",
+            application.GetService<ReplicaFolder>()?.Member
+        );
         var builder = SideServer.CreateBuilder(application, urls);
         builder.LimitConnections(new() { MaxConnections = MaxConnections }, withPlaces: true);
-        builder.Services.AddHealthChecks().AddPbft().AddCheck("host", () => CheckHost(lifetime), [PbftHealthChecksBuilderExtensions.ReadyTag]);
+        builder
+            .Services.AddHealthChecks()
+            .AddPbft()
+            .AddCheck("host", () => CheckHost(lifetime), [PbftHealthChecksBuilderExtensions.ReadyTag]);
         builder
             .Services.AddOpenTelemetry()
             .ConfigureResource(resource.Describe)

@@ -70,7 +70,9 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
             new() { ContentRootPath = AppContext.BaseDirectory, EnvironmentName = Environments.Production }
         );
         // Not AddConfiguration, which would turn an empty value into a missing one.
-        builder.Configuration.AddInMemoryCollection(Configuration(application.GetRequiredService<IConfiguration>(), urls).AsEnumerable());
+        builder.Configuration.AddInMemoryCollection(
+            Configuration(application.GetRequiredService<IConfiguration>(), urls).AsEnumerable()
+        );
         builder.WebHost.UseKestrel();
         var services = builder.Services.AddRouting().AddSingleton<IHostLifetime, NoSignals>();
         // As instances, so that only the application disposes them.

@@ -145,7 +145,10 @@ public sealed class TokenTests(BrowserFixture browser)
     [Fact]
     public async Task The_console_needs_the_token_only_for_what_it_does_not_sign_itself()
     {
-        await using var silo = await SiloProcess.StartAsync($"--Pbft:Http:Token={Token}", "--Pbft:FaultInjection:Enabled=true");
+        await using var silo = await SiloProcess.StartAsync(
+            $"--Pbft:Http:Token={Token}",
+            "--Pbft:FaultInjection:Enabled=true"
+        );
 
         Assert.Equal(0, (await RunAsync("", "put", "greeting", "hello")).ExitCode);
         var refused = await RunAsync("", "status");
@@ -162,7 +165,11 @@ public sealed class TokenTests(BrowserFixture browser)
         });
 
         ProgramProcess Start(string token, params string[] arguments) =>
-            ProgramProcess.Start("Client", [.. arguments, "--endpoint", $"{silo.Address}"], ("Pbft__Client__Token", token));
+            ProgramProcess.Start(
+                "Client",
+                [.. arguments, "--endpoint", $"{silo.Address}"],
+                ("Pbft__Client__Token", token)
+            );
 
         async Task<(int ExitCode, string Errors)> RunAsync(string token, params string[] arguments)
         {

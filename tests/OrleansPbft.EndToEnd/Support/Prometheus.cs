@@ -26,7 +26,9 @@ internal sealed partial class Prometheus : IAsyncDisposable
         Copy("alerts.yml", static rules => For().Replace(rules, "for: 2s"));
         Copy("prometheus.yml", config =>
             Target()
-                .Replace(config, target => $"{int.Parse(target.Value, CultureInfo.InvariantCulture) - FirstShippedPort + firstTarget}")
+                .Replace(config, target =>
+                    $"{int.Parse(target.Value, CultureInfo.InvariantCulture) - FirstShippedPort + firstTarget}"
+                )
                 .Replace("interval: 15s", "interval: 2s", StringComparison.Ordinal)
         );
         _http = new() { BaseAddress = new($"http://127.0.0.1:{port}"), Timeout = SafetyNet.Limit };
@@ -56,7 +58,9 @@ internal sealed partial class Prometheus : IAsyncDisposable
     /// <summary>Waits until it answers queries.</summary>
     public Task ReadyAsync() =>
         Poll.UntilNoneAsync(() =>
-            Task.FromResult(_process.Errors.Contains("Server is ready", StringComparison.Ordinal) ? null : _process.Errors)
+            Task.FromResult(
+                _process.Errors.Contains("Server is ready", StringComparison.Ordinal) ? null : _process.Errors
+            )
         );
 
     /// <summary>Waits until a query has a result. If it never does, the error lists the alerts.</summary>
@@ -83,7 +87,10 @@ internal sealed partial class Prometheus : IAsyncDisposable
                 .GetProperty("groups")
                 .EnumerateArray()
                 .SelectMany(static group => group.GetProperty("rules").EnumerateArray())
-                .Where(rule => rule.GetProperty("health").GetString() != "ok" || rule.GetProperty("lastEvaluation").GetDateTimeOffset() < began)
+                .Where(rule =>
+                    rule.GetProperty("health").GetString() != "ok"
+                    || rule.GetProperty("lastEvaluation").GetDateTimeOffset() < began
+                )
                 .Select(static rule => rule.ToString())
                 .FirstOrDefault()
         );
@@ -97,7 +104,9 @@ internal sealed partial class Prometheus : IAsyncDisposable
     }
 
     private async Task<JsonElement> GetAsync(string path) =>
-        (await _http.GetFromJsonAsync<JsonElement>($"/api/v1/{path}", TestContext.Current.CancellationToken)).GetProperty("data");
+        (
+            await _http.GetFromJsonAsync<JsonElement>($"/api/v1/{path}", TestContext.Current.CancellationToken)
+        ).GetProperty("data");
 
     private void Copy(string name, Func<string, string> change) =>
         File.WriteAllText(

@@ -17,9 +17,19 @@ namespace OrleansPbft.Exporters.Tests;
 public sealed partial class TelemetryPageTests
 {
     // Labels that no table lists. They come from histogram buckets, from Prometheus and from the resource.
-    private static readonly string[] OtherLabels = ["le", "instance", "job", "pbft_cluster", "pbft_member", "pbft_replica"];
+    private static readonly string[] OtherLabels =
+    [
+        "le",
+        "instance",
+        "job",
+        "pbft_cluster",
+        "pbft_member",
+        "pbft_replica",
+    ];
 
-    private static readonly string[] Page = File.ReadAllLines(Path.Combine(Repository.Root, "docs/reference/telemetry.md"));
+    private static readonly string[] Page = File.ReadAllLines(
+        Path.Combine(Repository.Root, "docs/reference/telemetry.md")
+    );
     private static readonly string Alerts = Read("deploy/prometheus/alerts.yml");
 
     [Fact]
@@ -110,7 +120,10 @@ public sealed partial class TelemetryPageTests
         using var copies = new Meter(nameof(TelemetryPageTests));
         var builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrel().UseUrls("http://127.0.0.1:0");
-        builder.Services.AddRouting().AddOpenTelemetry().WithMetrics(metrics => MonitoringServer.Export(metrics.AddMeter(copies.Name)));
+        builder
+            .Services.AddRouting()
+            .AddOpenTelemetry()
+            .WithMetrics(metrics => MonitoringServer.Export(metrics.AddMeter(copies.Name)));
         await using var server = builder.Build();
         server.MapPrometheusScrapingEndpoint();
         await server.StartAsync(TestContext.Current.CancellationToken);
@@ -127,7 +140,10 @@ public sealed partial class TelemetryPageTests
         }
 
         using var http = new HttpClient();
-        var text = await http.GetStringAsync(server.Urls.Single() + MonitoringServer.MetricsPath, TestContext.Current.CancellationToken);
+        var text = await http.GetStringAsync(
+            server.Urls.Single() + MonitoringServer.MetricsPath,
+            TestContext.Current.CancellationToken
+        );
         return [.. text.Split('\n').Select(static line => line.Split('{', ' ')[0])];
     }
 

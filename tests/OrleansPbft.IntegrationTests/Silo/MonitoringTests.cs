@@ -64,7 +64,9 @@ public sealed class MonitoringTests : IAsyncDisposable
 
         var metrics = (await _http.GetStringAsync("/metrics", Cancelled)).Split('\n');
 
-        var state = Assert.Single(metrics, static line => line.StartsWith("pbft_replica_state", StringComparison.Ordinal));
+        var state = Assert.Single(metrics, static line =>
+            line.StartsWith("pbft_replica_state", StringComparison.Ordinal)
+        );
         Assert.Contains("pbft_member=\"replica-2\"", state, StringComparison.Ordinal);
         Assert.Contains("pbft_state=\"Inactive\"", state, StringComparison.Ordinal);
         Assert.Equal(HttpStatusCode.OK, await StatusAsync("/health/live"));
@@ -80,7 +82,11 @@ public sealed class MonitoringTests : IAsyncDisposable
 
         using var answer = await _http.GetAsync("/health/ready", Cancelled);
         Assert.Equal(HttpStatusCode.ServiceUnavailable, answer.StatusCode);
-        Assert.Contains("The silo is stopping.", await answer.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
+        Assert.Contains(
+            "The silo is stopping.",
+            await answer.Content.ReadAsStringAsync(Cancelled),
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
@@ -89,9 +95,15 @@ public sealed class MonitoringTests : IAsyncDisposable
     [InlineData("http://silo:9464", "must have an IP address or localhost")]
     public async Task A_wrong_address_is_refused(string urls, string problem)
     {
-        var refused = await Assert.ThrowsAsync<OptionsValidationException>(() => StartAsync(urls, static silo => silo.AddPbft()));
+        var refused = await Assert.ThrowsAsync<OptionsValidationException>(() =>
+            StartAsync(urls, static silo => silo.AddPbft())
+        );
 
-        Assert.StartsWith($"Monitoring:Urls ('{urls}') {problem}", Assert.Single(refused.Failures), StringComparison.Ordinal);
+        Assert.StartsWith(
+            $"Monitoring:Urls ('{urls}') {problem}",
+            Assert.Single(refused.Failures),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -112,7 +124,9 @@ public sealed class MonitoringTests : IAsyncDisposable
     public void All_code_of_the_exporter_fits_the_version_of_the_sdk()
     {
         var methods = typeof(PrometheusAspNetCoreOptions)
-            .Assembly.DefinedTypes.SelectMany(static type => type.DeclaredMethods.Concat<MethodBase>(type.DeclaredConstructors))
+            .Assembly.DefinedTypes.SelectMany(static type =>
+                type.DeclaredMethods.Concat<MethodBase>(type.DeclaredConstructors)
+            )
             .Where(static method => !method.ContainsGenericParameters && method.GetMethodBody() is not null)
             .ToArray();
 
@@ -141,7 +155,9 @@ public sealed class MonitoringTests : IAsyncDisposable
         builder.UseOrleans(silo => configure(silo.UseOneProcess()));
         _host = builder.Build();
         await _host.StartAsync(Cancelled);
-        _http.BaseAddress = new(_host.Services.GetServices<IHostedService>().OfType<MonitoringServer>().Single().Urls.Single());
+        _http.BaseAddress = new(
+            _host.Services.GetServices<IHostedService>().OfType<MonitoringServer>().Single().Urls.Single()
+        );
     }
 
     private async Task UntilReadyAsync()

@@ -74,13 +74,18 @@ public sealed class OwnHostTests : IAsyncDisposable
     [InlineData(false, Token, "token-required")]
     [InlineData(false, "", "no-token")]
     [InlineData(true, Token, "token-required")]
-    public async Task Others_than_the_operator_get_only_what_clients_probes_and_browsers_need(bool isFederation, string token, string refusal)
+    public async Task Others_than_the_operator_get_only_what_clients_probes_and_browsers_need(
+        bool isFederation,
+        string token,
+        string refusal
+    )
     {
         using var folders = new MemberFolders(LinkedCluster.FreeAddresses(4));
         var app = await StartAsync(
-            silo => _ = isFederation
-                ? silo.UseOneProcess().AddPbftFederation(folders[0], "http://127.0.0.1:0")
-                : silo.UseOneProcess().AddPbft().AddPbftEndpoints("http://127.0.0.1:0"),
+            silo =>
+                _ = isFederation
+                    ? silo.UseOneProcess().AddPbftFederation(folders[0], "http://127.0.0.1:0")
+                    : silo.UseOneProcess().AddPbft().AddPbftEndpoints("http://127.0.0.1:0"),
             token
         );
         if (token.Length == 0)
@@ -96,7 +101,12 @@ public sealed class OwnHostTests : IAsyncDisposable
             {
                 using var request = new HttpRequestMessage(new(method), Ours(app) + path);
                 using var answer = await _http.SendAsync(request, Cancelled);
-                if ((await answer.Content.ReadAsStringAsync(Cancelled)).Contains($"\"code\":\"{refusal}\"", StringComparison.Ordinal))
+                if (
+                    (await answer.Content.ReadAsStringAsync(Cancelled)).Contains(
+                        $"\"code\":\"{refusal}\"",
+                        StringComparison.Ordinal
+                    )
+                )
                     refused.Add($"{method} {route}");
                 else
                     open.Add(Path.GetExtension(route) is ".js" or ".css" or ".svg" ? "/" : route);
@@ -200,7 +210,11 @@ public sealed class OwnHostTests : IAsyncDisposable
     private async Task AssertNamedAsync(WebApplication app, string text)
     {
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
-        var events = await _http.GetFromJsonAsync(Ours(app) + EventListDocument.Path, TraceJson.Default.EventListDocument, Cancelled);
+        var events = await _http.GetFromJsonAsync(
+            Ours(app) + EventListDocument.Path,
+            TraceJson.Default.EventListDocument,
+            Cancelled
+        );
         Assert.Contains(events!.Items, what =>
             what.Kind == "AnsweredDifferently" && what.Text.Contains(text, StringComparison.Ordinal)
         );
