@@ -130,7 +130,9 @@ internal sealed class KeyExchange(
         if (known?.Newest is { } newest)
         {
             var same = known.Recall(announced.Generation);
-            if (same?.PublicKey == announced.Key && same.EndsAt > now)
+            // A replica is only sent MACs under its newest key. If it asks with another, it cannot check them.
+            var lacksNewest = announced.Asks && !from.IsClient && same != newest;
+            if (same?.PublicKey == announced.Key && same.EndsAt > now && !lacksNewest)
             {
                 if (announced.Asks && !IsRecent(known.AnnouncedAt, now))
                     Announce(known, asks: false, now);
@@ -139,7 +141,7 @@ internal sealed class KeyExchange(
 
             if (same is not null || !known.Takes(announced.Generation))
             {
-                // It was replayed, or the sender's clock has gone back, or two programs announced at the same instant.
+                // It was replayed, or the sender's clock has gone back, or two programs have its key.
                 // Show the sender its newest announcement.
                 if (!IsRecent(known.ShownAt, now))
                 {

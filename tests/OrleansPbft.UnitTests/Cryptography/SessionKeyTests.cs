@@ -75,6 +75,25 @@ public sealed class SessionKeyTests
     }
 
     [Fact]
+    public void A_replica_hears_its_peers_again_as_soon_as_a_copy_of_it_has_stopped()
+    {
+        using var cluster = new MacCluster();
+        var original = cluster.Replicas[1];
+        using (new MacNode(cluster, original.Party, cluster.Keys.Keys[1]).Restart())
+        {
+            cluster.Passes = sent => sent.To != original.Party;
+            cluster.Deliver();
+        }
+
+        cluster.Passes = static _ => true;
+        cluster.Time.Advance(TimeSpan.FromSeconds(1));
+        Assert.Equal(RejectReason.UnknownSessionKey, original.Receive(cluster.Sign(0, 1, MacCluster.StatusOf(0))));
+        cluster.Deliver();
+
+        Assert.Equal(RejectReason.None, original.Receive(cluster.Sign(0, 1, MacCluster.StatusOf(0))));
+    }
+
+    [Fact]
     public void A_replayed_old_key_announcement_does_not_replace_the_newer_key()
     {
         using var cluster = new MacCluster();
