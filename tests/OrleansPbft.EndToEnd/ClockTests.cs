@@ -78,7 +78,7 @@ public sealed partial class ClockTests
         var (exitCode, output) = await Federation.RunAsync(
             "journal",
             "inspect",
-            federation.JournalOf(replica),
+            Path.Combine(federation.JournalOf(replica), "epoch-0"),
             "--limit",
             "1000000",
             "--json"

@@ -101,7 +101,8 @@ internal sealed class FinalCheckpoint(
     {
         var sequence = replicas[0].Gauges.LastExecuted;
         return replicas.All(replica =>
-            replica.Gauges is var gauges
+            // Before its first step, a replica shows 0 whatever its journal has.
+            replica is { HasStarted: true, Gauges: { InFlight: 0 } gauges }
             && gauges.LastExecuted == sequence
             && gauges.StableCheckpoint == sequence
             && (sequence == 0 || replica.StableState is not null)
