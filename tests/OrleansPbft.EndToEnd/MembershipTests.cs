@@ -3,6 +3,9 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>Members, keys, options and code change while clients go on, as administrators do it with the console.</summary>
+/// <remarks>They run alone, because up to eight silos leave other tests no processor time.</remarks>
+[Collection(typeof(MembershipTests))]
+[CollectionDefinition(DisableParallelization = true)]
 public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
 {
     private const int UpgradeExitCode = 3;
