@@ -4,8 +4,8 @@ namespace OrleansPbft.EndToEnd;
 
 /// <summary>Members, keys, options and code change while clients go on, as administrators do it with the console.</summary>
 /// <remarks>They run alone, because up to eight silos leave other tests no processor time.</remarks>
-[Collection(typeof(MembershipTests))]
-[CollectionDefinition(DisableParallelization = true)]
+[Collection(nameof(MembershipTests))]
+[CollectionDefinition(nameof(MembershipTests), DisableParallelization = true)]
 public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
 {
     private const int UpgradeExitCode = 3;
