@@ -55,7 +55,7 @@ internal static class StatusView
         if (status.FaultTolerance is null || status.Replicas.All(static one => one.Member is null))
             return tolerance;
         return status.Replicas.Length < status.N
-            ? $"{tolerance} This one is {(status.SafeToStop.Count > 0 ? "" : "not ")}safe to stop."
+                ? $"{tolerance} This one is {(status.SafeToStop.Count > 0 ? "" : "not ")}safe to stop."
             : status.SafeToStop.Count == 0 ? $"{tolerance} None is safe to stop."
             : $"{tolerance} Safe to stop, one at a time: {string.Join(", ", status.SafeToStop)}.";
     }

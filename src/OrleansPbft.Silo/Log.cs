@@ -237,6 +237,10 @@ internal static partial class Log
     [LoggerMessage(1403, LogLevel.Warning, "{Cause} {Remedy}")]
     public static partial void NeedsAttention(this ILogger log, string cause, string remedy);
 
-    [LoggerMessage(1404, LogLevel.Critical, "This silo ends with exit code {ExitCode}, because its replica has halted. Start it again")]
+    [LoggerMessage(
+        1404,
+        LogLevel.Critical,
+        "This silo ends with exit code {ExitCode}, because its replica has halted. Start it again"
+    )]
     public static partial void StopsAfterHalt(this ILogger log, int exitCode);
 }

@@ -23,7 +23,9 @@ namespace OrleansPbft.Silo;
 [Immovable]
 [OnItsSilo]
 [GrainDirectory(ReplicaDirectory.Name)]
-internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, MemberHost? member = null) : Grain, IReplicaGrain
+internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, MemberHost? member = null)
+    : Grain,
+        IReplicaGrain
 {
     private long? _key;
 

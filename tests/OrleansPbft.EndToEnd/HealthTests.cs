@@ -32,11 +32,19 @@ public sealed class HealthTests : IDisposable
     {
         await using var federation = await Federation.CreateAsync();
         await federation.StartAllAsync(without: 3);
-        await federation.StartAsync(3, "--Pbft:FaultInjection:Enabled=true", "--Pbft:FaultInjection:ClockOffset=00:05:00");
+        await federation.StartAsync(
+            3,
+            "--Pbft:FaultInjection:Enabled=true",
+            "--Pbft:FaultInjection:ClockOffset=00:05:00"
+        );
 
         await DiagnosedAsync(federation, Degraded, "clock", "The clock of replica 3 is 5 min ahead");
         Assert.Equal([true, true, true, false], await ReadyAsync(federation, 0, 1, 2, 3));
-        Assert.Contains("No more replica may fail. Safe to stop, one at a time: 3.", (await federation.AskAsync("status")).Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "No more replica may fail. Safe to stop, one at a time: 3.",
+            (await federation.AskAsync("status")).Output,
+            StringComparison.Ordinal
+        );
         await federation[3].SaidAsync("The clock of replica 3", "NTP");
 
         await federation.KillAsync(2);
@@ -45,7 +53,9 @@ public sealed class HealthTests : IDisposable
 
         await federation.KillAsync(3);
         await federation.StartAllAsync();
-        await Poll.UntilNoneAsync(async () => await ReadyAsync(federation, 0, 1, 2, 3) is [true, true, true, true] ? null : "not all are ready");
+        await Poll.UntilNoneAsync(async () =>
+            await ReadyAsync(federation, 0, 1, 2, 3) is [true, true, true, true] ? null : "not all are ready"
+        );
     }
 
     [Fact]
@@ -79,7 +89,10 @@ public sealed class HealthTests : IDisposable
                 .Parse(doctor.Output)
                 .GetProperty("findings")
                 .EnumerateArray()
-                .Any(one => one.GetProperty("code").GetString() == code && one.GetProperty("cause").GetString()!.Contains(cause, StringComparison.Ordinal));
+                .Any(one =>
+                    one.GetProperty("code").GetString() == code
+                    && one.GetProperty("cause").GetString()!.Contains(cause, StringComparison.Ordinal)
+                );
             return doctor.ExitCode == exitCode && isFound ? null : doctor.Output;
         });
 }

@@ -104,7 +104,9 @@ public sealed class HostTests
         await EventuallyAsync(() => Task.FromResult(Events("DifferenceFound").Any()));
         Assert.Equal(8, Assert.Single(Events("StateDiverged")).Sequence);
         Assert.Contains("Odd/a", Assert.Single(Events("DifferenceFound")).Text, StringComparison.Ordinal);
-        var odd = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IReplicaGrain>(Events("DifferenceFound").Single().Replica);
+        var odd = silo
+            .Services.GetRequiredService<IGrainFactory>()
+            .GetGrain<IReplicaGrain>(Events("DifferenceFound").Single().Replica);
         Assert.Contains("Odd/a", (await odd.GetStatus()).Health!.Divergence!.Names, StringComparison.Ordinal);
         await silo.StopAsync(TestContext.Current.CancellationToken);
 

@@ -37,16 +37,30 @@ internal static class Doctor
         ];
         found = [.. found.DistinctBy(static one => (one.Code, one.Replica, one.Code == "link" ? one.Cause : null))];
         if (status.FindContradiction() is { } contradiction)
-            found.Add(new("diverged", null, contradiction, "At the next checkpoint the minority fetches the state of the others. Run this again then, to see which grains differed."));
+            found.Add(
+                new(
+                    "diverged",
+                    null,
+                    contradiction,
+                    "At the next checkpoint the minority fetches the state of the others. Run this again then, to see which grains differed."
+                )
+            );
         if (status.FaultTolerance is null or < 0 || !status.Replicas.Any(static one => one.Health?.IsReady == true))
         {
             found.Insert(0, DescribeOutage(status, hasCause: found.Count > 0));
             return found;
         }
 
-        var unexplained = status.Replicas.Where(one => one.Health is { IsReady: false } && !found.Exists(other => other.Replica == one.Id));
+        var unexplained = status.Replicas.Where(one =>
+            one.Health is { IsReady: false } && !found.Exists(other => other.Replica == one.Id)
+        );
         found.AddRange([
-            .. unexplained.Select(static one => new Finding("not-ready", one.Id, one.Health!.Detail, "It should catch up by itself. If it does not, read its log, and check whether its machine is overloaded.")),
+            .. unexplained.Select(static one => new Finding(
+                "not-ready",
+                one.Id,
+                one.Health!.Detail,
+                "It should catch up by itself. If it does not, read its log, and check whether its machine is overloaded."
+            )),
         ]);
         return found;
     }
@@ -57,7 +71,11 @@ internal static class Doctor
         if (ExamineClock(replica, health.ClockOffsetSeconds, health) is { } clock)
             yield return clock;
         // If this clock is behind, the agreed time only seems to be ahead.
-        if (health.AgreedTimeOffsetSeconds + health.ClockOffsetSeconds is var ahead && health.AgreedTimeOffsetSeconds > 0 && ahead > health.MaxClockSkewSeconds)
+        if (
+            health.AgreedTimeOffsetSeconds + health.ClockOffsetSeconds is var ahead
+            && health.AgreedTimeOffsetSeconds > 0
+            && ahead > health.MaxClockSkewSeconds
+        )
         {
             yield return new(
                 "agreed-time",
@@ -69,12 +87,17 @@ internal static class Doctor
 
         if (health.Disk is not { } disk)
             yield break;
-        if (disk is { AvailableBytes: { } free, CapacityBytes: { } size } && free < Math.Clamp(size / 10, MinFreeBytes, AmpleFreeBytes))
+        if (
+            disk is { AvailableBytes: { } free, CapacityBytes: { } size }
+            && free < Math.Clamp(size / 10, MinFreeBytes, AmpleFreeBytes)
+        )
         {
             yield return new(
                 "disk-space",
                 replica,
-                Invariant($"The disk of replica {replica} has only {free >> 20:N0} MiB left, of {size >> 20:N0}. The replica stops voting when it is full."),
+                Invariant(
+                    $"The disk of replica {replica} has only {free >> 20:N0} MiB left, of {size >> 20:N0}. The replica stops voting when it is full."
+                ),
                 "Free some space, or enlarge the volume. Delete nothing in the journal's directory."
             );
         }
@@ -86,7 +109,9 @@ internal static class Doctor
                 replica,
                 disk.FlushWaitSeconds > HungFlushSeconds
                     ? $"Replica {replica} has waited for its disk for {Duration(disk.FlushWaitSeconds)}, and does not vote meanwhile."
-                    : Invariant($"The disk of replica {replica} takes {disk.FlushSeconds * 1000:N0} ms for a flush. Each of its votes waits for one, and all clients wait while it is the primary."),
+                    : Invariant(
+                        $"The disk of replica {replica} takes {disk.FlushSeconds * 1000:N0} ms for a flush. Each of its votes waits for one, and all clients wait while it is the primary."
+                    ),
                 "Look for errors of the device and for other programs that use it, or move the journal to a faster disk."
             );
         }
@@ -94,7 +119,11 @@ internal static class Doctor
 
     private static Finding DescribeOutage(StatusDocument status, bool hasCause)
     {
-        var detail = status.Replicas.Select(static one => one.Health).Where(static one => one?.IsReady == false).MaxBy(static one => one!.FaultTolerance)?.Detail;
+        var detail = status
+            .Replicas.Select(static one => one.Health)
+            .Where(static one => one?.IsReady == false)
+            .MaxBy(static one => one!.FaultTolerance)
+            ?.Detail;
         return new(
             "unavailable",
             null,
@@ -112,7 +141,10 @@ internal static class Doctor
     {
         var known = status.Replicas.Where(static one => one.Program is not null).ToArray();
         // A replica that votes has the agreed program, once there is one.
-        var usual = known.GroupBy(static one => one.Program).MaxBy(static same => (same.Count(static one => one.Health is not null), same.Count()))?.Key;
+        var usual = known
+            .GroupBy(static one => one.Program)
+            .MaxBy(static same => (same.Count(static one => one.Health is not null), same.Count()))
+            ?.Key;
         return from one in known
             where one.Program != usual
             select new Finding(
@@ -129,7 +161,12 @@ internal static class Doctor
         if (ExamineState(status, replica) is { } stopped)
             yield return stopped;
         if (replica.Fault is { } fault)
-            yield return new("fault", id, $"Replica {id} was made faulty on purpose: {fault}.", $"Heal it: pbft fault {id} heal");
+            yield return new(
+                "fault",
+                id,
+                $"Replica {id} was made faulty on purpose: {fault}.",
+                $"Heal it: pbft fault {id} heal"
+            );
         if (replica.Evidence is [.., var evidence])
         {
             yield return new(
@@ -142,12 +179,17 @@ internal static class Doctor
 
         if (replica.Health is not { } health)
             yield break;
-        foreach (var finding in ExamineMachine(id, health).Where(one => replica.State != ReplicaStatusDocument.OutOfSpace || one.Code != "disk-slow"))
+        foreach (
+            var finding in ExamineMachine(id, health)
+                .Where(one => replica.State != ReplicaStatusDocument.OutOfSpace || one.Code != "disk-slow")
+        )
             yield return finding;
         if (health.Divergence is { } divergence)
         {
-            var where = divergence.Names is { Length: > 0 } names ? $", probably in {names}."
-                : replica.State == nameof(ReplicaCondition.Diverged) ? ". It is fetching theirs, and can then name the grains that differ."
+            var where =
+                divergence.Names is { Length: > 0 } names ? $", probably in {names}."
+                : replica.State == nameof(ReplicaCondition.Diverged)
+                    ? ". It is fetching theirs, and can then name the grains that differ."
                 : ". Its operator's 'pbft doctor --endpoint' names the grains that differed.";
             yield return new(
                 "diverged",
@@ -163,11 +205,31 @@ internal static class Doctor
         var (id, why) = (replica.Id, replica.HaltedBecause);
         return replica.State switch
         {
-            ReplicaStatusDocument.Halted => new("halted", id, $"Replica {id} has halted: {why}", "Read its log, and restart its silo."),
-            ReplicaStatusDocument.OutOfSpace => new("disk-space", id, $"The disk of replica {id} is full, so it does not vote.", "Free some space, or enlarge the volume. It then continues by itself."),
+            ReplicaStatusDocument.Halted => new(
+                "halted",
+                id,
+                $"Replica {id} has halted: {why}",
+                "Read its log, and restart its silo."
+            ),
+            ReplicaStatusDocument.OutOfSpace => new(
+                "disk-space",
+                id,
+                $"The disk of replica {id} is full, so it does not vote.",
+                "Free some space, or enlarge the volume. It then continues by itself."
+            ),
             ReplicaStatusDocument.Inactive when ExaminePrograms(status).Any(one => one.Replica == id) => null,
-            ReplicaStatusDocument.Inactive => new("inactive", id, $"Replica {id} does not vote. {why}", "Its log has more, and docs/guides/members.md explains each case."),
-            _ when replica.Health is null => new("unreachable", id, $"Replica {id} does not answer. {why}".TrimEnd(), "Start its silo. If that runs, check the network and the firewall on the way to it."),
+            ReplicaStatusDocument.Inactive => new(
+                "inactive",
+                id,
+                $"Replica {id} does not vote. {why}",
+                "Its log has more, and docs/guides/members.md explains each case."
+            ),
+            _ when replica.Health is null => new(
+                "unreachable",
+                id,
+                $"Replica {id} does not answer. {why}".TrimEnd(),
+                "Start its silo. If that runs, check the network and the firewall on the way to it."
+            ),
             _ => null,
         };
     }
@@ -184,21 +246,36 @@ internal static class Doctor
                 continue; // it has a finding of its own
             var link =
                 peer.State == PeerHealthDocument.Silent ? $"Replica {replica.Id} hears nothing from replica {peer.Id}. "
-                : peer.State == PeerHealthDocument.OneWay && asked is null ? $"Replica {peer.Id} hears nothing from replica {replica.Id}. "
+                : peer.State == PeerHealthDocument.OneWay && asked is null
+                    ? $"Replica {peer.Id} hears nothing from replica {replica.Id}. "
                 : "";
             if ($"{link}{peer.LinkProblem}".TrimEnd() is { Length: > 0 } cause)
-                yield return new("link", peer.Id, cause, "Check that both silos run, once each, and that each machine reaches the other's address in cluster.json.");
+                yield return new(
+                    "link",
+                    peer.Id,
+                    cause,
+                    "Check that both silos run, once each, and that each machine reaches the other's address in cluster.json."
+                );
             if (asked is not null)
                 continue;
             if (ExamineClock(peer.Id, peer.ClockOffsetSeconds ?? 0, replica.Health) is { } clock)
                 yield return clock;
-            else if (link.Length == 0 && peer.State is not (PeerHealthDocument.Available or PeerHealthDocument.ClockSkew))
-                yield return new("not-ready", peer.Id, $"Replica {peer.Id} does not count for a quorum: {peer.State}.", "Ask all replicas, with --config and your member's folder.");
+            else if (
+                link.Length == 0
+                && peer.State is not (PeerHealthDocument.Available or PeerHealthDocument.ClockSkew)
+            )
+                yield return new(
+                    "not-ready",
+                    peer.Id,
+                    $"Replica {peer.Id} does not count for a quorum: {peer.State}.",
+                    "Ask all replicas, with --config and your member's folder."
+                );
         }
     }
 
     private static bool IsSending(ReplicaStatusDocument replica) =>
-        replica is { Fault: null, HaltedBecause: null, Health: { } health } && !(health.Disk?.FlushWaitSeconds > HungFlushSeconds);
+        replica is { Fault: null, HaltedBecause: null, Health: { } health }
+        && !(health.Disk?.FlushWaitSeconds > HungFlushSeconds);
 
     private static Finding? ExamineClock(int replica, double offset, ReplicaHealthDocument health) =>
         Math.Abs(offset) <= health.MaxClockSkewSeconds * SkewWarning

@@ -25,7 +25,9 @@ internal static class FederationStatus
         var size = configuration.Membership.Cluster;
         using var certificate = keys is null ? null : TlsCertificate.Create(keys);
         var answers = await Task.WhenAll(
-            Enumerable.Range(0, size.Replicas).Select(i => AskAsync(configuration, new(i), certificate, cancellationToken))
+            Enumerable
+                .Range(0, size.Replicas)
+                .Select(i => AskAsync(configuration, new(i), certificate, cancellationToken))
         );
         if (answers.All(static answer => answer.Status is null))
         {
@@ -57,7 +59,13 @@ internal static class FederationStatus
             [
                 .. answers.Select(
                     (answer, i) =>
-                        (answer.Status ?? ReplicaStatusDocument.Without(i, Unreachable) with { HaltedBecause = answer.Problem }) with
+                        (
+                            answer.Status
+                            ?? ReplicaStatusDocument.Without(i, Unreachable) with
+                            {
+                                HaltedBecause = answer.Problem,
+                            }
+                        ) with
                         {
                             Member = configuration.Members[i].Name,
                         }
@@ -85,7 +93,11 @@ internal static class FederationStatus
                 cancellationToken
             );
             var status = JsonSerializer.Deserialize(json, StatusJson.Default.ReplicaStatusDocument);
-            return status is not null && status.Id == replica.Index && status.View is >= 0 and <= WireLimits.MaxNumber && status.Health?.Peers.Contains(null) != true
+            return
+                status is not null
+                && status.Id == replica.Index
+                && status.View is >= 0 and <= WireLimits.MaxNumber
+                && status.Health?.Peers.Contains(null) != true
                 ? (status, null)
                 : (null, $"{name} answers for another replica.");
         }

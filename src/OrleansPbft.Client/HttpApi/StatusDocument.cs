@@ -118,7 +118,8 @@ public sealed record StatusDocument
     /// <summary>Names replicas that have different states after the same operations; null if there are none.</summary>
     internal string? FindContradiction()
     {
-        var diverged = Replicas.Where(static replica => replica.StateDigest.Length > 0)
+        var diverged = Replicas
+            .Where(static replica => replica.StateDigest.Length > 0)
             .GroupBy(static replica => replica.LastExecuted)
             .FirstOrDefault(static group =>
                 group.Select(static replica => replica.StateDigest).Distinct(StringComparer.Ordinal).Count() > 1

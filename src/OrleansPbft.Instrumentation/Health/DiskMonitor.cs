@@ -26,7 +26,11 @@ internal sealed class DiskMonitor(string directory)
         TimeSpan median;
         lock (_flushes)
             median = _flushes.Order().ElementAtOrDefault((_flushes.Count - 1) / 2);
-        var disk = new DiskHealthDocument { FlushSeconds = median.TotalSeconds, FlushWaitSeconds = flushWait.TotalSeconds };
+        var disk = new DiskHealthDocument
+        {
+            FlushSeconds = median.TotalSeconds,
+            FlushWaitSeconds = flushWait.TotalSeconds,
+        };
         try
         {
             var drive = new DriveInfo(Path.GetFullPath(directory));

@@ -127,7 +127,8 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
                 IsReady = obstacle is null,
                 Detail = $"Replica {self.Index} {obstacle ?? $"is ready: {Count(available, now)}"}.",
                 FaultTolerance = available - _cluster.Quorum,
-                IsSafeToStop = Select(peer => peers.Contains(peer) && HearsQuorumOf(peers, peer)).Count >= _cluster.Quorum,
+                IsSafeToStop =
+                    Select(peer => peers.Contains(peer) && HearsQuorumOf(peers, peer)).Count >= _cluster.Quorum,
                 ClockOffsetSeconds = 0 - median,
                 MaxClockSkewSeconds = options.MaxTimestampSkew.TotalSeconds,
                 AgreedTimeOffsetSeconds = Math.Max(0, SecondsBetween(clock.WallNow, _own.AgreedTime)),
@@ -148,7 +149,8 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         _cluster.All.Without(self).ToIndexes().Select(static index => new ReplicaId(index));
 
     // Not a TimeSpan, which a liar's time would overflow.
-    private static double SecondsBetween(Instant from, Instant to) => ((double)to.Microseconds - from.Microseconds) / 1e6;
+    private static double SecondsBetween(Instant from, Instant to) =>
+        ((double)to.Microseconds - from.Microseconds) / 1e6;
 
     private ReplicaSet Select(Func<ReplicaId, bool> isMeant) =>
         Others.Where(isMeant).Aggregate(ReplicaSet.Empty, static (all, peer) => all.With(peer));

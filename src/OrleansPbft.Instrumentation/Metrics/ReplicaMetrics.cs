@@ -179,19 +179,46 @@ internal sealed class ReplicaMetrics : IDisposable
     /// <param name="replicas">Judges the replicas of this process.</param>
     public void ObserveHealth(Func<IEnumerable<(int Replica, ReplicaHealthDocument Health)>> replicas)
     {
-        Gauge("pbft.replica.ready", "{replica}", "1 while a replica can vote and has a quorum, else 0.", static one => one.IsReady ? 1 : 0);
-        Gauge("pbft.fault_tolerance", "{replica}", "How many more replicas may fail. Negative without a quorum.", static one => one.FaultTolerance);
-        Gauge("pbft.clock.offset", "s", "How far a replica's clock is ahead of the median of all. Negative if it is behind.", static one => one.ClockOffsetSeconds);
-        Gauge("pbft.agreed_time.offset", "s", "How far the agreed time is ahead of a replica's clock, or 0.", static one => one.AgreedTimeOffsetSeconds);
-        Gauge("pbft.journal.disk.available", "By", "Free space on the journal's disk.", static one => one.Disk?.AvailableBytes);
-        Gauge("pbft.journal.disk.capacity", "By", "The size of the journal's disk.", static one => one.Disk?.CapacityBytes);
-        Gauge("pbft.journal.flush.wait", "s", "How long the flush under way has lasted, or 0.", static one => one.Disk?.FlushWaitSeconds);
+        Gauge("pbft.replica.ready", "{replica}", "1 while a replica can vote and has a quorum, else 0.", static one =>
+            one.IsReady ? 1 : 0
+        );
+        Gauge(
+            "pbft.fault_tolerance",
+            "{replica}",
+            "How many more replicas may fail. Negative without a quorum.",
+            static one => one.FaultTolerance
+        );
+        Gauge(
+            "pbft.clock.offset",
+            "s",
+            "How far a replica's clock is ahead of the median of all. Negative if it is behind.",
+            static one => one.ClockOffsetSeconds
+        );
+        Gauge(
+            "pbft.agreed_time.offset",
+            "s",
+            "How far the agreed time is ahead of a replica's clock, or 0.",
+            static one => one.AgreedTimeOffsetSeconds
+        );
+        Gauge("pbft.journal.disk.available", "By", "Free space on the journal's disk.", static one =>
+            one.Disk?.AvailableBytes
+        );
+        Gauge("pbft.journal.disk.capacity", "By", "The size of the journal's disk.", static one =>
+            one.Disk?.CapacityBytes
+        );
+        Gauge("pbft.journal.flush.wait", "s", "How long the flush under way has lasted, or 0.", static one =>
+            one.Disk?.FlushWaitSeconds
+        );
         Meter.CreateObservableGauge(
             "pbft.peer.available",
             () =>
                 from one in replicas()
                 from peer in one.Health.Peers
-                select new Measurement<long>(peer.State == PeerHealthDocument.Available ? 1 : 0, ReplicaTags[one.Replica], PeerTags[peer.Id]),
+                select new Measurement<long>(
+                    peer.State == PeerHealthDocument.Available ? 1 : 0,
+                    ReplicaTags[one.Replica],
+                    PeerTags[peer.Id]
+                ),
             "{replica}",
             "1 while a peer counts for a replica's quorum, else 0, by peer."
         );

@@ -73,12 +73,17 @@ internal sealed class ClusterStatus(
         ) ?? ReplicaStatusDocument.Without(id.Index, Silent) with { Member = cluster.NameOf(id) };
         if (links is null || status.Health is not { } health)
             return status;
-        var problems = links.GetStatus().ToDictionary(static link => link.Peer, static link => link.Refusal ?? link.Problem);
+        var problems = links
+            .GetStatus()
+            .ToDictionary(static link => link.Peer, static link => link.Refusal ?? link.Problem);
         return status with
         {
             Health = health with
             {
-                Peers = [.. health.Peers.Select(peer => peer with { LinkProblem = problems.GetValueOrDefault(peer.Id) })],
+                Peers =
+                [
+                    .. health.Peers.Select(peer => peer with { LinkProblem = problems.GetValueOrDefault(peer.Id) }),
+                ],
             },
         };
     }

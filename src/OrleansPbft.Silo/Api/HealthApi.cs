@@ -12,7 +12,10 @@ internal static class HealthApi
         Map(HttpApi.ReadyPath, PbftHealthChecksBuilderExtensions.ReadyTag);
 
         void Map(string path, string tag) =>
-            endpoints.MapHealthChecks(path, new() { Predicate = check => check.Tags.Contains(tag), ResponseWriter = WriteAsync });
+            endpoints.MapHealthChecks(
+                path,
+                new() { Predicate = check => check.Tags.Contains(tag), ResponseWriter = WriteAsync }
+            );
     }
 
     private static Task WriteAsync(HttpContext context, HealthReport report)

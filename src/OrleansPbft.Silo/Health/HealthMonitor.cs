@@ -24,9 +24,12 @@ internal sealed class HealthMonitor(
 
     /// <summary>Healthy if a replica of this silo can vote and has a quorum.</summary>
     public HealthCheckResult CheckReadiness() =>
-        machines.All.Select(static one => one.Replica.Readiness).MaxBy(static one => (one.IsReady, one.FaultTolerance)) is { } best
+        machines.All.Select(static one => one.Replica.Readiness).MaxBy(static one => (one.IsReady, one.FaultTolerance))
+            is { } best
             ? new(best.IsReady ? HealthStatus.Healthy : HealthStatus.Unhealthy, best.Detail)
-            : HealthCheckResult.Unhealthy($"This silo runs no replica. {epochs.Cluster.Inactive ?? "It is entering the next epoch."}");
+            : HealthCheckResult.Unhealthy(
+                $"This silo runs no replica. {epochs.Cluster.Inactive ?? "It is entering the next epoch."}"
+            );
 
     /// <summary>Unhealthy if only a restart helps: a member's replica has halted, or too many of a local cluster have.</summary>
     public HealthCheckResult CheckLiveness()
@@ -58,7 +61,11 @@ internal sealed class HealthMonitor(
             if (machines.All.Length == 1 && CheckLiveness().Status != HealthStatus.Healthy)
                 OnHalted?.Invoke();
             LogReadiness();
-            foreach (var finding in machines.All.Take(1).SelectMany(static one => Doctor.ExamineMachine(one.Replica.Id.Index, one.Replica.GetHealth())))
+            foreach (
+                var finding in machines
+                    .All.Take(1)
+                    .SelectMany(static one => Doctor.ExamineMachine(one.Replica.Id.Index, one.Replica.GetHealth()))
+            )
                 Warn(finding);
         }
     }

@@ -22,12 +22,24 @@ public static class PbftHealthChecksBuilderExtensions
             .Add(Check("pbft-ready", ReadyTag, static monitor => monitor.CheckReadiness()));
     }
 
-    private static HealthCheckRegistration Check(string name, string tag, Func<HealthMonitor, HealthCheckResult> check) =>
-        new(name, services => new MonitorCheck(services.GetRequiredService<HealthMonitor>(), check), failureStatus: null, [tag]);
+    private static HealthCheckRegistration Check(
+        string name,
+        string tag,
+        Func<HealthMonitor, HealthCheckResult> check
+    ) =>
+        new(
+            name,
+            services => new MonitorCheck(services.GetRequiredService<HealthMonitor>(), check),
+            failureStatus: null,
+            [tag]
+        );
 
-    private sealed class MonitorCheck(HealthMonitor monitor, Func<HealthMonitor, HealthCheckResult> check) : IHealthCheck
+    private sealed class MonitorCheck(HealthMonitor monitor, Func<HealthMonitor, HealthCheckResult> check)
+        : IHealthCheck
     {
-        public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>
-            Task.FromResult(check(monitor));
+        public Task<HealthCheckResult> CheckHealthAsync(
+            HealthCheckContext context,
+            CancellationToken cancellationToken = default
+        ) => Task.FromResult(check(monitor));
     }
 }

@@ -47,7 +47,9 @@ internal sealed class MachineHosts : IDisposable
             () => _running.Machines.Select(static one => one.Replica.Gauges),
             () => _running.Machines.Select(static one => (one.Leader.Id.Index, one.Leader.GetStatus().Queued))
         );
-        metrics.ObserveHealth(() => _running.Machines.Select(static one => (one.Replica.Id.Index, one.Replica.GetHealth())));
+        metrics.ObserveHealth(() =>
+            _running.Machines.Select(static one => (one.Replica.Id.Index, one.Replica.GetHealth()))
+        );
         if (!cluster.IsLocal)
             return;
         var clock = new HostClock(time);

@@ -107,7 +107,11 @@ internal sealed class ReplicaHost : MachineHost
         );
 
     public ReplicaHealthDocument GetHealth() =>
-        Readiness with { Disk = Disk?.Describe(_loop.FlushWait), Divergence = _divergence };
+        Readiness with
+        {
+            Disk = Disk?.Describe(_loop.FlushWait),
+            Divergence = _divergence,
+        };
 
     /// <summary>Gets the status of this replica.</summary>
     public ReplicaStatusDocument GetStatus()
@@ -253,7 +257,13 @@ internal sealed class ReplicaHost : MachineHost
         Volatile.Write(ref _sessionsOpen, _machine.Sessions);
         _condition = _machine.Condition;
         // It leaves with the votes, so whatever holds those up also silences this.
-        var progress = new ReplicaProgress(_condition, _machine.View, _machine.LastExecuted, _machine.Pending > 0, _machine.AgreedTime);
+        var progress = new ReplicaProgress(
+            _condition,
+            _machine.View,
+            _machine.LastExecuted,
+            _machine.Pending > 0,
+            _machine.AgreedTime
+        );
         if (_health.OnProgress(progress) is { } health)
             _loop.Outbound.Add(Effect.Broadcast(health));
         _hasStarted = true;

@@ -20,7 +20,14 @@ internal sealed class Settings
     private const string LinksSection = "Links";
 
     /// <summary>The names that arguments can begin with, after the dashes.</summary>
-    private static readonly string[] KnownRoots = [PbftOptions.Section, UrlsKey, ShutdownTimeoutKey, "Logging", "Environment"];
+    private static readonly string[] KnownRoots =
+    [
+        PbftOptions.Section,
+        UrlsKey,
+        ShutdownTimeoutKey,
+        "Logging",
+        "Environment",
+    ];
 
     private readonly IConfiguration _configuration;
 
@@ -35,7 +42,13 @@ internal sealed class Settings
         CheckArguments(arguments);
         CheckLogLevels(configuration.GetSection("Logging"));
         ReadUrls(configuration[UrlsKey]);
-        if (configuration[ShutdownTimeoutKey] is { } timeout && !(int.TryParse(timeout, NumberStyles.None, CultureInfo.InvariantCulture, out var seconds) && seconds is >= 1 and <= 86_400))
+        if (
+            configuration[ShutdownTimeoutKey] is { } timeout
+            && !(
+                int.TryParse(timeout, NumberStyles.None, CultureInfo.InvariantCulture, out var seconds)
+                && seconds is >= 1 and <= 86_400
+            )
+        )
             Problems.Add($"{ShutdownTimeoutKey} ('{timeout}') must be a number from 1 to 86400.");
         if (configuration.GetSection("Kestrel:Endpoints").Exists())
         {

@@ -65,7 +65,9 @@ internal static class SiloHost
             await output.WriteAsync(Announcement.Of(app.Services, AddressesOf(app)));
             await output.FlushAsync();
             await app.WaitForShutdownAsync();
-            return Environment.ExitCode == MemberHost.UpgradeExitCode ? MemberHost.UpgradeExitCode : hasHalted ? Failure : Done;
+            return Environment.ExitCode == MemberHost.UpgradeExitCode ? MemberHost.UpgradeExitCode
+                : hasHalted ? Failure
+                : Done;
         }
         catch (OptionsValidationException refused)
         {

@@ -14,8 +14,14 @@ public sealed class DoctorTests
         var result = Examine(static one => one);
 
         Assert.Equal(ExitCode.Done, result.ExitCode);
-        Assert.Equal("Nothing needs attention.\n1 more replica may fail. Safe to stop, one at a time: 0, 1, 2, 3.", result.Text);
-        Assert.Equal("""{"status":"healthy","faultTolerance":1,"safeToStop":[0,1,2,3],"findings":[]}""", result.Json.ToJsonString());
+        Assert.Equal(
+            "Nothing needs attention.\n1 more replica may fail. Safe to stop, one at a time: 0, 1, 2, 3.",
+            result.Text
+        );
+        Assert.Equal(
+            """{"status":"healthy","faultTolerance":1,"safeToStop":[0,1,2,3],"findings":[]}""",
+            result.Json.ToJsonString()
+        );
     }
 
     [Theory]
@@ -28,8 +34,16 @@ public sealed class DoctorTests
     [Fact]
     public void An_agreed_time_in_the_future_is_reported_unless_the_clock_is_behind()
     {
-        AssertWarning(ExamineHealth(static health => health with { AgreedTimeOffsetSeconds = 365 * 86_400 }), "agreed-time", "365 days ahead");
-        AssertWarning(ExamineHealth(static health => health with { AgreedTimeOffsetSeconds = 300, ClockOffsetSeconds = -300 }), "clock", "behind");
+        AssertWarning(
+            ExamineHealth(static health => health with { AgreedTimeOffsetSeconds = 365 * 86_400 }),
+            "agreed-time",
+            "365 days ahead"
+        );
+        AssertWarning(
+            ExamineHealth(static health => health with { AgreedTimeOffsetSeconds = 300, ClockOffsetSeconds = -300 }),
+            "clock",
+            "behind"
+        );
     }
 
     [Theory]
@@ -37,7 +51,16 @@ public sealed class DoctorTests
     [InlineData(0.3, 0, "takes 300 ms")]
     [InlineData(0.001, 60, "has waited for its disk for 60 s")]
     public void A_slow_disk_is_reported(double flush, double wait, string? cause) =>
-        AssertWarning(ExamineHealth(health => health with { Disk = new() { FlushSeconds = flush, FlushWaitSeconds = wait } }), "disk-slow", cause);
+        AssertWarning(
+            ExamineHealth(health =>
+                health with
+                {
+                    Disk = new() { FlushSeconds = flush, FlushWaitSeconds = wait },
+                }
+            ),
+            "disk-slow",
+            cause
+        );
 
     [Theory]
     [InlineData(2 * GiB, 20 * GiB, null)]
@@ -45,27 +68,62 @@ public sealed class DoctorTests
     [InlineData(10 * GiB, 1000 * GiB, null)]
     [InlineData(200 << 20, GiB, "only 200 MiB left")]
     public void A_disk_is_reported_before_it_is_full(long free, long size, string? cause) =>
-        AssertWarning(ExamineHealth(health => health with { Disk = new() { AvailableBytes = free, CapacityBytes = size } }), "disk-space", cause);
+        AssertWarning(
+            ExamineHealth(health =>
+                health with
+                {
+                    Disk = new() { AvailableBytes = free, CapacityBytes = size },
+                }
+            ),
+            "disk-space",
+            cause
+        );
 
     [Fact]
     public void A_broken_link_is_reported_although_all_are_ready()
     {
-        PeerHealthDocument peer = new() { Id = 1, State = PeerHealthDocument.Silent, LinkProblem = "No route to host." };
+        PeerHealthDocument peer = new()
+        {
+            Id = 1,
+            State = PeerHealthDocument.Silent,
+            LinkProblem = "No route to host.",
+        };
 
-        AssertWarning(ExamineHealth(health => health with { Peers = [peer] }), "link", "Replica 3 hears nothing from replica 1. No route to host.");
+        AssertWarning(
+            ExamineHealth(health => health with { Peers = [peer] }),
+            "link",
+            "Replica 3 hears nothing from replica 1. No route to host."
+        );
     }
 
     [Fact]
     public void Another_program_is_reported_once_with_what_differs() =>
         AssertWarning(
-            Examine(static one => one with { State = ReplicaStatusDocument.Inactive, Health = null, Program = "b", HaltedBecause = "Purses has changed." }),
+            Examine(static one =>
+                one with
+                {
+                    State = ReplicaStatusDocument.Inactive,
+                    Health = null,
+                    Program = "b",
+                    HaltedBecause = "Purses has changed.",
+                }
+            ),
             "program",
             "Replica 3 has another program than its peers. Purses has changed."
         );
 
     [Fact]
     public void A_diverged_state_is_reported_with_the_names_of_the_grains() =>
-        AssertWarning(ExamineHealth(static health => health with { Divergence = new() { Sequence = 128, Names = "Account/alice" } }), "diverged", "128, probably in Account/alice.");
+        AssertWarning(
+            ExamineHealth(static health =>
+                health with
+                {
+                    Divergence = new() { Sequence = 128, Names = "Account/alice" },
+                }
+            ),
+            "diverged",
+            "128, probably in Account/alice."
+        );
 
     [Fact]
     public void Only_a_replica_that_is_down_is_then_safe_to_stop()
@@ -81,7 +139,18 @@ public sealed class DoctorTests
         var unready = Healthy(0).Health! with { IsReady = false, Detail = "It has no quorum." };
 
         var result = DoctorVerb.Describe(
-            Status(Healthy(0) with { Health = unready }, Healthy(1) with { Health = unready }, Replica(2, 0, "", "Unreachable"), Replica(3, 0, "", "Halted"))
+            Status(
+                Healthy(0) with
+                {
+                    Health = unready,
+                },
+                Healthy(1) with
+                {
+                    Health = unready,
+                },
+                Replica(2, 0, "", "Unreachable"),
+                Replica(3, 0, "", "Halted")
+            )
         );
 
         Assert.Equal(ExitCode.Failure, result.ExitCode);
@@ -92,7 +161,12 @@ public sealed class DoctorTests
     [Fact]
     public void One_silo_of_a_federation_reports_what_it_hears_of_the_others()
     {
-        PeerHealthDocument peer = new() { Id = 2, State = PeerHealthDocument.ClockSkew, ClockOffsetSeconds = 300 };
+        PeerHealthDocument peer = new()
+        {
+            Id = 2,
+            State = PeerHealthDocument.ClockSkew,
+            ClockOffsetSeconds = 300,
+        };
         var own = Healthy(0).Health! with { FaultTolerance = 0, IsSafeToStop = false, Peers = [peer] };
 
         var result = DoctorVerb.Describe(Status(Healthy(0) with { Health = own }));
@@ -106,7 +180,14 @@ public sealed class DoctorTests
         {
             Member = $"replica-{id}",
             Program = "a",
-            Health = new() { IsReady = true, Detail = "", FaultTolerance = 1, IsSafeToStop = true, MaxClockSkewSeconds = 30 },
+            Health = new()
+            {
+                IsReady = true,
+                Detail = "",
+                FaultTolerance = 1,
+                IsSafeToStop = true,
+                MaxClockSkewSeconds = 30,
+            },
         };
 
     private static VerbResult Examine(Func<ReplicaStatusDocument, ReplicaStatusDocument> changeLast) =>

@@ -87,7 +87,12 @@ public sealed class StatusViewTests
     [Fact]
     public void The_accusations_of_a_replica_are_shown_with_escaped_control_characters()
     {
-        var accusing = Replica(1, 5, "aa") with { Evidence = ["two votes \u001b[31m"], State = "Halted", HaltedBecause = "broken" };
+        var accusing = Replica(1, 5, "aa") with
+        {
+            Evidence = ["two votes \u001b[31m"],
+            State = "Halted",
+            HaltedBecause = "broken",
+        };
 
         var text = StatusView.Describe(Status(Replica(0, 5, "aa"), accusing), Elsewhere).Text;
 

@@ -46,21 +46,30 @@ public sealed class HealthTests
             services: services =>
                 services
                     .AddSingleton(new ServiceRegistration("Fragile", provider =>
-                    {
-                        checks = provider.GetRequiredService<HealthCheckService>();
-                        return new FragileService(breaks: true);
-                    }))
+                        {
+                            checks = provider.GetRequiredService<HealthCheckService>();
+                            return new FragileService(breaks: true);
+                        }))
                     .AddHealthChecks()
                     .AddPbft()
         );
-        await TestSilo.Eventually(async () => (await checks.CheckHealthAsync(Cancelled)).Status == HealthStatus.Healthy);
+        await TestSilo.Eventually(async () =>
+            (await checks.CheckHealthAsync(Cancelled)).Status == HealthStatus.Healthy
+        );
 
-        silo.Grains.GetGrain<IClientGrain>("breaker").Submit(null, [new byte[] { FragileService.Breaking }], null).Ignore();
+        silo.Grains.GetGrain<IClientGrain>("breaker")
+            .Submit(null, [new byte[] { FragileService.Breaking }], null)
+            .Ignore();
 
         await TestSilo.Eventually(async () =>
-            (await checks.CheckHealthAsync(static check => check.Tags.Contains("live"), Cancelled)).Status == HealthStatus.Unhealthy
+            (await checks.CheckHealthAsync(static check => check.Tags.Contains("live"), Cancelled)).Status
+            == HealthStatus.Unhealthy
         );
-        Assert.Contains("has halted", (await checks.CheckHealthAsync(Cancelled)).Entries["pbft-ready"].Description, StringComparison.Ordinal);
+        Assert.Contains(
+            "has halted",
+            (await checks.CheckHealthAsync(Cancelled)).Entries["pbft-ready"].Description,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -69,19 +78,28 @@ public sealed class HealthTests
         IServiceProvider? services = null;
         await using var output = new StringWriter();
         var running = SiloHost.RunAsync(
-            ["--Pbft:Replicas=1", "--Pbft:Service=Fragile", "--Urls=http://127.0.0.1:0", "--Logging:LogLevel:Default=None"],
+            [
+                "--Pbft:Replicas=1",
+                "--Pbft:Service=Fragile",
+                "--Urls=http://127.0.0.1:0",
+                "--Logging:LogLevel:Default=None",
+            ],
             silo => silo.AddService("Fragile", provider =>
-            {
-                services = provider;
-                return new FragileService(breaks: true);
-            }),
+                {
+                    services = provider;
+                    return new FragileService(breaks: true);
+                }),
             output,
             output
         );
         await TestSilo.Eventually(() => Task.FromResult(running.IsCompleted || output.GetStringBuilder().Length > 0));
         Assert.False(running.IsCompleted);
 
-        services!.GetRequiredService<IGrainFactory>().GetGrain<IClientGrain>("breaker").Submit(null, [new byte[] { FragileService.Breaking }], null).Ignore();
+        services!
+            .GetRequiredService<IGrainFactory>()
+            .GetGrain<IClientGrain>("breaker")
+            .Submit(null, [new byte[] { FragileService.Breaking }], null)
+            .Ignore();
 
         Assert.Equal(SiloHost.Failure, await running.InTime());
     }

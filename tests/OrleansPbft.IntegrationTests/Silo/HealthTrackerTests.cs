@@ -27,7 +27,12 @@ public sealed class HealthTrackerTests
 
         for (var second = 0; second < 30; second++)
         {
-            Assert.All(_nodes, node => Assert.Equal((true, tolerance, tolerance > 0), (node.Health.IsReady, node.Health.FaultTolerance, node.Health.IsSafeToStop)));
+            Assert.All(_nodes, node =>
+                Assert.Equal(
+                    (true, tolerance, tolerance > 0),
+                    (node.Health.IsReady, node.Health.FaultTolerance, node.Health.IsSafeToStop)
+                )
+            );
             Run(seconds: 1);
         }
     }
@@ -41,7 +46,10 @@ public sealed class HealthTrackerTests
 
         Assert.Equal([true, true, true, false], Ready);
         Assert.Equal((0, false), (_nodes[0].Health.FaultTolerance, _nodes[0].Health.IsSafeToStop));
-        Assert.Equal("Replica 3 has no quorum: 1 of 4 replicas are available, and 3 are needed; Silent: 0, 1, 2.", _nodes[3].Health.Detail);
+        Assert.Equal(
+            "Replica 3 has no quorum: 1 of 4 replicas are available, and 3 are needed; Silent: 0, 1, 2.",
+            _nodes[3].Health.Detail
+        );
     }
 
     [Fact]
@@ -62,7 +70,10 @@ public sealed class HealthTrackerTests
         _passes = static (from, to) => (from, to) is not ((2, 3) or (3, 2));
         Run(seconds: 7);
 
-        Assert.Equal((true, 1, false), (_nodes[0].Health.IsReady, _nodes[0].Health.FaultTolerance, _nodes[0].Health.IsSafeToStop));
+        Assert.Equal(
+            (true, 1, false),
+            (_nodes[0].Health.IsReady, _nodes[0].Health.FaultTolerance, _nodes[0].Health.IsSafeToStop)
+        );
     }
 
     [Fact]
@@ -182,7 +193,9 @@ public sealed class HealthTrackerTests
         for (var second = 0; second < 500; second++)
         {
             Run(seconds: 1);
-            Assert.All(_nodes[..correct], static node => Assert.Equal((true, 0), (node.Health.IsReady, node.Health.ClockOffsetSeconds)));
+            Assert.All(_nodes[..correct], static node =>
+                Assert.Equal((true, 0), (node.Health.IsReady, node.Health.ClockOffsetSeconds))
+            );
         }
 
         long Any() => random.Happens(0.5) ? 0 : WireLimits.MaxNumber - random.Between(0, 2);
@@ -205,7 +218,10 @@ public sealed class HealthTrackerTests
 
     private void Exchange()
     {
-        while (_nodes.Select(static node => node.Tracker.OnProgress(node.Progress)).OfType<PeerHealth>().ToArray() is [_, ..] sent)
+        while (
+            _nodes.Select(static node => node.Tracker.OnProgress(node.Progress)).OfType<PeerHealth>().ToArray()
+                is [_, ..] sent
+        )
         {
             foreach (var health in sent)
             {
