@@ -177,7 +177,7 @@ public sealed class HealthTrackerTests
     public void Whatever_f_liars_say_the_others_are_ready_and_know_their_clocks_to_be_right(int replicas)
     {
         Start(replicas);
-        var (random, correct) = (new Prng(1), replicas - ((replicas - 1) / 3));
+        var (random, correct) = (new Random(1), replicas - ((replicas - 1) / 3));
         _nodes[0].Progress = _nodes[0].Progress with { HasPendingRequests = true };
         _alters = health =>
             health.Sender.Index < correct
@@ -186,7 +186,7 @@ public sealed class HealthTrackerTests
                 {
                     At = new(Any()),
                     Hears = new((ulong)~Any()),
-                    Condition = (ReplicaCondition)random.Between(0, 3),
+                    Condition = (ReplicaCondition)random.Next(4),
                     IsStalled = true,
                 };
 
@@ -198,7 +198,7 @@ public sealed class HealthTrackerTests
             );
         }
 
-        long Any() => random.Happens(0.5) ? 0 : WireLimits.MaxNumber - random.Between(0, 2);
+        long Any() => random.Next(2) == 0 ? 0 : WireLimits.MaxNumber - random.Next(3);
     }
 
     private void Start(int replicas)
