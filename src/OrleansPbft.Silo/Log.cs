@@ -181,7 +181,7 @@ internal static partial class Log
     [LoggerMessage(
         1305,
         LogLevel.Warning,
-        "Epoch {Epoch} has another program. This process ends with {ExitCode}. Start the new build in its place"
+        "Epoch {Epoch} has another program. This process ends with {ExitCode}. Start the agreed build in its place"
     )]
     public static partial void StopsForUpgrade(this ILogger log, long epoch, int exitCode);
 

@@ -46,6 +46,12 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         await using var silos = await Federation.CreateAsync(isOneOrleansCluster: true);
         await silos.StartAllAsync();
         await silos.KillAsync(3);
+        await silos.PrepareMemberAsync(4);
+        await using (var early = silos.BeginAnother(4))
+        {
+            Assert.Equal(1, await early.ExitAsync());
+            Assert.Contains("replica-4 is no member yet", early.Errors, StringComparison.Ordinal);
+        }
 
         await silos.DecideAsync([0, 1, 2], "members", "rotate", "identity");
         await silos.StartAsync(3);

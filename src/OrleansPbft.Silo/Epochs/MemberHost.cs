@@ -66,6 +66,11 @@ internal sealed class MemberHost(
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         journals.Guard(Open);
+        // The other silos would refuse its key, and Orleans would abort the process.
+        if (_shared is not null && Standing == MemberStanding.Joining && _newest.Current.Find(folder.Member) is null)
+            throw new CannotJoinException(
+                $"{folder.Member} is no member yet. In an Orleans cluster, start this silo after the proposal that adds it has taken effect."
+            );
         return Task.CompletedTask;
     }
 

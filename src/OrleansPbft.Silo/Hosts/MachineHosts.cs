@@ -79,20 +79,28 @@ internal sealed class MachineHosts : IDisposable
     public void Run(PbftCluster cluster, Machines machines) => _running = new(cluster, [machines]);
 
     /// <summary>Has the grains of this process's replicas drive their machines.</summary>
-    public Task ActivateAsync()
+    /// <remarks>It waits for as long as a replica needs to execute its journal, which may be longer than a grain call may take.</remarks>
+    public async Task ActivateAsync()
     {
         var (cluster, machines) = _running;
-        return Task.WhenAll(
-            machines
-                .Select(one => cluster.GrainKeyOf(one.Replica.Id))
-                .SelectMany(key =>
-                    new Task[]
-                    {
-                        _grains.GetGrain<ILeaderGrain>(key).GetStatus(),
-                        _grains.GetGrain<IReplicaGrain>(key).GetStatus(),
-                    }
-                )
-        );
+        try
+        {
+            await Task.WhenAll(
+                machines
+                    .Select(one => cluster.GrainKeyOf(one.Replica.Id))
+                    .SelectMany(key =>
+                        new Task[]
+                        {
+                            _grains.GetGrain<ILeaderGrain>(key).GetStatus(),
+                            _grains.GetGrain<IReplicaGrain>(key).GetStatus(),
+                        }
+                    )
+            );
+        }
+        catch (TimeoutException)
+        {
+            await ActivateAsync(); // Orleans has logged it
+        }
     }
 
     /// <summary>Stops all machines for good, and erases their session keys. Completes when their loops have stopped.</summary>
