@@ -35,7 +35,7 @@ internal sealed class ConsoleProgram
     {
         var root = new RootCommand(
             "A client of an OrleansPbft cluster. Without a verb it opens a prompt.\n\n"
-                + "exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 no quorum in time, 6 busy"
+                + "exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 no quorum in time, 6 busy, 7 degraded"
         )
         {
             context.Options.Json,

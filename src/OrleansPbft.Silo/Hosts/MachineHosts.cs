@@ -228,6 +228,7 @@ internal sealed class MachineHosts : IDisposable
         )
         {
             OnEnded = onEnded,
+            LacksProgram = cluster.Configuration is { Program.IsEmpty: true },
             Disk = _options.Durability == Durability.None ? null : new(_options.JournalDirectory),
         };
         return new(replica, leader, services, sessions);

@@ -95,6 +95,9 @@ internal sealed class ReplicaHost : MachineHost
     /// <summary>The disk of its journal; null if it keeps none.</summary>
     public DiskMonitor? Disk { get; init; }
 
+    /// <summary>True in the first epoch of a cluster whose members have yet to agree on their program.</summary>
+    public bool LacksProgram { get; init; }
+
     /// <summary>Its health, without the disk's. This never waits for the loop or the file system.</summary>
     public ReplicaHealthDocument Readiness =>
         _health.Describe(
@@ -102,6 +105,7 @@ internal sealed class ReplicaHost : MachineHost
             : Silent is not null ? "has a full disk"
             : _loop.FlushWait is var wait && wait > HealthTracker.Timeout
                 ? $"has waited for its disk for {wait.TotalSeconds:0} s"
+            : LacksProgram ? "waits until a quorum of the members runs the same build"
             : _hasStarted ? null
             : "is executing its journal"
         );
