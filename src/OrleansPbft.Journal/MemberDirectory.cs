@@ -169,7 +169,7 @@ internal sealed class MemberDirectory : IDisposable
     public KeyPair LoadVotingKey() =>
         Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
 
-    /// <summary>Must be called before a replica votes without its journal. The next opening then takes that for lost.</summary>
+    /// <summary>Must be called before a replica votes without its journal. An opening in the same epoch then takes that for lost.</summary>
     public void MarkUnrecorded() =>
         _storage.WriteText(
             UnrecordedFile,
@@ -238,6 +238,8 @@ internal sealed class MemberDirectory : IDisposable
 
         _storage.WriteText(ConfigFolder.Cluster, cluster.ToJson());
         Cluster = cluster;
+        // Those votes were of an earlier epoch. Otherwise the restart for an upgrade would cost all such members their keys.
+        _storage.Delete(UnrecordedFile);
         Settle();
     }
 

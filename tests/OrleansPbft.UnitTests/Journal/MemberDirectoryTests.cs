@@ -34,6 +34,20 @@ public sealed class MemberDirectoryTests : IDisposable
     }
 
     [Fact]
+    public void Votes_without_a_journal_cost_the_key_only_in_their_own_epoch()
+    {
+        var first = Open(Founded);
+        first.MarkUnrecorded();
+        first.Advance(Founded.After(1), state: null);
+
+        var upgraded = Open(Founded);
+        Assert.Equal(Voting, upgraded.Standing);
+
+        upgraded.MarkUnrecorded();
+        Assert.Equal(Renewing, Open(Founded).Standing);
+    }
+
+    [Fact]
     public void A_directory_has_one_process_and_one_cluster()
     {
         Open(Founded);
