@@ -1,0 +1,85 @@
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ClientConsole.Tests;
+
+/// <summary>recover, from the backup of a cluster whose agreed time is in the year 3000.</summary>
+public sealed class RecoverVerbTests : IDisposable
+{
+    private static readonly string[] Founders = ["e", "f", "g", "h"];
+
+    private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("orleanspbft-recover-");
+
+    public RecoverVerbTests()
+    {
+        var (file, time) = (TestMembers.Found(), new DateTimeOffset(3000, 1, 1, 0, 0, 0, TimeSpan.Zero));
+        var empty = new ReplicatedState(
+            file.Current.Options,
+            file.Id,
+            new KeyValueStore(),
+            new ConfigurationService(file.Current, clients: null)
+        );
+        var header = empty.ComputeHeader() with { Timestamp = new(time.ToUnixTimeMilliseconds() * 1000) };
+        var sequence = new SequenceNumber(file.Current.Options.CheckpointInterval);
+        var state = new StateSnapshot(sequence, header.ComputeDigest(Digest.Zero, sequence), header, empty.ForkTrees());
+        File.WriteAllBytes(
+            PathOf("backup.pbft"),
+            [
+                .. BackupFile
+                    .Encode(file, file.Current.Certify(sequence, header), state.ReadAll())
+                    .SelectMany(static piece => piece.ToArray()),
+            ]
+        );
+        foreach (var name in Founders)
+            File.WriteAllText(PathOf(name), TestMembers.FileOf(name).ToJson());
+    }
+
+    public void Dispose() => _root.Delete(recursive: true);
+
+    [Fact]
+    public async Task Founders_who_name_the_same_time_get_the_same_cluster_which_begins_at_that_time()
+    {
+        var first = await RecoverAsync("first", "--reset-time", "2020-01-31T12:00Z");
+        var second = await RecoverAsync("second", "--reset-time", "2020-01-31T14:00+02:00");
+
+        Assert.Equal((ExitCode.Done, ExitCode.Done), (first.ExitCode, second.ExitCode));
+        Assert.Contains(
+            "changes from 3000-01-01 00:00:00Z to 2020-01-31 12:00:00Z",
+            first.Output,
+            StringComparison.Ordinal
+        );
+        using var start = BackupFile.Open(PathOf($"first/{ConfigFolder.RecoveredState}"), isCertified: false);
+        Assert.Equal(new(2020, 1, 31, 12, 0, 0, TimeSpan.Zero), start.State.Header.Timestamp.ToDateTimeOffset());
+        var other = ClusterFile.Load(PathOf($"second/{ConfigFolder.Cluster}"), allowsUnsigned: true);
+        Assert.Equal((other.Id, other.Start), (start.Cluster.Id, start.Id));
+    }
+
+    [Theory]
+    [InlineData("3000-01-01")]
+    [InlineData("2999-01-01", "--reset-time", "2999-01-01T00:00Z")]
+    [InlineData("1969-12-31", "--reset-time", "1969-12-31T00:00Z")]
+    public async Task A_time_that_cannot_be_right_founds_nothing(string day, params string[] options)
+    {
+        var run = await RecoverAsync("new", options);
+
+        Assert.NotEqual(ExitCode.Done, run.ExitCode);
+        Assert.Matches($"The agreed time would be {day} .* use --reset-time ", run.Errors);
+        Assert.False(Directory.Exists(PathOf("new")));
+    }
+
+    private Task<ConsoleRun> RecoverAsync(string folder, params string[] options) =>
+        ConsoleRun.OfAsync([
+            "recover",
+            "--backup",
+            PathOf("backup.pbft"),
+            "--out",
+            PathOf(folder),
+            .. Founders.SelectMany(name => new[] { "--member", PathOf(name) }),
+            .. options,
+        ]);
+
+    private string PathOf(string name) => Path.Combine(_root.FullName, name);
+}
