@@ -218,6 +218,14 @@ internal static partial class Log
     )]
     public static partial void UpgradeCannotRead(this ILogger log, long epoch, string loss);
 
+    [LoggerMessage(
+        1314,
+        LogLevel.Warning,
+        "This silo waits to enter epoch {Epoch}, where {Working} of the {Needed} replicas work that it needs. "
+            + "If this lasts after an upgrade, start it once with the previous build"
+    )]
+    public static partial void WaitsForEpoch(this ILogger log, long epoch, int working, int needed);
+
     [LoggerMessage(1310, LogLevel.Critical, "A member proves another history than this silo has. {Reason}")]
     public static partial void HistoriesDiffer(this ILogger log, string reason);
 

@@ -2,9 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.TestingHost;
 using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Journal;
-using OrleansPbft.Journal.Storage;
 using OrleansPbft.Silo;
 using OrleansPbft.Tests;
 
@@ -59,26 +56,14 @@ public sealed class SilosTests : IDisposable
         builder.ConfigureSilo(
             (_, silo) =>
                 HostTests.AddGrain(
-                    silo.AddPbft(MakeFolder(file, TestMembers.Founders[Interlocked.Increment(ref started) - 1])),
+                    silo.AddPbft(
+                        MemberFolder.Make(_folders, file, TestMembers.Founders[Interlocked.Increment(ref started) - 1])
+                    ),
                     typeof(Kettle)
                 )
         );
         var cluster = builder.Build();
         await cluster.DeployAsync(TestContext.Current.CancellationToken);
         return cluster;
-    }
-
-    private string MakeFolder(ClusterFile file, string member)
-    {
-        var folder = _folders.CreateSubdirectory(member).FullName;
-        file.Save(Path.Combine(folder, ConfigFolder.Cluster));
-        File.WriteAllText(Path.Combine(folder, ConfigFolder.Member), TestMembers.FileOf(member).ToJson());
-        KeyFile.Save(Path.Combine(folder, ConfigFolder.IdentityKey), TestMembers.Key($"{member}/identity"));
-        KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), TestMembers.Key($"{member}/client"));
-        MemberDirectory.Create(
-            new DirectoryStorage(Path.Combine(folder, ConfigFolder.Journals)),
-            TestMembers.Key($"{member}/voting")
-        );
-        return folder;
     }
 }

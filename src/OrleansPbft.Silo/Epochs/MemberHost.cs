@@ -51,6 +51,7 @@ internal sealed class MemberHost(
     private Task _running = Task.CompletedTask;
     private bool _hasOldJournals;
     private bool _isUpgradeUnchecked;
+    private (long Epoch, int Working) _reportedWait;
 
     /// <summary>The application code of this process.</summary>
     public ApplicationProgram Program => field ??= new(provider, services.CreateApplication(epochs.Cluster, provider));
@@ -122,6 +123,7 @@ internal sealed class MemberHost(
     }
 
     /// <summary>Counts the replicas that say that they work in an epoch, or a later one, and have its first state.</summary>
+    /// <remarks>One that changes its view counts too. It may need this silo's vote to finish that.</remarks>
     public async Task<int> CountWorkingAsync(ClusterFile file, CancellationToken cancellationToken)
     {
         StatusDocument status;
@@ -139,7 +141,7 @@ internal sealed class MemberHost(
         return status.Replicas.Count(one =>
             one.Epoch >= file.Current.Epoch
             && one.LastExecuted >= file.Start.Sequence.Value
-            && one.State == nameof(ReplicaCondition.Normal)
+            && one.State is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging)
         );
     }
 
@@ -327,11 +329,7 @@ internal sealed class MemberHost(
             return;
         // A journal that this process cannot execute, such as after an early upgrade, may be among the last that lead to
         // the next epoch's state. There is no way back to it, so this waits until a correct replica has that state.
-        if (
-            replica is null
-            && Standing == MemberStanding.Voting
-            && await CountWorkingAsync(newest, _stopping.Token) <= newest.Current.Membership.Cluster.MaxFaulty
-        )
+        if (replica is null && Standing == MemberStanding.Voting && !await HasWeakQuorumAsync(newest))
         {
             await Task.Delay(Pause, time, _stopping.Token);
             return;
@@ -349,6 +347,17 @@ internal sealed class MemberHost(
             Environment.ExitCode = UpgradeExitCode;
             lifetime.StopApplication();
         }
+    }
+
+    /// <summary>True if f + 1 replicas work in the file's epoch. Otherwise the log says how many do.</summary>
+    private async Task<bool> HasWeakQuorumAsync(ClusterFile file)
+    {
+        var (epoch, needed) = (file.Current.Epoch, file.Current.Membership.Cluster.WeakQuorum);
+        var working = await CountWorkingAsync(file, _stopping.Token);
+        if (working < needed && _reportedWait != (epoch, working))
+            log.WaitsForEpoch(epoch, working, needed);
+        _reportedWait = (epoch, working);
+        return working >= needed;
     }
 
     /// <summary>Reports values that were stored after the members had checked the program. Refusing it now would halt the cluster.</summary>
