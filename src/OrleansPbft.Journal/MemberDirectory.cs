@@ -169,6 +169,9 @@ internal sealed class MemberDirectory : IDisposable
     public KeyPair LoadVotingKey() =>
         Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
 
+    /// <summary>True if the member has voted in its current epoch without its journal.</summary>
+    public static bool IsUnrecorded(IJournalStorage storage) => storage.ReadText(UnrecordedFile) is not null;
+
     /// <summary>Must be called before a replica votes without its journal. An opening in the same epoch then takes that for lost.</summary>
     public void MarkUnrecorded() =>
         _storage.WriteText(
@@ -217,7 +220,7 @@ internal sealed class MemberDirectory : IDisposable
     private bool IsIntact =>
         Journal.List().Any(static name => FileNames.IsSegment(name, out _))
         && KeyIn(ConfigFolder.VotingKey) is not null
-        && _storage.ReadText(UnrecordedFile) is null;
+        && !IsUnrecorded(_storage);
 
     private void Enter(ClusterFile cluster, StateSnapshot? state)
     {

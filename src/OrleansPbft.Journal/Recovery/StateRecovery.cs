@@ -70,7 +70,7 @@ internal sealed class StateRecovery
                     ? $"The oldest state of these sources is at {oldest.Sequence}, so it has what you want to leave out. Give an older backup."
                     : "These journals have neither a state nor a batch from the cluster's start. Give more journals, or a backup."
             );
-        ReportRisk(state.Sequence);
+        ReportRisk(state.Sequence, hasEnded);
         return state;
     }
 
@@ -116,7 +116,8 @@ internal sealed class StateRecovery
                 throw new InvalidDataException($"Its journal of epoch {configuration.Epoch} is of another cluster.");
             foreach (var record in records)
                 LogOf(configuration.Epoch).Add(record);
-            _epochOfJournal[storage.Name] = configuration.Epoch;
+            if (!MemberDirectory.IsUnrecorded(storage))
+                _epochOfJournal[storage.Name] = configuration.Epoch;
         }
 
         return cluster;
@@ -206,7 +207,7 @@ internal sealed class StateRecovery
         return sequence.Value > _sources.Until ? null : log.Find(sequence, out isCommitted);
     }
 
-    private void ReportRisk(SequenceNumber last)
+    private void ReportRisk(SequenceNumber last, bool hasLastEpochEnded)
     {
         var known = _logs.Values.Select(static log => log.Highest).Append(Cluster.Start.Sequence).Max();
         if (known > last)
@@ -218,7 +219,9 @@ internal sealed class StateRecovery
             _epochOfJournal.Values.Count(one => one == Cluster.Current.Epoch),
             size.Replicas - size.Quorum + 1
         );
-        if (journals < needed)
+        if (hasLastEpochEnded)
+            _report.Add($"May be lost: all calls after {last}. An epoch ends there, and no source has the next one.");
+        else if (journals < needed)
             _report.Add(
                 $"May be lost: calls that were acknowledged after {last}. Only {needed} journals together are sure to have all, and there are {journals}."
             );

@@ -161,6 +161,25 @@ public sealed class StateRecoveryTests : IDisposable
     }
 
     [Fact]
+    public void Journals_that_end_with_their_epoch_promise_nothing_about_the_next()
+    {
+        var renewal = RenewVotingKey.Of(_file.Current, _file.Current.Find("d")!, Key("d/2"), Key("d/identity"));
+        Execute(ServiceAddress.Add(renewal.Encode(), 1, 2));
+
+        Run([Journal("a", Committed(1, 7)), Journal("b", Committed(1, 7))]);
+
+        AssertReported("May be lost: all calls after n8");
+    }
+
+    [Fact]
+    public void The_journal_of_a_member_without_durability_does_not_count()
+    {
+        Run([Journal("a", Committed(1, 6)), Journal("b", [], isUnrecorded: true)]);
+
+        AssertReported("and there are 1.");
+    }
+
+    [Fact]
     public void A_source_that_is_damaged_foreign_or_in_use_is_refused()
     {
         var (journal, backup) = (Journal("a", Committed(1, 6)), Backup(4));
@@ -225,7 +244,7 @@ public sealed class StateRecoveryTests : IDisposable
         );
 
     /// <summary>Writes the directory of a member that is in the current epoch.</summary>
-    private string Journal(string member, JournalRecord[] records)
+    private string Journal(string member, JournalRecord[] records, bool isUnrecorded = false)
     {
         var storage = new DirectoryStorage(Path.Combine(_root.FullName, member));
         MemberDirectory.Create(storage, Key($"{member}/voting"));
@@ -237,6 +256,8 @@ public sealed class StateRecoveryTests : IDisposable
             Disk.Options()
         );
         journal.Open().Journal.Save(records);
+        if (isUnrecorded)
+            directory.MarkUnrecorded();
         return storage.Name;
     }
 
