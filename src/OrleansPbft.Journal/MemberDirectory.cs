@@ -169,7 +169,10 @@ internal sealed class MemberDirectory : IDisposable
     public KeyPair LoadVotingKey() =>
         Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
 
-    /// <summary>Must be called before a replica votes without its journal. The next opening then takes that for lost.</summary>
+    /// <summary>True if the member has voted in its current epoch without its journal.</summary>
+    public static bool IsUnrecorded(IJournalStorage storage) => storage.ReadText(UnrecordedFile) is not null;
+
+    /// <summary>Must be called before a replica votes without its journal. An opening in the same epoch then takes that for lost.</summary>
     public void MarkUnrecorded() =>
         _storage.WriteText(
             UnrecordedFile,
@@ -217,7 +220,7 @@ internal sealed class MemberDirectory : IDisposable
     private bool IsIntact =>
         Journal.List().Any(static name => FileNames.IsSegment(name, out _))
         && KeyIn(ConfigFolder.VotingKey) is not null
-        && _storage.ReadText(UnrecordedFile) is null;
+        && !IsUnrecorded(_storage);
 
     private void Enter(ClusterFile cluster, StateSnapshot? state)
     {
@@ -238,6 +241,8 @@ internal sealed class MemberDirectory : IDisposable
 
         _storage.WriteText(ConfigFolder.Cluster, cluster.ToJson());
         Cluster = cluster;
+        // Those votes were of an earlier epoch. Otherwise the restart for an upgrade would cost all such members their keys.
+        _storage.Delete(UnrecordedFile);
         Settle();
     }
 
