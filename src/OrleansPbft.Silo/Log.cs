@@ -181,7 +181,7 @@ internal static partial class Log
     [LoggerMessage(
         1305,
         LogLevel.Warning,
-        "Epoch {Epoch} has another program. This process ends with {ExitCode}. Start the new build in its place"
+        "Epoch {Epoch} has another program. This process ends with {ExitCode}. Start the agreed build in its place"
     )]
     public static partial void StopsForUpgrade(this ILogger log, long epoch, int exitCode);
 
@@ -218,6 +218,14 @@ internal static partial class Log
     )]
     public static partial void UpgradeCannotRead(this ILogger log, long epoch, string loss);
 
+    [LoggerMessage(
+        1314,
+        LogLevel.Warning,
+        "This silo waits to enter epoch {Epoch}, where {Working} of the {Needed} replicas work that it needs. "
+            + "If this lasts after an upgrade, start it once with the previous build"
+    )]
+    public static partial void WaitsForEpoch(this ILogger log, long epoch, int working, int needed);
+
     [LoggerMessage(1310, LogLevel.Critical, "A member proves another history than this silo has. {Reason}")]
     public static partial void HistoriesDiffer(this ILogger log, string reason);
 
@@ -237,6 +245,10 @@ internal static partial class Log
     [LoggerMessage(1403, LogLevel.Warning, "{Cause} {Remedy}")]
     public static partial void NeedsAttention(this ILogger log, string cause, string remedy);
 
-    [LoggerMessage(1404, LogLevel.Critical, "This silo ends with exit code {ExitCode}, because its replica has halted. Start it again")]
+    [LoggerMessage(
+        1404,
+        LogLevel.Critical,
+        "This silo ends with exit code {ExitCode}, because its replica has halted. Start it again"
+    )]
     public static partial void StopsAfterHalt(this ILogger log, int exitCode);
 }

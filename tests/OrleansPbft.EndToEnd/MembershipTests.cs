@@ -3,6 +3,9 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>Members, keys, options and code change while clients go on, as administrators do it with the console.</summary>
+/// <remarks>They run alone, because up to eight silos leave other tests no processor time.</remarks>
+[Collection(nameof(MembershipTests))]
+[CollectionDefinition(nameof(MembershipTests), DisableParallelization = true)]
 public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
 {
     private const int UpgradeExitCode = 3;
@@ -43,6 +46,12 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         await using var silos = await Federation.CreateAsync(isOneOrleansCluster: true);
         await silos.StartAllAsync();
         await silos.KillAsync(3);
+        await silos.PrepareMemberAsync(4);
+        await using (var early = silos.BeginAnother(4))
+        {
+            Assert.Equal(1, await early.ExitAsync());
+            Assert.Contains("replica-4 is no member yet", early.Errors, StringComparison.Ordinal);
+        }
 
         await silos.DecideAsync([0, 1, 2], "members", "rotate", "identity");
         await silos.StartAsync(3);

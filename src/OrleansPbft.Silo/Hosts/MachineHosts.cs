@@ -47,7 +47,9 @@ internal sealed class MachineHosts : IDisposable
             () => _running.Machines.Select(static one => one.Replica.Gauges),
             () => _running.Machines.Select(static one => (one.Leader.Id.Index, one.Leader.GetStatus().Queued))
         );
-        metrics.ObserveHealth(() => _running.Machines.Select(static one => (one.Replica.Id.Index, one.Replica.GetHealth())));
+        metrics.ObserveHealth(() =>
+            _running.Machines.Select(static one => (one.Replica.Id.Index, one.Replica.GetHealth()))
+        );
         if (!cluster.IsLocal)
             return;
         var clock = new HostClock(time);
@@ -83,20 +85,28 @@ internal sealed class MachineHosts : IDisposable
     public void Run(PbftCluster cluster, Machines machines) => _running = new(cluster, [machines]);
 
     /// <summary>Has the grains of this process's replicas drive their machines.</summary>
-    public Task ActivateAsync()
+    /// <remarks>It waits for as long as a replica needs to execute its journal, which may be longer than a grain call may take.</remarks>
+    public async Task ActivateAsync()
     {
         var (cluster, machines) = _running;
-        return Task.WhenAll(
-            machines
-                .Select(one => cluster.GrainKeyOf(one.Replica.Id))
-                .SelectMany(key =>
-                    new Task[]
-                    {
-                        _grains.GetGrain<ILeaderGrain>(key).GetStatus(),
-                        _grains.GetGrain<IReplicaGrain>(key).GetStatus(),
-                    }
-                )
-        );
+        try
+        {
+            await Task.WhenAll(
+                machines
+                    .Select(one => cluster.GrainKeyOf(one.Replica.Id))
+                    .SelectMany(key =>
+                        new Task[]
+                        {
+                            _grains.GetGrain<ILeaderGrain>(key).GetStatus(),
+                            _grains.GetGrain<IReplicaGrain>(key).GetStatus(),
+                        }
+                    )
+            );
+        }
+        catch (TimeoutException)
+        {
+            await ActivateAsync(); // Orleans has logged it
+        }
     }
 
     /// <summary>Stops all machines for good, and erases their session keys. Completes when their loops have stopped.</summary>
@@ -218,6 +228,7 @@ internal sealed class MachineHosts : IDisposable
         )
         {
             OnEnded = onEnded,
+            LacksProgram = cluster.Configuration is { Program.IsEmpty: true },
             Disk = _options.Durability == Durability.None ? null : new(_options.JournalDirectory),
         };
         return new(replica, leader, services, sessions);

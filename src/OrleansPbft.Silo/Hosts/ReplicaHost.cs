@@ -95,6 +95,9 @@ internal sealed class ReplicaHost : MachineHost
     /// <summary>The disk of its journal; null if it keeps none.</summary>
     public DiskMonitor? Disk { get; init; }
 
+    /// <summary>True in the first epoch of a cluster whose members have yet to agree on their program.</summary>
+    public bool LacksProgram { get; init; }
+
     /// <summary>Its health, without the disk's. This never waits for the loop or the file system.</summary>
     public ReplicaHealthDocument Readiness =>
         _health.Describe(
@@ -102,12 +105,17 @@ internal sealed class ReplicaHost : MachineHost
             : Silent is not null ? "has a full disk"
             : _loop.FlushWait is var wait && wait > HealthTracker.Timeout
                 ? $"has waited for its disk for {wait.TotalSeconds:0} s"
+            : LacksProgram ? "waits until a quorum of the members runs the same build"
             : _hasStarted ? null
             : "is executing its journal"
         );
 
     public ReplicaHealthDocument GetHealth() =>
-        Readiness with { Disk = Disk?.Describe(_loop.FlushWait), Divergence = _divergence };
+        Readiness with
+        {
+            Disk = Disk?.Describe(_loop.FlushWait),
+            Divergence = _divergence,
+        };
 
     /// <summary>Gets the status of this replica.</summary>
     public ReplicaStatusDocument GetStatus()
@@ -253,7 +261,13 @@ internal sealed class ReplicaHost : MachineHost
         Volatile.Write(ref _sessionsOpen, _machine.Sessions);
         _condition = _machine.Condition;
         // It leaves with the votes, so whatever holds those up also silences this.
-        var progress = new ReplicaProgress(_condition, _machine.View, _machine.LastExecuted, _machine.Pending > 0, _machine.AgreedTime);
+        var progress = new ReplicaProgress(
+            _condition,
+            _machine.View,
+            _machine.LastExecuted,
+            _machine.Pending > 0,
+            _machine.AgreedTime
+        );
         if (_health.OnProgress(progress) is { } health)
             _loop.Outbound.Add(Effect.Broadcast(health));
         _hasStarted = true;
