@@ -59,6 +59,7 @@ internal sealed class ConsoleProgram
         root.Add(SimulateVerb.Create(context));
         root.Add(CostVerb.Create(context));
         root.Add(DemoVerb.Create(context));
+        root.Add(ClusterVerb.Create(context));
         root.Add(KeysVerb.Create(context));
         root.Add(MembersVerb.Create(context));
         root.Add(ProposalsVerb.Create(context));

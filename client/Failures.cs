@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Clusters;
 
 namespace OrleansPbft.ClientConsole;
 
@@ -24,6 +25,7 @@ internal static class Failures
                 ("fields", JsonObject.Create(thrown.Fields))
             ),
             PbftException other => Of(ExitCode.Failure, other),
+            StartFailedException failure => VerbResult.Error(ExitCode.Failure, "not-started", failure.Lines),
             UsageException usage => VerbResult.Error(ExitCode.Usage, "usage", usage.Message),
             ArgumentException refused => VerbResult.Error(ExitCode.Usage, "usage", WithoutParameter(refused)),
             FileNotFoundException missing => VerbResult.Error(ExitCode.Failure, "file", missing.Message),

@@ -1,1 +1,6 @@
-return await OrleansPbft.ClientConsole.ConsoleProgram.RunAsync(args, OrleansPbft.ClientConsole.ConsoleIo.System);
+using OrleansPbft.ClientConsole;
+using OrleansPbft.ClientConsole.Clusters;
+
+return args is [SiloSupervisor.Argument, var folder, _, ..]
+    ? await SiloSupervisor.RunAsync(new(folder), args[2..])
+    : await ConsoleProgram.RunAsync(args, ConsoleIo.System);

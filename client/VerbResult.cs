@@ -97,12 +97,16 @@ internal sealed record VerbResult
         };
     }
 
-    /// <summary>Makes an error for a wrong command line.</summary>
-    public static VerbResult Usage(params IEnumerable<string> lines) =>
-        Error(ClientConsole.ExitCode.Usage, "usage", string.Join('\n', lines)) with
+    /// <summary>Makes an error of several lines. Text from others cannot add lines.</summary>
+    public static VerbResult Error(int exitCode, string code, IEnumerable<string> lines) =>
+        Error(exitCode, code, string.Join('\n', lines)) with
         {
             Text = TextOf(lines),
         };
+
+    /// <summary>Makes an error for a wrong command line.</summary>
+    public static VerbResult Usage(params IEnumerable<string> lines) =>
+        Error(ClientConsole.ExitCode.Usage, "usage", lines);
 
     /// <summary>
     /// Writes the result. Answers and all JSON go to standard output, and failures to standard error.

@@ -1,6 +1,4 @@
 using System.CommandLine;
-using System.ComponentModel;
-using System.Diagnostics;
 using OrleansPbft.Journal.Recovery;
 
 namespace OrleansPbft.ClientConsole.Backups;
@@ -33,24 +31,21 @@ internal sealed class SiloProgram : IDisposable
     {
         task.Save(_directory.FullName);
         io.ShowProgress($"running {command[0]} ...");
-        using var process = Start(command);
-        using var stopping = cancelled.Register(() => process.Kill(entireProcessTree: true));
-        var texts = await Task.WhenAll(
-            process.StandardOutput.ReadToEndAsync(cancelled),
-            process.StandardError.ReadToEndAsync(cancelled)
+        var (exitCode, output, errors) = await ProcessControl.RunAsync(
+            new(command[0], command[1..]) { Environment = { [OfflineTask.Variable] = _directory.FullName } },
+            cancelled
         );
-        await process.WaitForExitAsync(cancelled);
         io.ShowProgress("");
         return OfflineResult.Load(_directory.FullName) switch
         {
             null => throw new IOException(
-                $"'{string.Join(' ', command)}' ended with {process.ExitCode} and without an answer. It must be a silo's program. "
+                $"'{string.Join(' ', command)}' ended with {exitCode} and without an answer. It must be a silo's program. "
                     + (
                         task.IsRecovery
                             ? "If it names a call that halts the replica, add --skip and that call's sequence number. "
                             : ""
                     )
-                    + $"It said: {string.Concat(texts).Trim().ReplaceLineEndings(" ")}"
+                    + $"It said: {(output + errors).Trim().ReplaceLineEndings(" ")}"
             ),
             { Problems: [_, ..] problems } => throw new InvalidDataException(
                 (task.IsRecovery ? "" : "This build cannot use the data. ") + string.Join(' ', problems)
@@ -60,23 +55,4 @@ internal sealed class SiloProgram : IDisposable
     }
 
     public void Dispose() => _directory.Delete(recursive: true);
-
-    private Process Start(string[] command)
-    {
-        try
-        {
-            return Process.Start(
-                new ProcessStartInfo(command[0], command[1..])
-                {
-                    RedirectStandardOutput = true,
-                    RedirectStandardError = true,
-                    Environment = { [OfflineTask.Variable] = _directory.FullName },
-                }
-            )!;
-        }
-        catch (Win32Exception failure)
-        {
-            throw new IOException($"'{command[0]}' cannot be started: {failure.Message}", failure);
-        }
-    }
 }

@@ -13,6 +13,7 @@ internal static class FederationGenerator
     /// <param name="httpPort">The port of the first silo's HTTP API. The others get the next ports.</param>
     /// <param name="client">The name of the first client.</param>
     /// <param name="found">Makes the founding document.</param>
+    /// <exception cref="UsageException">There are not enough ports.</exception>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
     public static VerbResult MakeAll(
         DirectoryInfo root,
@@ -22,6 +23,8 @@ internal static class FederationGenerator
         Func<MemberFile[], ListedClient[], ClusterFile> found
     )
     {
+        if (httpPort < 1 || httpPort > 65_536 - addresses.Length)
+            throw new UsageException("--http-port must leave a port from 1 to 65535 for each replica.");
         KeyFolder.RequireEmpty(root);
         var members = addresses.Select(static (address, id) => new MemberKeys($"replica-{id}", address)).ToArray();
         using var clientKey = KeyPair.Create();
@@ -51,6 +54,7 @@ internal static class FederationGenerator
                     $"{root}/{ConfigFolder.Cluster} is public. Each member has a folder of its name there, and {root}/{client} is a first client.",
                     "This machine has seen all private keys, so this is for trials. In production each organisation runs 'keys member'.",
                     $"Each silo starts with: {Commands.Silo} -- --config {root}/{members[0].File.Name}",
+                    $"To start all on this machine: {Commands.Console} cluster start {root}",
                     $"A client connects with: {Commands.Console} --config {root}/{client} status",
                 ],
                 json

@@ -6,14 +6,16 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.ClientConsole.Keys;
 
 /// <summary>The options with which the founders of a cluster choose everything but its members.</summary>
-internal sealed class FoundingOptions
+/// <param name="defaultServices">Says what the verb does without --service; null if it takes the built-in ones.</param>
+internal sealed class FoundingOptions(string? defaultServices = null)
 {
     private const string BuiltInServices = "KeyValueStore,Counter";
 
     private readonly Option<string?> _service = new("--service")
     {
         Description =
-            $"The services to replicate, with commas, as the silos' program has them. By default {BuiltInServices} of the program 'silo'.",
+            "The services to replicate, with commas, as the silos' program has them. "
+            + (defaultServices ?? $"By default {BuiltInServices} of the program 'silo'."),
         HelpName = "names",
     };
     private readonly Option<AccessMode> _access = new("--access")
@@ -28,6 +30,8 @@ internal sealed class FoundingOptions
     };
     private readonly Option<string[]> _authority = RoleAuthorityOption();
     private readonly Option<string[]> _settings = SettingsOption();
+
+    public Option[] Options => [_service, _access, _authentication, _authority, _settings];
 
     public static Option<string[]> RoleAuthorityOption() =>
         new("--role-authority")
@@ -115,18 +119,27 @@ internal sealed class FoundingOptions
 
     public void AddTo(Command verb)
     {
-        foreach (var option in new Option[] { _service, _access, _authentication, _authority, _settings })
+        foreach (var option in Options)
             verb.Add(option);
     }
 
     /// <summary>Makes the founding document that the command line describes.</summary>
     /// <param name="parse">The command line.</param>
     /// <param name="members">The founders.</param>
-    /// <param name="clients">The first clients besides the members' silos, if only listed ones are served.</param>
-    public ClusterFile Found(ParseResult parse, MemberFile[] members, ListedClient[] clients) =>
-        Found(
+    /// <param name="clients">The first clients besides the members' silos, if only listed ones are served. Null for an Orleans cluster, which serves all.</param>
+    /// <param name="services">The services unless the command line names some; null for the built-in ones.</param>
+    public ClusterFile Found(ParseResult parse, MemberFile[] members, ListedClient[]? clients, string? services = null)
+    {
+        services = parse.GetValue(_service) ?? services;
+        if (
+            clients is null
+            && parse.GetResult(_access) is { Implicit: false }
+            && parse.GetValue(_access) == AccessMode.Listed
+        )
+            throw new UsageException("Only a federation can serve listed clients. Leave out --access or --orleans.");
+        return Found(
             members,
-            parse.GetValue(_service) ?? BuiltInServices,
+            services ?? BuiltInServices,
             Apply(
                 new() { Cluster = new(1), Authentication = parse.GetValue(_authentication) },
                 parse.GetValue(_settings)
@@ -135,7 +148,8 @@ internal sealed class FoundingOptions
             // Only the silos know the program of other services, and a quorum of them declares it.
             [
                 .. RoleAuthorityOf(parse.GetValue(_authority)),
-                .. parse.GetValue(_service) is null ? ClusterConfiguration.BuiltInProgram.ToArray() : [],
+                .. services is null ? ClusterConfiguration.BuiltInProgram.ToArray() : [],
             ]
         );
+    }
 }

@@ -30,12 +30,7 @@ internal static class KeysVerb
 
     private static Command CreateInit(VerbContext context)
     {
-        var replicas = new Option<int>("--replicas")
-        {
-            Description = "n: how many organisations have a replica.",
-            HelpName = "number",
-            DefaultValueFactory = static _ => 4,
-        };
+        var replicas = ReplicasOption();
         var output = new Option<DirectoryInfo>("--out")
         {
             Description = "The new folder for all files.",
@@ -53,12 +48,7 @@ internal static class KeysVerb
             HelpName = "host",
             DefaultValueFactory = static _ => "127.0.0.1",
         };
-        var port = Port("--port", "The first replica's port on that host. The others get the next ports.", 7000);
-        var httpPort = Port(
-            "--http-port",
-            "The port of the first silo's HTTP API, on loopback. The others get the next ports.",
-            DefaultHttpPort
-        );
+        var (port, httpPort) = (PortOption(), HttpPortOption());
         var client = new Option<string>("--client")
         {
             Description = "The name of the first client.",
@@ -86,8 +76,6 @@ internal static class KeysVerb
                 parse.GetValue(port)
             );
             var (first, name) = (parse.GetValue(httpPort), NameOf(parse.GetValue(client)!));
-            if (first is < 1 || first + all.Length > 65_536)
-                throw new UsageException("--http-port must leave a port from 1 to 65535 for each replica.");
             if (name.StartsWith("replica-", StringComparison.Ordinal))
                 throw new UsageException(
                     "The first client cannot have the name of a replica. Give --client another name."
@@ -241,7 +229,7 @@ internal static class KeysVerb
             ? read
             : throw new UsageException($"'{text}' is not the address of a replica. Write it as example.org:7000.");
 
-    private static ReplicaAddress[] AddressesOf(int replicas, string[] addresses, string host, int port)
+    internal static ReplicaAddress[] AddressesOf(int replicas, string[] addresses, string host, int port)
     {
         if (replicas is not (1 or (>= 4 and <= ClusterSize.MaxReplicas)))
             throw new UsageException(
@@ -437,6 +425,24 @@ internal static class KeysVerb
         context.SetAction(verb, (parse, _) => Task.FromResult(KeyDescription.Describe(parse.GetValue(path)!)));
         return verb;
     }
+
+    internal static Option<int> ReplicasOption() =>
+        new("--replicas")
+        {
+            Description = "n: how many organisations have a replica.",
+            HelpName = "number",
+            DefaultValueFactory = static _ => 4,
+        };
+
+    internal static Option<int> PortOption() =>
+        Port("--port", "The first replica's port. The others get the next ports.", 7000);
+
+    internal static Option<int> HttpPortOption() =>
+        Port(
+            "--http-port",
+            "The port of the first silo's HTTP API, on loopback. The others get the next ports.",
+            DefaultHttpPort
+        );
 
     private static Option<int> Port(string name, string description, int value) =>
         new(name)

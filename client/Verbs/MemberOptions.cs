@@ -78,17 +78,21 @@ internal sealed class MemberOptions(VerbContext context)
             : throw new UsageException($"{name} is no member in epoch {current.Epoch}.");
 
     /// <summary>Gets the HTTP API of the member's own silo: that of --endpoint, or else the one in the folder's settings.</summary>
-    public Uri SiloOf(ParseResult parse)
+    public Uri SiloOf(ParseResult parse) =>
+        context.Options.TargetOf(parse).Endpoint
+        ?? EndpointIn(FolderOf(parse))
+        ?? throw new UsageException(
+            $"{Path.GetFullPath(Path.Combine(FolderOf(parse), ConfigFolder.Settings))} does not say where the silo listens. Give its address with --endpoint."
+        );
+
+    /// <summary>Reads the address of the HTTP API from the settings in a member's folder; null if they have none.</summary>
+    public static Uri? EndpointIn(string folder)
     {
-        if (context.Options.TargetOf(parse).Endpoint is { } endpoint)
-            return endpoint;
-        var settings = Path.GetFullPath(Path.Combine(FolderOf(parse), ConfigFolder.Settings));
+        var settings = Path.GetFullPath(Path.Combine(folder, ConfigFolder.Settings));
         return
             new ConfigurationBuilder().AddJsonFile(settings, optional: true).Build()["Urls"]?.Split(';')[0] is { } url
             ? GlobalOptions.AddressOf(url.Replace("0.0.0.0", "127.0.0.1", StringComparison.Ordinal))
-            : throw new UsageException(
-                $"{settings} does not say where the silo listens. Give its address with --endpoint."
-            );
+            : null;
     }
 
     /// <summary>Opens a proposal, which its proposer thereby approves.</summary>

@@ -9,7 +9,7 @@ using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Silo;
 
-// Start the silos:  eng/cluster start 4 orleans
+// Start the silos:  dotnet run --project client -- cluster start orleans --orleans
 // Then:             dotnet run --project samples/OrleansClient -- orleans
 var cluster = JsonNode.Parse(await File.ReadAllTextAsync(Path.Combine(args[0], "cluster.json")))!;
 

@@ -6,7 +6,8 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal static class Commands
 {
-    private static readonly bool IsInRepository = HasSolution(new(AppContext.BaseDirectory));
+    /// <summary>The root of the repository in which this program was built; null if it is installed elsewhere.</summary>
+    public static string? Repository { get; } = FindSolution(new(AppContext.BaseDirectory));
 
     /// <summary>Starts the console. Its arguments can follow.</summary>
     public static string Console => IsInRepository ? "dotnet run --project client --" : "pbft";
@@ -14,7 +15,10 @@ internal static class Commands
     /// <summary>Starts a silo.</summary>
     public static string Silo => IsInRepository ? "dotnet run --project silo" : "dotnet run --project YOUR-SILO";
 
-    private static bool HasSolution(DirectoryInfo? folder) =>
-        folder is not null
-        && (File.Exists(Path.Combine(folder.FullName, "OrleansPbft.sln")) || HasSolution(folder.Parent));
+    private static bool IsInRepository => Repository is not null;
+
+    private static string? FindSolution(DirectoryInfo? folder) =>
+        folder is null || File.Exists(Path.Combine(folder.FullName, "OrleansPbft.sln"))
+            ? folder?.FullName
+            : FindSolution(folder.Parent);
 }

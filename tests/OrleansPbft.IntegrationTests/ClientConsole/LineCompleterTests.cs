@@ -16,6 +16,7 @@ public sealed class LineCompleterTests
     [InlineData("help sta", "status")]
     [InlineData("help keys s", "show sign")]
     [InlineData("keys ", "allow assemble client id init list member remove show sign")]
+    [InlineData("cluster ", "list start stop")]
     [InlineData("journal inspect --kin", "--kind")]
     [InlineData("journal inspect --kind Prep", "Prepared")]
     [InlineData("put --i", "--if-version")]

@@ -1,0 +1,88 @@
+using OrleansPbft.Client;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.ClientConsole.Clusters;
+
+/// <summary>A folder that has the folders of a cluster's members, as 'keys init' makes it.</summary>
+/// <param name="directory">The folder, as the user has named it.</param>
+internal sealed class ClusterFolder(DirectoryInfo directory)
+{
+    /// <summary>The folder that is meant if none is named.</summary>
+    public const string DefaultName = "cluster";
+
+    public DirectoryInfo Root => directory;
+
+    /// <summary>Has the <see cref="LaunchSettings"/>.</summary>
+    public string LaunchFile => Path.Combine(directory.FullName, "launch.json");
+
+    /// <summary>True if there is a member's folder.</summary>
+    public bool HasKeys => FoldersWith(ConfigFolder.Member).Any();
+
+    /// <summary>Writes a path as a word of a command.</summary>
+    public static string Quote(string path) => path.Contains(' ', StringComparison.Ordinal) ? $"\"{path}\"" : path;
+
+    /// <summary>Writes the command that does something with this cluster.</summary>
+    public string CommandTo(string verb) =>
+        $"{Commands.Console} cluster {verb}{(directory.ToString() == DefaultName ? "" : $" {Quote(directory.ToString())}")}";
+
+    /// <summary>Keeps a second console from starting the same silos.</summary>
+    /// <exception cref="IOException">Another console is starting them.</exception>
+    public IDisposable Lock() =>
+        FileLock.TryAcquire(Path.Combine(directory.FullName, "launch.lock"))
+        ?? throw new IOException($"Another console is starting the silos of {directory}. Wait until it is done.");
+
+    /// <summary>Finds the members' folders with these names, or all if there are no names.</summary>
+    /// <exception cref="UsageException">There is no such member, or none at all.</exception>
+    public SiloFolder[] Silos(params string[] names)
+    {
+        SiloFolder[] all = [.. FoldersWith(ConfigFolder.Member).Select(static path => new SiloFolder(path))];
+        if (all is [])
+            throw new UsageException(
+                $"There is no cluster in {directory}. Name its folder, or make one: {CommandTo("start")}"
+            );
+        var known = all.Select(static silo => silo.Name).ToArray();
+        return names.Except(known).FirstOrDefault() is { } unknown
+            ? throw new UsageException($"{directory} has no member {unknown}, but {string.Join(", ", known)}.")
+            : [.. all.Where(silo => names is [] || names.Contains(silo.Name))];
+    }
+
+    /// <summary>Finds the name of a folder with which a client of a federation can connect. A member's will do.</summary>
+    public string? FindClient() =>
+        Path.GetFileName(
+            FoldersWith(ConfigFolder.ClientKey)
+                .Where(static path => File.Exists(Path.Combine(path, ConfigFolder.Cluster)))
+                .MinBy(static path => File.Exists(Path.Combine(path, ConfigFolder.Member)))
+        );
+
+    /// <summary>Reads the newest configuration that a member knows. It has those that were added or removed since the founding.</summary>
+    /// <exception cref="UsageException">No member has a cluster file yet.</exception>
+    /// <exception cref="InvalidDataException">A file is damaged, or of another cluster.</exception>
+    public ClusterConfiguration ReadConfiguration()
+    {
+        ClusterFile[] files =
+        [
+            .. Silos()
+                .Select(static silo => Path.Combine(silo.FullName, ConfigFolder.Cluster))
+                .Where(File.Exists)
+                .DistinctBy(File.ReadAllText) // verifying takes long, and most are equal
+                .Select(static path => ClusterFile.Load(path)),
+        ];
+        return files is []
+            ? throw new UsageException(
+                $"No member in {directory} has a {ConfigFolder.Cluster}. The founders get it with 'keys sign'."
+            )
+            : files.Aggregate(static (newest, file) => newest.Newest(file)).Current;
+    }
+
+    /// <summary>Gets the replica of a folder's member; null if that was removed, or has not been added yet.</summary>
+    public static int? ReplicaOf(SiloFolder silo, ClusterConfiguration configuration) =>
+        configuration.ReplicaOf(MemberFile.Load(Path.Combine(silo.FullName, ConfigFolder.Member)).Name)?.Index;
+
+    private IEnumerable<string> FoldersWith(string file) =>
+        Directory.Exists(directory.FullName)
+            ? Directory
+                .EnumerateDirectories(directory.FullName)
+                .Where(path => File.Exists(Path.Combine(path, file)))
+                .Order(StringComparer.Ordinal)
+            : [];
+}

@@ -1,0 +1,113 @@
+using System.CommandLine;
+
+namespace OrleansPbft.ClientConsole.Clusters;
+
+/// <summary>One run of 'cluster start'. It starts all the silos that it should, or none.</summary>
+internal sealed class ClusterStart(StartOptions options, ParseResult parse, ConsoleIo io)
+{
+    /// <summary>What the log has if a silo serves, but its replica cannot vote. The reason follows.</summary>
+    private const string NoReplica = "This silo runs no replica";
+
+    private readonly SiloLauncher _launcher = new(io);
+
+    public ClusterFolder Cluster { get; } = options.FolderOf(parse);
+
+    /// <summary>Makes keys if there are none, and starts the silos that do not run.</summary>
+    /// <param name="names">The members to start; none for all.</param>
+    /// <param name="cancelled">Gives up.</param>
+    /// <returns>The silos that it has started.</returns>
+    /// <exception cref="StartFailedException">A silo did not start.</exception>
+    public async Task<SiloFolder[]> RunAsync(string[] names, CancellationToken cancelled)
+    {
+        var launch = await options.LaunchOfAsync(parse, Cluster, io, cancelled);
+        if (!Cluster.HasKeys)
+            return await FoundAsync(names, launch, cancelled);
+        if (options.KeyOptionsIn(parse) is [_, ..] ignored)
+            Notify(
+                $"{Cluster.Root} has keys already. Ignored: {string.Join(", ", ignored)}. Name another folder for new keys."
+            );
+        try
+        {
+            return await StartAsync(names, launch, cancelled);
+        }
+        catch (StartFailedException failure)
+        {
+            throw new StartFailedException([.. failure.Lines, "No silo was started."]);
+        }
+    }
+
+    private async Task<SiloFolder[]> FoundAsync(string[] names, LaunchSettings launch, CancellationToken cancelled)
+    {
+        var (root, existed) = (Cluster.Root, Directory.Exists(Cluster.Root.FullName));
+        if (existed && root.EnumerateFileSystemInfos().Any())
+            throw new UsageException($"{root} has no members' folders, and is not empty. Name another folder.");
+        options.MakeKeys(parse, Cluster, launch);
+        try
+        {
+            return await StartAsync(names, launch, cancelled);
+        }
+        catch (Exception failure) when (failure is StartFailedException or UsageException or OperationCanceledException)
+        {
+            // The keys fix ports and services, so they would make the next attempt fail too.
+            foreach (var folder in root.GetDirectories())
+                folder.Delete(recursive: true);
+            foreach (var file in root.GetFiles())
+                file.Delete();
+            if (!existed)
+                root.Delete();
+            if (failure is not StartFailedException { Lines: var lines })
+                throw;
+            throw new StartFailedException([
+                .. lines,
+                $"No silo was started, and the new keys are deleted.{AdviceFor(failure.Message)}",
+            ]);
+        }
+    }
+
+    private static string AdviceFor(string failure) =>
+        failure.Contains("address already in use", StringComparison.Ordinal)
+        || failure.Contains("uses port", StringComparison.Ordinal)
+            ? " For other ports, add: --port 7100 --http-port 5180"
+        : failure.Contains("Service ('", StringComparison.Ordinal) ? " Name the silo's services with --service."
+        : "";
+
+    private async Task<SiloFolder[]> StartAsync(string[] names, LaunchSettings launch, CancellationToken cancelled)
+    {
+        using var held = Cluster.Lock();
+        var configuration = Cluster.ReadConfiguration();
+        var wanted = Array.FindAll(Cluster.Silos(names), silo =>
+            names is not [] || ClusterFolder.ReplicaOf(silo, configuration) is not null
+        );
+        // Those that were asked to stop must end before they can start again.
+        await _launcher.StopAsync(Array.FindAll(wanted, static silo => silo.ReadProcessId() is null), cancelled);
+        var stopped = Array.FindAll(wanted, static silo => !silo.IsRunning);
+        if (stopped is [])
+        {
+            Notify("Nothing was started or changed, because the silos run already.");
+            return [];
+        }
+
+        await _launcher.StartAsync(
+            stopped,
+            launch.Command is [] ? launch.WithAssembly(await SiloBuild.StandardAsync(io, cancelled)) : launch,
+            cancelled
+        );
+        launch.Save(Cluster.LaunchFile);
+        foreach (var silo in stopped)
+        {
+            if (
+                silo.ReadLog().FirstOrDefault(static line => line.Contains(NoReplica, StringComparison.Ordinal)) is
+                { } line
+            )
+                Notify($"{silo.Name}: {line[line.IndexOf(NoReplica, StringComparison.Ordinal)..]}");
+        }
+
+        return stopped;
+    }
+
+    private void Notify(string notice)
+    {
+        io.ShowProgress("");
+        io.Errors.WriteLine(Screen.Wrap(notice, io.ErrorColumns));
+    }
+}

@@ -1,0 +1,101 @@
+using System.Diagnostics;
+
+namespace OrleansPbft.ClientConsole.Clusters;
+
+/// <summary>Starts and stops several silos at once, and shows the progress.</summary>
+internal sealed class SiloLauncher(ConsoleIo io)
+{
+    /// <summary>How long a silo may take to serve. It may have a long journal to execute first.</summary>
+    public static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(10);
+
+    private const int LinesShown = 20;
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Starts silos, and waits until all serve. If one does not, or the user gives up, it stops all of them.</summary>
+    /// <exception cref="StartFailedException">A silo did not start.</exception>
+    public async Task StartAsync(SiloFolder[] silos, LaunchSettings launch, CancellationToken cancelled)
+    {
+        var supervisors = new Dictionary<SiloFolder, Process>();
+        try
+        {
+            foreach (var silo in silos)
+                supervisors[silo] = SiloSupervisor.Start(silo, launch);
+            await WaitUntilServingAsync(supervisors, cancelled);
+        }
+        catch
+        {
+            // A supervisor that is still starting does not have its lock yet.
+            await StopAsync([.. supervisors.Keys], silo => !supervisors[silo].HasExited, CancellationToken.None);
+            throw;
+        }
+        finally
+        {
+            foreach (var supervisor in supervisors.Values)
+                supervisor.Dispose();
+        }
+    }
+
+    /// <summary>Stops silos, and waits until they have ended.</summary>
+    /// <exception cref="IOException">A supervisor does not react.</exception>
+    public Task StopAsync(SiloFolder[] silos, CancellationToken cancelled) =>
+        StopAsync(silos, static silo => silo.IsRunning, cancelled);
+
+    private async Task StopAsync(SiloFolder[] silos, Predicate<SiloFolder> isRunning, CancellationToken cancelled)
+    {
+        var began = io.Time.GetTimestamp();
+        while (Array.FindAll(silos, isRunning) is [var first, ..] running)
+        {
+            if (io.Time.GetElapsedTime(began) > 2 * SiloSupervisor.StopTimeout)
+            {
+                throw new IOException(
+                    $"{first.Name} does not stop. Its supervisor, the process with '{SiloSupervisor.Argument} {first.FullName}', may be paused."
+                );
+            }
+
+            foreach (var silo in running)
+                silo.RequestStop();
+            await ShowAndWaitAsync("stopping", running, cancelled);
+        }
+    }
+
+    private async Task WaitUntilServingAsync(Dictionary<SiloFolder, Process> supervisors, CancellationToken cancelled)
+    {
+        var began = io.Time.GetTimestamp();
+        var starting = supervisors.Keys.ToList();
+        while (true)
+        {
+            starting.RemoveAll(static silo =>
+                silo.ReadLog().Any(static line => line.StartsWith("Serving.", StringComparison.Ordinal))
+            );
+            foreach (var (silo, supervisor) in supervisors.Where(static one => one.Value.HasExited))
+            {
+                // The supervisor writes here only if it cannot write the log.
+                var errors = supervisor.StartInfo.RedirectStandardError
+                    ? await supervisor.StandardError.ReadToEndAsync(cancelled)
+                    : "";
+                throw Failure(silo, "did not start", errors);
+            }
+
+            if (starting is [])
+                return;
+            if (io.Time.GetElapsedTime(began) > StartTimeout)
+                throw Failure(starting[0], $"did not serve within {StartTimeout.TotalMinutes} minutes", "");
+            await ShowAndWaitAsync("starting", starting, cancelled);
+        }
+    }
+
+    private Task ShowAndWaitAsync(string activity, IEnumerable<SiloFolder> silos, CancellationToken cancelled)
+    {
+        io.ShowProgress($"{activity} {string.Join(", ", silos.Select(static silo => silo.Name))} ...");
+        return Task.Delay(PollInterval, io.Time, cancelled);
+    }
+
+    private static StartFailedException Failure(SiloFolder silo, string what, string errors) =>
+        new([
+            $"{silo.Name} {what}. The end of its log:",
+            .. silo.ReadLog()
+                .TakeLast(LinesShown)
+                .Concat(errors.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+                .Select(static line => $"  {line}"),
+        ]);
+}

@@ -1,0 +1,144 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Backups;
+using OrleansPbft.ClientConsole.Keys;
+using OrleansPbft.ClientConsole.Verbs;
+
+namespace OrleansPbft.ClientConsole.Clusters;
+
+/// <summary>The command line of 'cluster start'.</summary>
+internal sealed class StartOptions
+{
+    private const string FirstClient = "client";
+
+    private readonly Argument<DirectoryInfo> _folder = ClusterVerb.FolderArgument();
+    private readonly Argument<string[]> _command = SiloProgram.CommandArgument(
+        "your own silo",
+        ArgumentArity.ZeroOrMore
+    );
+    private readonly Option<FileSystemInfo?> _project = new("--project")
+    {
+        Description =
+            "Build this project, and start it as the silo. By default the silo has the key-value store and the counter.",
+        HelpName = "path",
+    };
+    private readonly Option<bool> _orleans = new("--orleans")
+    {
+        Description = "Make the silos one Orleans cluster instead of a federation.",
+    };
+    private readonly Option<string[]> _settings = new("--setting")
+    {
+        Description =
+            "A setting for every silo, such as Pbft:FaultInjection:Enabled=true. Give it once for each setting.",
+        HelpName = "name=value",
+    };
+    private readonly Option<int> _replicas = KeysVerb.ReplicasOption();
+    private readonly Option<int> _port = KeysVerb.PortOption();
+    private readonly Option<int> _httpPort = KeysVerb.HttpPortOption();
+    private readonly FoundingOptions _founding = new(
+        $"By default those of the standard silo, or {GrainCall.Service} for your own."
+    );
+
+    /// <summary>The options that only matter when keys are made.</summary>
+    private Option[] KeyOptions => [_replicas, _port, _httpPort, .. _founding.Options];
+
+    public void AddTo(Command verb)
+    {
+        verb.Add(_folder);
+        verb.Add(_command);
+        foreach (var option in (Option[])[_project, _orleans, _settings, .. KeyOptions])
+            verb.Add(option);
+    }
+
+    /// <exception cref="UsageException">There is more than a folder before --.</exception>
+    public ClusterFolder FolderOf(ParseResult parse) =>
+        WordsOf(parse)[..^CommandOf(parse).Length] switch
+        {
+            var words when Array.Find(words, static word => word.StartsWith('-')) is { } unknown =>
+                throw new UsageException(
+                    $"There is no option {unknown}. Write a setting of the silos as --setting Pbft:Durability=None."
+                ),
+            [] => new(new(ClusterFolder.DefaultName)),
+            [var folder] => new(new(folder)),
+            var words => throw new UsageException(
+                $"Give one folder, not '{string.Join(' ', words)}'. The number of replicas follows --replicas, and a command follows --."
+            ),
+        };
+
+    /// <summary>Combines the command line with what the folder remembers. It builds the project, if one is given.</summary>
+    /// <exception cref="UsageException">The options contradict each other or the folder.</exception>
+    /// <exception cref="StartFailedException">The build failed.</exception>
+    public async Task<LaunchSettings> LaunchOfAsync(
+        ParseResult parse,
+        ClusterFolder cluster,
+        ConsoleIo io,
+        CancellationToken cancelled
+    )
+    {
+        var remembered = LaunchSettings.Load(cluster.LaunchFile);
+        var launch = remembered ?? LaunchSettings.Default with { IsOrleansCluster = parse.GetValue(_orleans) };
+        if (parse.GetValue(_orleans) && !launch.IsOrleansCluster)
+            throw new UsageException($"{cluster.Root} is a federation. Name another folder for an Orleans cluster.");
+        if (parse.GetValue(_settings) is [_, ..] settings)
+            launch = launch with { Settings = [.. settings.Select(RequireSetting)] };
+        return (parse.GetValue(_project), CommandOf(parse)) switch
+        {
+            (null, []) => launch,
+            (null, var command) => launch with { Command = command, WorkingDirectory = Environment.CurrentDirectory },
+            ({ Exists: false } project, _) => throw new UsageException($"There is no project {project}."),
+            (var project, []) => launch.WithAssembly(await SiloBuild.BuildAsync(project.ToString(), io, cancelled)),
+            _ => throw new UsageException("Give either --project or a command after --, not both."),
+        };
+    }
+
+    /// <summary>Lists the given options that cannot change a folder that has keys.</summary>
+    public string[] KeyOptionsIn(ParseResult parse) =>
+        [.. KeyOptions.Where(option => parse.GetResult(option) is { Implicit: false }).Select(static one => one.Name)];
+
+    /// <summary>Makes the keys and files of all members, as 'keys init' does.</summary>
+    /// <exception cref="UsageException">The options describe no cluster.</exception>
+    public void MakeKeys(ParseResult parse, ClusterFolder cluster, LaunchSettings launch)
+    {
+        var isStandard =
+            launch.Command is []
+            || launch.Command.Any(static word => Path.GetFileName(word) == SiloBuild.StandardAssembly);
+        FederationGenerator.MakeAll(
+            cluster.Root,
+            KeysVerb.AddressesOf(parse.GetValue(_replicas), [], "127.0.0.1", parse.GetValue(_port)),
+            parse.GetValue(_httpPort),
+            FirstClient,
+            (members, clients) =>
+                _founding.Found(
+                    parse,
+                    members,
+                    launch.IsOrleansCluster ? null : clients,
+                    isStandard ? null : GrainCall.Service
+                )
+        );
+        // That folder is for the links of a federation.
+        if (launch.IsOrleansCluster)
+            Directory.Delete(Path.Combine(cluster.Root.FullName, FirstClient), recursive: true);
+    }
+
+    private static string RequireSetting(string setting) =>
+        setting.IndexOf('=', StringComparison.Ordinal) > 0 && !setting.StartsWith('-')
+            ? setting
+            : throw new UsageException($"'{setting}' is not a setting. Write --setting Pbft:Durability=None.");
+
+    // The parser does not care where -- stands, and would take the command's first word for the folder.
+    private static string[] CommandOf(ParseResult parse) =>
+        [
+            .. parse
+                .Tokens.SkipWhile(static token => token.Type != TokenType.DoubleDash)
+                .Skip(1)
+                .Select(static token => token.Value),
+        ];
+
+    private string[] WordsOf(ParseResult parse) =>
+        [
+            .. new Argument[] { _folder, _command }
+                .SelectMany(argument => parse.GetResult(argument)?.Tokens ?? [])
+                .Select(static token => token.Value),
+        ];
+}

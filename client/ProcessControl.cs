@@ -1,0 +1,97 @@
+using System.ComponentModel;
+using System.Diagnostics;
+using System.Runtime.InteropServices;
+
+namespace OrleansPbft.ClientConsole;
+
+/// <summary>Starts and stops other programs. .NET can neither detach a process nor stop one gracefully, so that differs between systems.</summary>
+internal static partial class ProcessControl
+{
+    private const int Sigterm = 15;
+    private const uint CtrlBreakEvent = 1;
+
+    /// <summary>Runs a program to its end, and collects its output. It is killed if the caller cancels.</summary>
+    /// <exception cref="IOException">It cannot be started.</exception>
+    public static async Task<(int ExitCode, string Output, string Errors)> RunAsync(
+        ProcessStartInfo start,
+        CancellationToken cancelled
+    )
+    {
+        using var process = StartRedirected(start);
+        try
+        {
+            var texts = await Task.WhenAll(
+                process.StandardOutput.ReadToEndAsync(cancelled),
+                process.StandardError.ReadToEndAsync(cancelled)
+            );
+            await process.WaitForExitAsync(cancelled);
+            return (process.ExitCode, texts[0], texts[1]);
+        }
+        catch (OperationCanceledException)
+        {
+            process.Kill(entireProcessTree: true);
+            throw;
+        }
+    }
+
+    /// <summary>Starts a process that has none of this one's input and output. It must call <see cref="LeaveTerminal"/>.</summary>
+    /// <exception cref="IOException">It cannot be started.</exception>
+    public static Process StartDetached(ProcessStartInfo start)
+    {
+        if (!OperatingSystem.IsWindows())
+            return StartRedirected(start);
+        // Only this way does the process inherit no handles. It gets a hidden console of its own.
+        (start.UseShellExecute, start.WindowStyle) = (true, ProcessWindowStyle.Hidden);
+        return Start(start);
+    }
+
+    /// <summary>Starts a process whose input is empty, and whose output the caller reads.</summary>
+    /// <exception cref="IOException">It cannot be started.</exception>
+    public static Process StartRedirected(ProcessStartInfo start)
+    {
+        start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
+        var process = Start(start);
+        process.StandardInput.Close();
+        return process;
+    }
+
+    /// <summary>Begins a new session, so that neither Ctrl-C nor the end of the terminal reaches this process.</summary>
+    public static void LeaveTerminal()
+    {
+        if (!OperatingSystem.IsWindows() && SetSid() < 0)
+            throw new Win32Exception();
+    }
+
+    /// <summary>Asks a child to stop. On Windows this process gets the request too, as SIGQUIT, and must ignore it.</summary>
+    public static void Terminate(Process child)
+    {
+        if (child.HasExited)
+            return;
+        var isSent = OperatingSystem.IsWindows()
+            ? GenerateConsoleCtrlEvent(CtrlBreakEvent, processGroup: 0) != 0
+            : Kill(child.Id, Sigterm) == 0;
+        if (!isSent)
+            child.Kill(entireProcessTree: true); // does nothing if it has just ended
+    }
+
+    private static Process Start(ProcessStartInfo start)
+    {
+        try
+        {
+            return Process.Start(start)!;
+        }
+        catch (Win32Exception failure)
+        {
+            throw new IOException($"'{start.FileName}' cannot be started: {failure.Message}", failure);
+        }
+    }
+
+    [LibraryImport("libc", EntryPoint = "setsid", SetLastError = true)]
+    private static partial int SetSid();
+
+    [LibraryImport("libc", EntryPoint = "kill")]
+    private static partial int Kill(int process, int signal);
+
+    [LibraryImport("kernel32")]
+    private static partial int GenerateConsoleCtrlEvent(uint ctrlEvent, uint processGroup);
+}
