@@ -1,9 +1,10 @@
 using System.Diagnostics;
+using System.Text.RegularExpressions;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>Starts and stops several silos at once, and shows the progress.</summary>
-internal sealed class SiloLauncher(ConsoleIo io)
+internal sealed partial class SiloLauncher(ConsoleIo io)
 {
     /// <summary>How long a silo may take to serve. It may have a long journal to execute first.</summary>
     public static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(10);
@@ -90,12 +91,18 @@ internal sealed class SiloLauncher(ConsoleIo io)
         return Task.Delay(PollInterval, io.Time, cancelled);
     }
 
-    private static StartFailedException Failure(SiloFolder silo, string what, string errors) =>
-        new([
-            $"{silo.Name} {what}. The end of its log:",
-            .. silo.ReadLog()
-                .TakeLast(LinesShown)
-                .Concat(errors.Split('\n', StringSplitOptions.RemoveEmptyEntries))
-                .Select(static line => $"  {line}"),
+    private static StartFailedException Failure(SiloFolder silo, string what, string errors)
+    {
+        string[] all = [.. silo.ReadLog(), .. errors.Split('\n', StringSplitOptions.RemoveEmptyEntries)];
+        // A silo that refuses to start says why in plain lines, which the entries of its logger would bury.
+        var plain = Array.FindAll(all, static line => !LoggerEntry().IsMatch(line));
+        var hasReason = plain.Any(static line => !line.StartsWith(SiloFolder.EndedWith, StringComparison.Ordinal));
+        return new([
+            $"{silo.Name} {what}. From its log:",
+            .. (hasReason ? plain : all).TakeLast(LinesShown).Select(static line => $"  {line}"),
         ]);
+    }
+
+    [GeneratedRegex(@"^\d\d:\d\d:\d\d \w{4}: ")]
+    private static partial Regex LoggerEntry();
 }

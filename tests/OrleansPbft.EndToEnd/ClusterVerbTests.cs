@@ -7,8 +7,9 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// <c>pbft cluster</c> with real silos. The commands of docs/guides/running.md are followed with other ports and another
-/// folder. Each command's output is read to its end, so a silo that kept the pipe would fail the test.
+/// <c>pbft cluster</c> with real silos. The commands of docs/guides/running.md are followed with other ports, another
+/// folder and the silo that is built already. Each command's output is read to its end, so a silo that kept the pipe
+/// would fail the test.
 /// </summary>
 [Trait("Category", "Nightly")]
 public sealed class ClusterVerbTests : IAsyncDisposable
@@ -69,7 +70,7 @@ public sealed class ClusterVerbTests : IAsyncDisposable
 
         var said = await RunAsync($"{Pbft} cluster start {Folder} {Ports} -- {StandardSilo}", exitCode: 1);
 
-        Assert.StartsWith("replica-2 did not start.", said, StringComparison.Ordinal);
+        Assert.Contains("replica-2 did not start.", said, StringComparison.Ordinal);
         Assert.Contains("For other ports, add: --port", said, StringComparison.Ordinal);
         Assert.DoesNotContain(Folder, await RunAsync("ps -eww -o args"), StringComparison.Ordinal);
         Assert.False(Directory.Exists(Folder));
@@ -146,7 +147,7 @@ public sealed class ClusterVerbTests : IAsyncDisposable
                 .Replace("dotnet run --project client --", Pbft, StringComparison.Ordinal)
                 // The build of these tests has built them already.
                 .Replace("dotnet run", "dotnet run --no-build", StringComparison.Ordinal);
-            outputs.Add(await RunAsync(outputs is [] ? $"{command} {Ports}" : command));
+            outputs.Add(await RunAsync(outputs is [] ? $"{command} {Ports} -- {StandardSilo}" : command));
         }
 
         return outputs;

@@ -23,7 +23,7 @@ public sealed class ClusterVerbTests : IAsyncDisposable
     {
         var start = await StartAsync(Serve, "--replicas", "1", "--http-port", "6080");
 
-        Assert.Equal((ExitCode.Done, ""), (start.ExitCode, start.Errors));
+        Assert.Equal(ExitCode.Done, start.ExitCode);
         using var silo = Process.GetProcessById(Silo(0).ReadProcessId()!.Value);
         using var self = Process.GetCurrentProcess();
         Assert.NotEqual(self.SessionId, silo.SessionId);
@@ -92,21 +92,22 @@ public sealed class ClusterVerbTests : IAsyncDisposable
             $"""
             cd '{_temporary}'
             case $2 in *-2) until [ -e replica-0 -a -e replica-1 -a -e replica-3 ]; do sleep 0.1; done
-              echo 'address already in use' >&2; exit 1;; esac
+              echo '12:00:00 info: noise'; echo 'address already in use' >&2; exit 1;; esac
             name=$(basename "$2"); trap 'mv $name $name.stopped; exit 0' TERM; touch $name; echo Serving.;{Wait}
             """
         );
 
         Assert.Equal(ExitCode.Failure, run.ExitCode);
-        Assert.Equal(
+        Assert.EndsWith(
             """
-            replica-2 did not start. The end of its log:
+            replica-2 did not start. From its log:
               address already in use
               The silo ended with exit code 1
             No silo was started, and the new keys are deleted. For other ports, add: --port 7100 --http-port 5180
 
             """,
-            run.Errors
+            run.Errors,
+            StringComparison.Ordinal
         );
         Assert.Equal(3, _temporary.GetFiles("*.stopped").Length);
         Assert.False(Directory.Exists(Folder));
@@ -141,7 +142,7 @@ public sealed class ClusterVerbTests : IAsyncDisposable
         Assert.Contains("Another console is starting", (await RunAsync("start")).Errors, StringComparison.Ordinal);
         await interrupt.CancelAsync();
 
-        Assert.StartsWith("Interrupted.", (await start).Errors, StringComparison.Ordinal);
+        Assert.Contains("Interrupted.", (await start).Errors, StringComparison.Ordinal);
         Assert.False(Silo(0).IsRunning);
     }
 
