@@ -30,6 +30,7 @@ internal sealed class EpochWatcher(
         Dictionary<string, Task> asking = [];
         (PbftCluster? Cluster, ReplicaSet Unlinked) before = default;
         using var timer = new PeriodicTimer(Interval, time);
+        await using var stopping = stoppingToken.Register(timer.Dispose); // after a failed start, the host would log a cancellation
         do
         {
             var cluster = epochs.Cluster;
@@ -51,7 +52,7 @@ internal sealed class EpochWatcher(
             }
 
             before = (cluster, unlinked);
-        } while (await timer.WaitForNextTickAsync(stoppingToken));
+        } while (await timer.WaitForNextTickAsync(CancellationToken.None));
     }
 
     private async Task AskAsync(EpochSource source, ClusterFile known, CancellationToken stop)

@@ -96,7 +96,8 @@ internal sealed class MemberAgent(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using var timer = new PeriodicTimer(Interval, time);
-        while (await timer.WaitForNextTickAsync(stoppingToken))
+        await using var stopping = stoppingToken.Register(timer.Dispose); // after a failed start, the host would log a cancellation
+        while (await timer.WaitForNextTickAsync(CancellationToken.None))
         {
             try
             {

@@ -56,7 +56,8 @@ internal sealed class HealthMonitor(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using var timer = new PeriodicTimer(HealthTracker.Interval, time);
-        while (await timer.WaitForNextTickAsync(stoppingToken))
+        await using var stopping = stoppingToken.Register(timer.Dispose); // after a failed start, the host would log a cancellation
+        while (await timer.WaitForNextTickAsync(CancellationToken.None))
         {
             if (machines.All.Length == 1 && CheckLiveness().Status != HealthStatus.Healthy)
                 OnHalted?.Invoke();
